@@ -27,7 +27,6 @@ use crate::edit::AttributeValuesEdit;
 use crate::id::{RequestId, RequestIdRevisionOrTime};
 use crate::object::ObjectKind;
 use crate::schema::{AttributeNumber, Schema};
-use crate::settings::DirectorySetting;
 use crate::syntax::DEFAULT_SIGNING_ALGORITHM;
 use crate::token::TokenPurpose;
 
@@ -45,7 +44,7 @@ impl FeatureLevel {
     /// Feature level from which attributes can refer to accounts.
     pub(crate) const REFERENCES: Self = Self(2);
     /// Feature level from which the directory has settings.
-    const SETTINGS: Self = Self(2);
+    pub(crate) const SETTINGS: Self = Self(2);
     /// Feature level from which changes can be undone.
     const REVERTS: Self = Self(2);
     /// Feature level from which deleted objects can be restored and former login names are reserved.
@@ -161,7 +160,7 @@ fn of_operation(operation: &Operation) -> FeatureLevel {
         | Operation::FreeName { name: _ } => FeatureLevel::TOMBSTONES,
         Operation::Revert { revision: _ } => FeatureLevel::REVERTS,
         Operation::Configure(changes) => {
-            let levels = changes.iter().map(|change| of_setting(change.setting()));
+            let levels = changes.iter().map(|change| change.setting().level());
             levels.max().unwrap_or(FeatureLevel::SETTINGS)
         }
         Operation::Lock {
@@ -225,21 +224,6 @@ fn of_verifier(change: &PasswordHashChange) -> FeatureLevel {
             FeatureLevel::BASE
         }
         PasswordHashChange::Rehash(_) => FeatureLevel::TOKENS,
-    }
-}
-
-fn of_setting(setting: DirectorySetting) -> FeatureLevel {
-    match setting {
-        DirectorySetting::History
-        | DirectorySetting::HistoryBytes
-        | DirectorySetting::Tombstones
-        | DirectorySetting::ReservedNames => FeatureLevel::SETTINGS,
-        DirectorySetting::Lockout | DirectorySetting::LockoutFailures => FeatureLevel::LOCKS,
-        DirectorySetting::SessionIdle | DirectorySetting::SessionLifetime => FeatureLevel::SSO,
-        DirectorySetting::RememberedDevices
-        | DirectorySetting::FreshLogin
-        | DirectorySetting::RolesNeedSecondFactor
-        | DirectorySetting::RolesNeedFreshLogin => FeatureLevel::SECOND_FACTORS,
     }
 }
 

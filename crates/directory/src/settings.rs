@@ -2,35 +2,88 @@
 //! to all later commands.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
-/// A replicated setting of the directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DirectorySetting {
-    /// Maximum age of history records, in ms.
-    History,
+use crate::level::FeatureLevel;
+
+/// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the description that users see,
+/// its values, and the feature level from which it can be changed.
+macro_rules! settings {
+    ($($(#[$doc:meta])* $Setting:ident: $name:literal, $description:literal,
+        unit: $unit:ident, default: $default:expr, range: $range:expr, level: $level:ident;)*) => {
+        /// A replicated setting of the directory.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum DirectorySetting {
+            $($(#[$doc])* $Setting,)*
+        }
+
+        const DEFINITIONS: &[SettingDefinition] = &[$(SettingDefinition {
+            name: $name,
+            stored_name: concat!("setting_", $name),
+            description: $description,
+            unit: SettingValueUnit::$unit,
+            default: $default,
+            range: $range,
+            level: FeatureLevel::$level,
+        }),*];
+
+        impl DirectorySetting {
+            /// All settings of the directory.
+            pub const ALL: [Self; DEFINITIONS.len()] = [$(Self::$Setting),*];
+        }
+    };
+}
+
+settings! {
+    /// Maximum age of history records, in ms. It is at least an hour, because servers reconstruct the answers to
+    /// retried requests from the history.
+    History: "history", "how long changes are kept",
+        unit: Milliseconds, default: 400 * DAY_MS, range: HOUR_MS..=36_500 * DAY_MS, level: SETTINGS;
     /// Maximum total size of the history records, in bytes.
-    HistoryBytes,
+    HistoryBytes: "history_bytes", "how much space the kept changes may take",
+        unit: Bytes, default: 1024 * MIB, range: MIB..=1024 * 1024 * MIB, level: SETTINGS;
     /// Time for which deleted objects can be restored, in ms; 0 disables restoring.
-    Tombstones,
+    Tombstones: "tombstones", "how long deleted accounts and groups can be restored",
+        unit: Milliseconds, default: 30 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
     /// Time for which a former login name stays reserved for its account, in ms; 0 disables reservations.
-    ReservedNames,
+    ReservedNames: "reserved_names", "how long a login name stays reserved that its account no longer has",
+        unit: Milliseconds, default: 90 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
     /// Time for which an account stays locked after too many wrong passwords, in ms. The count of wrong passwords is
     /// also reset after this time.
-    Lockout,
+    Lockout: "lockout", "how long an account stays locked after too many wrong passwords",
+        unit: Milliseconds, default: 15 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: LOCKS;
     /// Number of wrong passwords after which an account is locked; 0 disables locks.
-    LockoutFailures,
+    LockoutFailures: "lockout_failures", "wrong passwords after which an account is locked",
+        unit: Count, default: 10, range: 0..=1_000, level: LOCKS;
     /// Time without a request after which a session in a browser ends, in ms.
-    SessionIdle,
+    SessionIdle: "session_idle", "how long a session in a browser lasts without a request",
+        unit: Milliseconds, default: HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
     /// Maximum duration of a session in a browser, in ms.
-    SessionLifetime,
+    SessionLifetime: "session_lifetime", "how long a session in a browser lasts at most",
+        unit: Milliseconds, default: 12 * HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
     /// Time for which a remembered browser needs no second factor, in ms; 0 remembers no browsers.
-    RememberedDevices,
+    RememberedDevices: "remembered_devices", "how long a remembered browser needs no second factor",
+        unit: Milliseconds, default: 30 * DAY_MS, range: 0..=365 * DAY_MS, level: SECOND_FACTORS;
     /// Time for which a login counts as fresh, in ms.
-    FreshLogin,
+    FreshLogin: "fresh_login", "how long a login counts as fresh",
+        unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a second factor, otherwise 0.
-    RolesNeedSecondFactor,
+    RolesNeedSecondFactor: "roles_need_second_factor", "1: persons with a role need a second factor",
+        unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
-    RolesNeedFreshLogin,
+    RolesNeedFreshLogin: "roles_need_fresh_login", "1: persons with a role need a fresh login for each app",
+        unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
+}
+
+/// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].
+struct SettingDefinition {
+    name: &'static str,
+    stored_name: &'static str,
+    description: &'static str,
+    unit: SettingValueUnit,
+    default: u64,
+    range: RangeInclusive<u64>,
+    level: FeatureLevel,
 }
 
 /// Unit of a directory setting's value.
@@ -48,40 +101,13 @@ const HOUR_MS: u64 = 60 * 60 * 1_000;
 const MINUTE_MS: u64 = 60 * 1_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 const MIB: u64 = 1024 * 1024;
+/// Lowest time limit of sessions. A session's last use is stored with a resolution of five minutes.
+const SESSION_MIN_MS: u64 = 10 * MINUTE_MS;
 
 impl DirectorySetting {
-    /// All settings of the directory.
-    pub const ALL: [Self; 12] = [
-        Self::History,
-        Self::HistoryBytes,
-        Self::Tombstones,
-        Self::ReservedNames,
-        Self::Lockout,
-        Self::LockoutFailures,
-        Self::SessionIdle,
-        Self::SessionLifetime,
-        Self::RememberedDevices,
-        Self::FreshLogin,
-        Self::RolesNeedSecondFactor,
-        Self::RolesNeedFreshLogin,
-    ];
-
     /// Name of the setting in the API and on the command line.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::History => "history",
-            Self::HistoryBytes => "history_bytes",
-            Self::Tombstones => "tombstones",
-            Self::ReservedNames => "reserved_names",
-            Self::Lockout => "lockout",
-            Self::LockoutFailures => "lockout_failures",
-            Self::SessionIdle => "session_idle",
-            Self::SessionLifetime => "session_lifetime",
-            Self::RememberedDevices => "remembered_devices",
-            Self::FreshLogin => "fresh_login",
-            Self::RolesNeedSecondFactor => "roles_need_second_factor",
-            Self::RolesNeedFreshLogin => "roles_need_fresh_login",
-        }
+        DEFINITIONS[self as usize].name
     }
 
     /// Finds a setting by its name.
@@ -97,90 +123,37 @@ impl DirectorySetting {
 
     /// Description of the setting that users see.
     pub const fn description(self) -> &'static str {
-        match self {
-            Self::History => "how long changes are kept",
-            Self::HistoryBytes => "how much space the kept changes may take",
-            Self::Tombstones => "how long deleted accounts and groups can be restored",
-            Self::ReservedNames => {
-                "how long a login name stays reserved that its account no longer has"
-            }
-            Self::Lockout => "how long an account stays locked after too many wrong passwords",
-            Self::LockoutFailures => "wrong passwords after which an account is locked",
-            Self::SessionIdle => "how long a session in a browser lasts without a request",
-            Self::SessionLifetime => "how long a session in a browser lasts at most",
-            Self::RememberedDevices => "how long a remembered browser needs no second factor",
-            Self::FreshLogin => "how long a login counts as fresh",
-            Self::RolesNeedSecondFactor => "1: persons with a role need a second factor",
-            Self::RolesNeedFreshLogin => "1: persons with a role need a fresh login for each app",
-        }
+        DEFINITIONS[self as usize].description
     }
 
     /// Unit of the setting's value.
     pub const fn unit(self) -> SettingValueUnit {
-        match self {
-            Self::History
-            | Self::Tombstones
-            | Self::ReservedNames
-            | Self::Lockout
-            | Self::SessionIdle
-            | Self::SessionLifetime
-            | Self::RememberedDevices
-            | Self::FreshLogin => SettingValueUnit::Milliseconds,
-            Self::HistoryBytes => SettingValueUnit::Bytes,
-            Self::LockoutFailures | Self::RolesNeedSecondFactor | Self::RolesNeedFreshLogin => {
-                SettingValueUnit::Count
-            }
-        }
+        DEFINITIONS[self as usize].unit
     }
 
     /// Value of the setting until an operator changes it.
     pub const fn default_value(self) -> u64 {
-        match self {
-            Self::History => 400 * DAY_MS,
-            Self::HistoryBytes => 1024 * MIB,
-            Self::Tombstones => 30 * DAY_MS,
-            Self::ReservedNames => 90 * DAY_MS,
-            Self::Lockout => 15 * MINUTE_MS,
-            Self::LockoutFailures => 10,
-            Self::SessionIdle => HOUR_MS,
-            Self::SessionLifetime => 12 * HOUR_MS,
-            Self::RememberedDevices => 30 * DAY_MS,
-            Self::FreshLogin => 5 * MINUTE_MS,
-            Self::RolesNeedSecondFactor | Self::RolesNeedFreshLogin => 0,
-        }
+        DEFINITIONS[self as usize].default
     }
 
     /// Lowest value that the setting can have.
     pub const fn min_value(self) -> u64 {
-        match self {
-            // Keep the history for at least an hour, because servers reconstruct the answers to
-            // retried requests from it.
-            Self::History => HOUR_MS,
-            Self::HistoryBytes => MIB,
-            Self::Tombstones
-            | Self::ReservedNames
-            | Self::LockoutFailures
-            | Self::RememberedDevices
-            | Self::RolesNeedSecondFactor
-            | Self::RolesNeedFreshLogin => 0,
-            Self::Lockout | Self::FreshLogin => MINUTE_MS,
-            // Session time limits are at least ten minutes, because a session's last use is stored
-            // with a resolution of five minutes.
-            Self::SessionIdle | Self::SessionLifetime => 10 * MINUTE_MS,
-        }
+        *DEFINITIONS[self as usize].range.start()
     }
 
     /// Highest value that the setting can have.
     pub const fn max_value(self) -> u64 {
-        match self {
-            Self::History | Self::Tombstones | Self::ReservedNames => 36_500 * DAY_MS,
-            Self::HistoryBytes => 1024 * 1024 * MIB,
-            Self::Lockout | Self::FreshLogin => DAY_MS,
-            Self::RememberedDevices => 365 * DAY_MS,
-            Self::RolesNeedSecondFactor | Self::RolesNeedFreshLogin => 1,
-            Self::SessionIdle | Self::SessionLifetime => 90 * DAY_MS,
-            Self::LockoutFailures => 1_000,
-        }
+        *DEFINITIONS[self as usize].range.end()
+    }
+
+    /// Name under which the state stores the setting's value.
+    pub const fn stored_name(self) -> &'static str {
+        DEFINITIONS[self as usize].stored_name
+    }
+
+    /// Feature level from which the setting can be changed.
+    pub(crate) const fn level(self) -> FeatureLevel {
+        DEFINITIONS[self as usize].level
     }
 }
 

@@ -44,16 +44,16 @@ pub(super) const TABLE: StateTable = StateTable {
             LEVEL,
             CHANGES_FLOOR,
             CHANGES_BYTES,
-            setting_name(DirectorySetting::History),
-            setting_name(DirectorySetting::HistoryBytes),
-            setting_name(DirectorySetting::Tombstones),
-            setting_name(DirectorySetting::ReservedNames),
+            DirectorySetting::History.stored_name(),
+            DirectorySetting::HistoryBytes.stored_name(),
+            DirectorySetting::Tombstones.stored_name(),
+            DirectorySetting::ReservedNames.stored_name(),
         ],
         once_set: &[
-            setting_name(DirectorySetting::Lockout),
-            setting_name(DirectorySetting::LockoutFailures),
-            setting_name(DirectorySetting::SessionIdle),
-            setting_name(DirectorySetting::SessionLifetime),
+            DirectorySetting::Lockout.stored_name(),
+            DirectorySetting::LockoutFailures.stored_name(),
+            DirectorySetting::SessionIdle.stored_name(),
+            DirectorySetting::SessionLifetime.stored_name(),
             TIMED_REQUESTS_FLOOR,
         ],
     },
@@ -96,31 +96,13 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     }
 }
 
-/// Name of the row that stores a setting of the directory. The row has the value of the setting plus 1, and 0 means
-/// that no value is set.
-const fn setting_name(setting: DirectorySetting) -> &'static str {
-    match setting {
-        DirectorySetting::History => "setting_history",
-        DirectorySetting::HistoryBytes => "setting_history_bytes",
-        DirectorySetting::Tombstones => "setting_tombstones",
-        DirectorySetting::ReservedNames => "setting_reserved_names",
-        DirectorySetting::Lockout => "setting_lockout",
-        DirectorySetting::LockoutFailures => "setting_lockout_failures",
-        DirectorySetting::SessionIdle => "setting_session_idle",
-        DirectorySetting::SessionLifetime => "setting_session_lifetime",
-        DirectorySetting::RememberedDevices => "setting_remembered_devices",
-        DirectorySetting::FreshLogin => "setting_fresh_login",
-        DirectorySetting::RolesNeedSecondFactor => "setting_roles_need_second_factor",
-        DirectorySetting::RolesNeedFreshLogin => "setting_roles_need_fresh_login",
-    }
-}
-
-/// The value of a replicated setting of the directory, or its default if no value is stored.
+/// The value of a replicated setting of the directory, or its default if no value is stored. The row has the value
+/// plus 1, and 0 means that no value is set.
 pub(super) fn setting(
     rows: &impl StateTableReader,
     setting: DirectorySetting,
 ) -> Result<u64, Fault> {
-    let stored = rows.number(setting_name(setting))?;
+    let stored = rows.number(setting.stored_name())?;
     Ok(stored.checked_sub(1).unwrap_or(setting.default_value()))
 }
 
@@ -129,7 +111,7 @@ pub(super) fn put_setting(
     change: &SettingChange,
 ) -> Result<(), Fault> {
     let stored = change.value().map_or(0, |value| value + 1);
-    batch.set_value(setting_name(change.setting()), &stored.to_be_bytes())
+    batch.set_value(change.setting().stored_name(), &stored.to_be_bytes())
 }
 
 pub(super) fn add_skipped_revisions(
