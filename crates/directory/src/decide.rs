@@ -6,7 +6,7 @@ use crate::event::{
     CommandOutcome, CommandOutcomeWithObject, ObjectChangeSummary, ObjectOrDirectoryChangeSummary,
     StateChangeEvent,
 };
-use crate::execute::{OperationExecutionError, execute};
+use crate::execute::{OperationExecution, OperationExecutionError};
 use crate::id::RequestIdRevisionOrTime;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
@@ -118,14 +118,14 @@ pub fn decide_with<V: DirectoryStateReader>(
         actor: command.principal.actor(),
         client: command.client.clone(),
     };
-    let (mut object, mut recorded) = (None, None);
-    let result = match execute(
+    let execution = OperationExecution {
         view,
         revision,
         stamp,
-        &command.principal,
-        &command.operation,
-    ) {
+        principal: &command.principal,
+    };
+    let (mut object, mut recorded) = (None, None);
+    let result = match execution.execute(&command.operation) {
         Ok(executed) => {
             events.extend(executed.events);
             recorded = executed.record;

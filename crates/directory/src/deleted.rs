@@ -8,7 +8,9 @@
 
 use crate::change_record::{GroupWithChangedMembers, ObjectChangeRecord};
 use crate::event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent};
-use crate::execute::{OperationExecutionError, OperationExecutionResult};
+use crate::execute::{
+    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, reject,
+};
 use crate::history::placeholder_object;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
@@ -164,39 +166,75 @@ pub(crate) fn free_or_reserve<V: DirectoryStateReader>(
     Ok(StateChangeEvent::NameReserved { reserved, until })
 }
 
-/// Restores a deleted object with its password and its group memberships.
-pub(crate) fn restore<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    tombstone: Tombstone,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let mut object = tombstone.object;
-    let id = object.id;
-    object.version = revision;
-    object.changed = stamp.clone();
-    // The deletion removed all tokens of the account, and with them its second factors.
-    object.attributes.remove(&SECOND_FACTORS);
-    let mut events = vec![
-        StateChangeEvent::ObjectStored(object.clone()),
-        StateChangeEvent::TombstoneRemoved { id },
-    ];
-    let verifier = tombstone.verifier;
-    events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
-    let joined = restore_memberships(view, revision, &stamp, &id)?;
-    events.extend(joined.events);
-    let record = ObjectChangeRecord {
-        previous: Some(tombstone.revision),
-        done: ObjectChangeKind::Restored,
-        groups: joined.groups,
-        ..ObjectChangeRecord::between(None, &object)
-    };
-    Ok(OperationExecutionResult::object(
-        ObjectChangeKind::Restored,
-        object,
-        record,
-        events,
-    ))
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Restores a deleted object with its password and its group memberships.
+    pub(crate) fn restore(self, tombstone: Tombstone) -> RuleResult<V> {
+        let mut object = tombstone.object;
+        let id = object.id;
+        object.version = self.revision;
+        object.changed = self.stamp.clone();
+        // The deletion removed all tokens of the account, and with them its second factors.
+        object.attributes.remove(&SECOND_FACTORS);
+        let mut events = vec![
+            StateChangeEvent::ObjectStored(object.clone()),
+            StateChangeEvent::TombstoneRemoved { id },
+        ];
+        let verifier = tombstone.verifier;
+        events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
+        let joined = restore_memberships(self.view, self.revision, &self.stamp, &id)?;
+        events.extend(joined.events);
+        let record = ObjectChangeRecord {
+            previous: Some(tombstone.revision),
+            done: ObjectChangeKind::Restored,
+            groups: joined.groups,
+            ..ObjectChangeRecord::between(None, &object)
+        };
+        Ok(OperationExecutionResult::object(object, record, events))
+    }
+
+    /// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
+    pub(crate) fn purge(self, tombstone: &Tombstone) -> RuleResult<V> {
+        let view = self.view;
+        let object = &tombstone.object;
+        let id = object.id;
+        let schema = view.schema();
+        let mut events = vec![StateChangeEvent::TombstoneRemoved { id }];
+        for membership in view.former_memberships(&id)? {
+            let gone = id;
+            events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+        }
+        let keys = object.unique_keys(schema).map(|(key, _)| key);
+        let freed = keys.filter(|key| !key.is_never_reused(schema));
+        events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
+        for (key, _) in view.reserved_of(&id)? {
+            events.extend(end_reservation(LoginNameReservation { owner: id, key }));
+        }
+        events.extend(redact(view, tombstone)?);
+        let record = ObjectChangeRecord::of_purge(self.stamp, tombstone);
+        let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
+        Ok(OperationExecutionResult::object(erased, record, events))
+    }
+
+    /// Ends the reservation of a login name, so that any account can have it.
+    pub(crate) fn free_name(self, name: &LoginName) -> RuleResult<V> {
+        let key = UniqueValueKey::login_name(name);
+        let not_reserved = || {
+            let name = name.clone();
+            reject(Rejection::NotReserved { name })
+        };
+        let Some(owner) = self.view.unique_value_owner(&key)? else {
+            return not_reserved();
+        };
+        let reserved = LoginNameReservation { owner, key };
+        match self.view.reserved_until(&reserved)? {
+            Some(_) => {
+                let change = DirectoryWideChange::NameFreed { owner };
+                let events = end_reservation(reserved).to_vec();
+                Ok(self.directory_result(Some(change), events))
+            }
+            None => not_reserved(),
+        }
+    }
 }
 
 struct RestoredGroupMemberships {
@@ -253,37 +291,6 @@ fn restore_memberships<V: DirectoryStateReader>(
     Ok(RestoredGroupMemberships { events, groups })
 }
 
-/// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
-pub(crate) fn purge<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    tombstone: &Tombstone,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let object = &tombstone.object;
-    let id = object.id;
-    let schema = view.schema();
-    let mut events = vec![StateChangeEvent::TombstoneRemoved { id }];
-    for membership in view.former_memberships(&id)? {
-        let gone = id;
-        events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
-    }
-    let keys = object.unique_keys(schema).map(|(key, _)| key);
-    let freed = keys.filter(|key| !key.is_never_reused(schema));
-    events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
-    for (key, _) in view.reserved_of(&id)? {
-        events.extend(end_reservation(LoginNameReservation { owner: id, key }));
-    }
-    events.extend(redact(view, tombstone)?);
-    let record = ObjectChangeRecord::of_purge(stamp, tombstone);
-    let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
-    Ok(OperationExecutionResult::object(
-        ObjectChangeKind::Purged,
-        erased,
-        record,
-        events,
-    ))
-}
-
 /// Events that remove names and values from all history records of an object.
 fn redact<V: DirectoryStateReader>(
     view: &V,
@@ -302,37 +309,6 @@ fn redact<V: DirectoryStateReader>(
         }
     }
     Ok(events)
-}
-
-/// Ends the reservation of a login name, so that any account can have it.
-pub(crate) fn free_name<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    name: &LoginName,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let key = UniqueValueKey::login_name(name);
-    let not_reserved = || {
-        let name = name.clone();
-        Err(OperationExecutionError::Rejected(Rejection::NotReserved {
-            name,
-        }))
-    };
-    let Some(owner) = view.unique_value_owner(&key)? else {
-        return not_reserved();
-    };
-    let reserved = LoginNameReservation { owner, key };
-    match view.reserved_until(&reserved)? {
-        Some(_) => {
-            let change = DirectoryWideChange::NameFreed { owner };
-            let events = end_reservation(reserved).to_vec();
-            Ok(OperationExecutionResult::directory(
-                stamp,
-                Some(change),
-                events,
-            ))
-        }
-        None => not_reserved(),
-    }
 }
 
 pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEvent; 2] {

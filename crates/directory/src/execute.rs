@@ -6,12 +6,11 @@ use crate::change_record::ObjectChangeRecord;
 use crate::command::{GroupMemberEdits, ObjectSelector, Operation, PasswordHashChange, Principal};
 use crate::definition::CustomAttributeDefinition;
 use crate::deleted::{
-    Tombstone, UniqueValueOwnershipStatus, end_own_reservation, find_owner, free_name,
-    free_or_reserve, free_unique_values, purge, restore, tombstone,
+    Tombstone, UniqueValueOwnershipStatus, end_own_reservation, find_owner, free_or_reserve,
+    free_unique_values, tombstone,
 };
 use crate::edit::AttributeValuesEdit;
 use crate::event::{ObjectChangeKind, StateChangeEvent};
-use crate::factor::{add_factors, count_wrong_code, log_in, remove_factors};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{
@@ -26,18 +25,14 @@ use crate::recorded::{
 };
 use crate::reference::resolve;
 use crate::rejection::Rejection;
-use crate::revert::revert;
 use crate::revocation::CertificateRevocationByHolder;
 use crate::rights::{AuthorizationAction, check_rights};
 use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
-use crate::sso::{check_apps_of_deleted, configure_sso, forget_logout_notices, logout_notices};
-use crate::token::{
-    check_new_grant, create_token, end_sessions, find_tokens, is_own_grant, replace_refresh_token,
-    revoke_tokens, store_token_use,
-};
+use crate::sso::{check_apps_of_deleted, logout_notices};
+use crate::token::{check_new_grant, end_sessions, find_tokens, is_own_grant};
 use crate::value::AttributeValue;
-use crate::view::DirectoryStateReader;
+use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 
 /// Reason why an operation was not executed: a rule forbids it, or the state could not be read.
 pub(crate) enum OperationExecutionError<E> {
@@ -55,6 +50,11 @@ impl<E> From<E> for OperationExecutionError<E> {
     }
 }
 
+/// Returns the error for an operation that a rule forbids.
+pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, OperationExecutionError<E>> {
+    Err(OperationExecutionError::Rejected(rejection))
+}
+
 /// The result of an accepted operation.
 pub(crate) struct OperationExecutionResult {
     /// How the operation changed an object, and the object afterwards, or as it was before its deletion. `None` if the
@@ -66,29 +66,15 @@ pub(crate) struct OperationExecutionResult {
 }
 
 impl OperationExecutionResult {
+    /// The result of an operation that changed an object as `record` describes.
     pub(crate) fn object(
-        done: ObjectChangeKind,
         object: DirectoryObject,
         record: ObjectChangeRecord,
         events: Vec<StateChangeEvent>,
     ) -> Self {
         Self {
-            object: Some((done, object)),
+            object: Some((record.done, object)),
             record: Some(Box::new(HistoryRecord::Object(record))),
-            events,
-        }
-    }
-
-    /// The result of an operation on the directory as a whole. `change` is `None` if nothing changed.
-    pub(crate) fn directory(
-        stamp: ChangeMetadata,
-        change: Option<DirectoryWideChange>,
-        events: Vec<StateChangeEvent>,
-    ) -> Self {
-        let record = change.map(|change| DirectoryWideHistoryRecord { stamp, change });
-        Self {
-            object: None,
-            record: record.map(|record| Box::new(HistoryRecord::Directory(record))),
             events,
         }
     }
@@ -103,143 +89,283 @@ impl OperationExecutionResult {
     }
 }
 
-/// Checks the rights of `principal` and computes what the operation changes. The state itself stays unchanged.
-pub(crate) fn execute<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    operation: &Operation,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let may = |action: AuthorizationAction<'_>| match is_planted(PlantedBug::RightOutlives) {
-        true => Ok(()),
-        false => check_rights(view, stamp.time, principal, action),
-    };
-    match operation {
-        Operation::Create {
-            id,
-            kind,
-            edits,
-            verifier,
-            members,
-        } => {
-            may(AuthorizationAction::Create(*kind, edits))?;
-            let object = DirectoryObject {
-                id: *id,
-                kind: *kind,
-                created: stamp.clone(),
-                changed: stamp,
-                version: revision,
-                password_version: verifier.as_ref().map(|_| revision),
-                attributes: BTreeMap::new(),
-            };
-            create(view, object, edits, verifier.clone(), members)
-        }
-        Operation::Change {
-            target,
-            expected_version,
-            edits,
-            verifier,
-            members,
-        } => {
-            let before = find(view, target)?;
-            if operation.as_members_only().is_none() {
-                may(AuthorizationAction::Change(&before, edits, verifier.into()))?;
-            }
-            if members.is_some() {
-                may(AuthorizationAction::ChangeMembers(&before))?;
-            }
-            check_version(&before, *expected_version)?;
-            let changes = RequestedObjectChanges {
+/// The execution of one command's operation. The rules of each operation are a method, in the file of their subject.
+pub(crate) struct OperationExecution<'a, V> {
+    /// The state before the command.
+    pub(crate) view: &'a V,
+    /// Revision of the command.
+    pub(crate) revision: Revision,
+    /// Time, author and client address of the command.
+    pub(crate) stamp: ChangeMetadata,
+    pub(crate) principal: &'a Principal,
+}
+
+/// The changes of an operation, or the reason why it was not executed on a state of the type `V`.
+pub(crate) type RuleResult<V> =
+    Result<OperationExecutionResult, OperationExecutionError<<V as DirectoryObjectReader>::Error>>;
+
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Checks the client's rights and computes what the operation changes. The state itself stays unchanged.
+    pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
+        let view = self.view;
+        let may = |action: AuthorizationAction<'_>| match is_planted(PlantedBug::RightOutlives) {
+            true => Ok(()),
+            false => self.check_rights(action),
+        };
+        match operation {
+            Operation::Create {
+                id,
+                kind,
                 edits,
                 verifier,
-                members: members.as_ref(),
+                members,
+            } => {
+                may(AuthorizationAction::Create(*kind, edits))?;
+                let object = DirectoryObject {
+                    id: *id,
+                    kind: *kind,
+                    created: self.stamp.clone(),
+                    changed: self.stamp,
+                    version: self.revision,
+                    password_version: verifier.as_ref().map(|_| self.revision),
+                    attributes: BTreeMap::new(),
+                };
+                create(view, object, edits, verifier.clone(), members)
+            }
+            Operation::Change {
+                target,
+                expected_version,
+                edits,
+                verifier,
+                members,
+            } => {
+                let before = find(view, target)?;
+                if operation.as_members_only().is_none() {
+                    may(AuthorizationAction::Change(&before, edits, verifier.into()))?;
+                }
+                if members.is_some() {
+                    may(AuthorizationAction::ChangeMembers(&before))?;
+                }
+                check_version(&before, *expected_version)?;
+                let changes = RequestedObjectChanges {
+                    edits,
+                    verifier,
+                    members: members.as_ref(),
+                };
+                change(view, self.revision, self.stamp, before, &changes)
+            }
+            // Locking an account needs no rights: the lock follows from wrong passwords, not from a request of the
+            // client.
+            Operation::Lock { account, until } => {
+                let before = find(view, &ObjectSelector::AccountId(*account))?;
+                if before.is_locked(*until) {
+                    // No change: the present lock ends later than the new one.
+                    return Ok(OperationExecutionResult::unchanged(before));
+                }
+                let edits = [AttributeValuesEdit::set(LOCKED_UNTIL, time_value(*until))];
+                let changes = RequestedObjectChanges::of_attributes(&edits);
+                change(view, self.revision, self.stamp, before, &changes)
+            }
+            Operation::Delete {
+                target,
+                expected_version,
+            } => {
+                let object = find(view, target)?;
+                may(AuthorizationAction::Delete(&object))?;
+                check_version(&object, *expected_version)?;
+                self.delete(object)
+            }
+            Operation::Restore { target } => {
+                let tombstone = find_deleted(view, target)?;
+                may(AuthorizationAction::Restore(&tombstone.object))?;
+                self.restore(tombstone)
+            }
+            Operation::Purge { target } => {
+                may(AuthorizationAction::Operate)?;
+                let tombstone = find_deleted(view, target)?;
+                self.purge(&tombstone)
+            }
+            Operation::FreeName { name } => {
+                may(AuthorizationAction::Operate)?;
+                self.free_name(name)
+            }
+            Operation::Configure(changes) => {
+                may(AuthorizationAction::Operate)?;
+                self.configure(changes)
+            }
+            Operation::Revert { revision: of } => self.revert(*of),
+            Operation::DefineAttribute { definition } => {
+                may(AuthorizationAction::Operate)?;
+                self.define(definition)
+            }
+            Operation::Revoke(revocation) => {
+                may(AuthorizationAction::Operate)?;
+                self.revoke(revocation)
+            }
+            Operation::CreateToken { account, token } => {
+                let account = find(view, account)?;
+                if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
+                    may(AuthorizationAction::CreateToken(&account, token.purpose))?;
+                }
+                if let Some(grant) = &token.grant {
+                    check_new_grant(view, self.stamp.time, self.principal, grant)?;
+                }
+                self.create_token(account, token)
+            }
+            Operation::RevokeTokens { tokens } => {
+                let (account, tokens) = find_tokens(view, tokens)?;
+                if !is_own_grant(self.principal, &tokens) {
+                    may(AuthorizationAction::RevokeTokens(&account))?;
+                }
+                self.revoke_tokens(account, &tokens)
+            }
+            // Storing the use of a token needs no rights: they were checked for the request that used the token.
+            Operation::NoteTokenUse { token } => self.store_token_use(token),
+            // Rotating a refresh token needs no check of rights: presenting the token is the
+            // authorization.
+            Operation::ReplaceRefreshToken {
+                grant,
+                presented,
+                next,
+            } => self.replace_refresh_token(grant, presented, next),
+            Operation::ConfigureSso(sso) => self.configure_sso(sso),
+            Operation::ForgetLogoutNotices(notices) => self.forget_logout_notices(notices),
+            Operation::LogIn(login) => self.log_in(login),
+            Operation::CountWrongCode { factor } => self.count_wrong_code(factor),
+            Operation::AddFactors(factors) => self.add_factors(factors),
+            Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
+            Operation::RaiseLevel { to } => {
+                may(AuthorizationAction::Operate)?;
+                self.raise_level(*to)
+            }
+        }
+    }
+
+    pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
+        let (view, revision, stamp) = (self.view, self.revision, &self.stamp);
+        check_apps_of_deleted(view, &object)?;
+        let id = object.id;
+        let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
+        let tombstone = tombstone(view, revision, stamp, &object)?;
+        let left = end_memberships(view, revision, stamp, &object)?;
+        let memberships = left.memberships;
+        let former = memberships.iter().filter(|_| tombstone.is_some());
+        let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {
+            gone: id,
+            membership,
+        });
+        events.extend(former);
+        events.extend(
+            memberships
+                .iter()
+                .copied()
+                .map(StateChangeEvent::MemberRemoved),
+        );
+        events.extend(left.touched);
+        match tombstone {
+            Some(tombstone) => events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone))),
+            None => events.extend(free_unique_values(view, stamp.time, stamp.time, &object)?),
+        }
+        let has_password = object.password_version.is_some();
+        events.extend(has_password.then_some(StateChangeEvent::VerifierRemoved { id }));
+        let tokens = view.tokens_of(&id)?;
+        events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
+        let tokens = tokens.into_iter();
+        events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
+        let record = ObjectChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        Ok(OperationExecutionResult::object(object, record, events))
+    }
+
+    fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
+        let mut records: BTreeMap<DirectorySetting, SettingValueBeforeAndAfter> = BTreeMap::new();
+        for change in changes {
+            let setting = change.setting();
+            let before = self.view.setting(setting)?;
+            let after = change.value().unwrap_or(setting.default_value());
+            let record = SettingValueBeforeAndAfter {
+                setting,
+                before,
+                after,
             };
-            change(view, revision, stamp, before, &changes)
+            records.insert(setting, record);
         }
-        // Locking an account needs no rights: the lock follows from wrong passwords, not from a request of `principal`.
-        Operation::Lock { account, until } => {
-            let before = find(view, &ObjectSelector::AccountId(*account))?;
-            if before.is_locked(*until) {
-                return Ok(OperationExecutionResult::unchanged(before)); // No change: the present lock ends later than the new one.
-            }
-            let edits = [AttributeValuesEdit::set(LOCKED_UNTIL, time_value(*until))];
-            let changes = RequestedObjectChanges::of_attributes(&edits);
-            change(view, revision, stamp, before, &changes)
+        let records = records.into_values().filter(|it| it.before != it.after);
+        let records: Vec<_> = records.collect();
+        let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
+        let events = changes
+            .iter()
+            .map(|it| StateChangeEvent::SettingChanged(*it));
+        Ok(self.directory_result(change, events.collect()))
+    }
+
+    /// Adds a custom attribute to the schema. No object has a value for it yet.
+    fn define(self, definition: &CustomAttributeDefinition) -> RuleResult<V> {
+        let schema = self.view.schema();
+        // Servers of older versions do not know the built-in attributes of higher feature levels, and must decide
+        // alike.
+        let level = self.view.level()?;
+        let known = schema.by_name(definition.name()).ok();
+        if let Some(row) = known.filter(|row| row.level <= level) {
+            let attribute = schema.name(row.number);
+            return reject(Rejection::AttributeExists { attribute });
         }
-        Operation::Delete {
-            target,
-            expected_version,
-        } => {
-            let object = find(view, target)?;
-            may(AuthorizationAction::Delete(&object))?;
-            check_version(&object, *expected_version)?;
-            delete(view, revision, &stamp, object)
+        check_limit(
+            DirectoryLimit::SiteAttributes,
+            schema.site_attributes().len() + 1,
+        )?;
+        let row = definition.clone().numbered(schema.next_of_site());
+        let change = DirectoryWideChange::AttributeDefined(AttributeNumberAndName {
+            number: row.number,
+            name: row.name.clone(),
+        });
+        let events = vec![StateChangeEvent::AttributeDefined(row)];
+        Ok(self.directory_result(Some(change), events))
+    }
+
+    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier than the stored one
+    /// changes nothing.
+    fn revoke(self, revocation: &CertificateRevocationByHolder) -> RuleResult<V> {
+        let before = self.view.revoked_until(&revocation.holder)?;
+        let more = before < Some(revocation.issued_until);
+        let change = more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
+        let event = more.then(|| StateChangeEvent::Revoked(revocation.clone()));
+        Ok(self.directory_result(change, event.into_iter().collect()))
+    }
+
+    /// Raises the feature level of the directory. The leader has already checked that all servers support the new
+    /// level; the state does not contain the levels of the servers.
+    fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
+        let is = self.view.level()?;
+        if to < is {
+            return reject(Rejection::LevelTooLow { to, is });
         }
-        Operation::Restore { target } => {
-            let tombstone = find_deleted(view, target)?;
-            may(AuthorizationAction::Restore(&tombstone.object))?;
-            restore(view, revision, stamp, tombstone)
-        }
-        Operation::Purge { target } => {
-            may(AuthorizationAction::Operate)?;
-            let tombstone = find_deleted(view, target)?;
-            purge(view, stamp, &tombstone)
-        }
-        Operation::FreeName { name } => {
-            may(AuthorizationAction::Operate)?;
-            free_name(view, stamp, name)
-        }
-        Operation::Configure(changes) => {
-            may(AuthorizationAction::Operate)?;
-            configure(view, stamp, changes)
-        }
-        Operation::Revert { revision: of } => revert(view, revision, stamp, principal, *of),
-        Operation::DefineAttribute { definition } => {
-            may(AuthorizationAction::Operate)?;
-            define(view, stamp, definition)
-        }
-        Operation::Revoke(revocation) => {
-            may(AuthorizationAction::Operate)?;
-            revoke(view, stamp, revocation)
-        }
-        Operation::CreateToken { account, token } => {
-            let account = find(view, account)?;
-            if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
-                may(AuthorizationAction::CreateToken(&account, token.purpose))?;
-            }
-            if let Some(grant) = &token.grant {
-                check_new_grant(view, stamp.time, principal, grant)?;
-            }
-            create_token(view, revision, stamp, account, token)
-        }
-        Operation::RevokeTokens { tokens } => {
-            let (account, tokens) = find_tokens(view, tokens)?;
-            if !is_own_grant(principal, &tokens) {
-                may(AuthorizationAction::RevokeTokens(&account))?;
-            }
-            revoke_tokens(view, revision, stamp, account, &tokens)
-        }
-        // Storing the use of a token needs no rights: they were checked for the request that used the token.
-        Operation::NoteTokenUse { token } => store_token_use(view, stamp, token),
-        // Rotating a refresh token needs no check of rights: presenting the token is the
-        // authorization.
-        Operation::ReplaceRefreshToken {
-            grant,
-            presented,
-            next,
-        } => replace_refresh_token(view, stamp, grant, presented, next),
-        Operation::ConfigureSso(sso) => configure_sso(view, revision, stamp, principal, sso),
-        Operation::ForgetLogoutNotices(notices) => forget_logout_notices(view, stamp, notices),
-        Operation::LogIn(login) => log_in(view, revision, stamp, principal, login),
-        Operation::CountWrongCode { factor } => count_wrong_code(view, stamp, factor),
-        Operation::AddFactors(factors) => add_factors(view, revision, stamp, principal, factors),
-        Operation::RemoveFactors { account, factor } => {
-            remove_factors(view, revision, stamp, principal, account, *factor)
-        }
-        Operation::RaiseLevel { to } => {
-            may(AuthorizationAction::Operate)?;
-            raise_level(view, stamp, *to)
+        let raised = (to > is).then_some(StateChangeEvent::LevelRaised { to });
+        let (before, after) = (is, to);
+        let change = DirectoryWideChange::LevelRaised { before, after };
+        let change = raised.is_some().then_some(change);
+        Ok(self.directory_result(change, raised.into_iter().collect()))
+    }
+
+    /// Rejects the operation unless the client has the right to do `action`.
+    pub(crate) fn check_rights(
+        &self,
+        action: AuthorizationAction<'_>,
+    ) -> Result<(), OperationExecutionError<V::Error>> {
+        check_rights(self.view, self.stamp.time, self.principal, action)
+    }
+
+    /// The result of an operation on the directory as a whole. `change` is `None` if the history gets no record.
+    pub(crate) fn directory_result(
+        self,
+        change: Option<DirectoryWideChange>,
+        events: Vec<StateChangeEvent>,
+    ) -> OperationExecutionResult {
+        let stamp = self.stamp;
+        let record = change.map(|change| DirectoryWideHistoryRecord { stamp, change });
+        OperationExecutionResult {
+            object: None,
+            record: record.map(|record| Box::new(HistoryRecord::Directory(record))),
+            events,
         }
     }
 }
@@ -264,12 +390,7 @@ fn create<V: DirectoryStateReader>(
         members: members.changes,
         ..ObjectChangeRecord::between(None, &object)
     };
-    Ok(OperationExecutionResult::object(
-        ObjectChangeKind::Created,
-        object,
-        record,
-        events,
-    ))
+    Ok(OperationExecutionResult::object(object, record, events))
 }
 
 /// Requested changes of one object.
@@ -369,162 +490,7 @@ pub(crate) fn change<V: DirectoryStateReader>(
         members: members.changes,
         ..ObjectChangeRecord::between(Some(&before), &after)
     };
-    Ok(OperationExecutionResult::object(
-        ObjectChangeKind::Changed,
-        after,
-        record,
-        events,
-    ))
-}
-
-pub(crate) fn delete<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: &ChangeMetadata,
-    object: DirectoryObject,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    check_apps_of_deleted(view, &object)?;
-    let id = object.id;
-    let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
-    let tombstone = tombstone(view, revision, stamp, &object)?;
-    let left = end_memberships(view, revision, stamp, &object)?;
-    let memberships = left.memberships;
-    let former = memberships.iter().filter(|_| tombstone.is_some());
-    let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {
-        gone: id,
-        membership,
-    });
-    events.extend(former);
-    events.extend(
-        memberships
-            .iter()
-            .copied()
-            .map(StateChangeEvent::MemberRemoved),
-    );
-    events.extend(left.touched);
-    match tombstone {
-        Some(tombstone) => events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone))),
-        None => events.extend(free_unique_values(view, stamp.time, stamp.time, &object)?),
-    }
-    let has_password = object.password_version.is_some();
-    events.extend(has_password.then_some(StateChangeEvent::VerifierRemoved { id }));
-    let tokens = view.tokens_of(&id)?;
-    events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
-    let tokens = tokens.into_iter();
-    events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
-    let record = ObjectChangeRecord::of_deletion(stamp.clone(), &object, left.groups);
-    Ok(OperationExecutionResult::object(
-        ObjectChangeKind::Deleted,
-        object,
-        record,
-        events,
-    ))
-}
-
-fn configure<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    changes: &[SettingChange],
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let mut records: BTreeMap<DirectorySetting, SettingValueBeforeAndAfter> = BTreeMap::new();
-    for change in changes {
-        let setting = change.setting();
-        let before = view.setting(setting)?;
-        let after = change.value().unwrap_or(setting.default_value());
-        let record = SettingValueBeforeAndAfter {
-            setting,
-            before,
-            after,
-        };
-        records.insert(setting, record);
-    }
-    let records = records.into_values().filter(|it| it.before != it.after);
-    let records: Vec<_> = records.collect();
-    let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
-    let events = changes
-        .iter()
-        .map(|it| StateChangeEvent::SettingChanged(*it));
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        change,
-        events.collect(),
-    ))
-}
-
-/// Adds a custom attribute to the schema. No object has a value for it yet.
-fn define<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    definition: &CustomAttributeDefinition,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let schema = view.schema();
-    // Servers of older versions do not know the built-in attributes of higher feature levels, and must decide alike.
-    let level = view.level()?;
-    let known = schema.by_name(definition.name()).ok();
-    if let Some(row) = known.filter(|row| row.level <= level) {
-        let attribute = schema.name(row.number);
-        return Err(OperationExecutionError::Rejected(
-            Rejection::AttributeExists { attribute },
-        ));
-    }
-    check_limit(
-        DirectoryLimit::SiteAttributes,
-        schema.site_attributes().len() + 1,
-    )?;
-    let row = definition.clone().numbered(schema.next_of_site());
-    let change = DirectoryWideChange::AttributeDefined(AttributeNumberAndName {
-        number: row.number,
-        name: row.name.clone(),
-    });
-    let events = vec![StateChangeEvent::AttributeDefined(row)];
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        Some(change),
-        events,
-    ))
-}
-
-/// Revokes the certificates of a holder that were issued up to the given time. A time earlier than the stored one
-/// changes nothing.
-fn revoke<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    revocation: &CertificateRevocationByHolder,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let before = view.revoked_until(&revocation.holder)?;
-    let more = before < Some(revocation.issued_until);
-    let change = more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
-    let event = more.then(|| StateChangeEvent::Revoked(revocation.clone()));
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        change,
-        event.into_iter().collect(),
-    ))
-}
-
-/// Raises the feature level of the directory. The leader has already checked that all servers support the new level;
-/// the state does not contain the levels of the servers.
-fn raise_level<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    to: FeatureLevel,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let is = view.level()?;
-    if to < is {
-        return Err(OperationExecutionError::Rejected(Rejection::LevelTooLow {
-            to,
-            is,
-        }));
-    }
-    let raised = (to > is).then_some(StateChangeEvent::LevelRaised { to });
-    let (before, after) = (is, to);
-    let change = DirectoryWideChange::LevelRaised { before, after };
-    let change = raised.is_some().then_some(change);
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        change,
-        raised.into_iter().collect(),
-    ))
+    Ok(OperationExecutionResult::object(after, record, events))
 }
 
 fn edit<V: DirectoryStateReader>(
@@ -578,13 +544,13 @@ fn unique_value_events<V: DirectoryStateReader>(
             }
             UniqueValueOwnershipStatus::Ended(events) => taken.extend(events),
             UniqueValueOwnershipStatus::Other { id, kind, held } => {
-                return Err(OperationExecutionError::Rejected(Rejection::ValueTaken {
+                return reject(Rejection::ValueTaken {
                     attribute: schema.name(key.attribute),
                     value: value.clone(),
                     kind,
                     holder: id,
                     held,
-                }));
+                });
             }
         }
         let holder = after.id;
@@ -637,13 +603,11 @@ fn check_version<E>(
     expected: Option<Revision>,
 ) -> Result<(), OperationExecutionError<E>> {
     match expected {
-        Some(expected) if expected != object.version => Err(OperationExecutionError::Rejected(
-            Rejection::VersionMismatch {
-                account: object.id,
-                expected,
-                actual: object.version,
-            },
-        )),
+        Some(expected) if expected != object.version => reject(Rejection::VersionMismatch {
+            account: object.id,
+            expected,
+            actual: object.version,
+        }),
         Some(_) | None => Ok(()),
     }
 }

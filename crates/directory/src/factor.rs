@@ -13,8 +13,6 @@ use crate::model::Time;
 use crate::token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest};
 
 pub use enrolment::check_factor_change;
-pub(crate) use enrolment::{add_factors, remove_factors};
-pub(crate) use login::{count_wrong_code, log_in};
 pub use requirements::{LoginRequirement, has_second_factor};
 
 /// Kind of a second factor.

@@ -108,7 +108,84 @@ impl Command {
 impl Operation {
     /// The lowest feature level at which this operation can be executed.
     pub fn level(&self) -> FeatureLevel {
-        of_operation(self)
+        match self {
+            Operation::Create {
+                id: _,
+                kind,
+                edits,
+                verifier: _,
+                members,
+            } => of_kind(*kind)
+                .max(of_edits(edits))
+                .max(of_members(!members.is_empty())),
+            Operation::Change {
+                target: _,
+                expected_version: _,
+                edits,
+                verifier,
+                members,
+            } => {
+                let with_group = members.is_some() && self.as_members_only().is_none();
+                of_edits(edits)
+                    .max(of_verifier(verifier))
+                    .max(of_members(with_group))
+            }
+            Operation::Delete {
+                target: _,
+                expected_version: _,
+            } => FeatureLevel::BASE,
+            Operation::Restore { target: _ }
+            | Operation::Purge { target: _ }
+            | Operation::FreeName { name: _ } => FeatureLevel::TOMBSTONES,
+            Operation::Revert { revision: _ } => FeatureLevel::REVERTS,
+            Operation::Configure(changes) => {
+                let levels = changes.iter().map(|change| change.setting().level());
+                levels.max().unwrap_or(FeatureLevel::SETTINGS)
+            }
+            Operation::Lock {
+                account: _,
+                until: _,
+            } => FeatureLevel::LOCKS,
+            Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
+            Operation::Revoke(_) => FeatureLevel::REVOCATIONS,
+            // Every server can decode the command that raises the feature level. A server that does not support the new
+            // level stops.
+            Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
+            Operation::CreateToken { account: _, token } => match token.purpose {
+                TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::PasswordLink => {
+                    FeatureLevel::TOKENS
+                }
+                TokenPurpose::ClientSecret | TokenPurpose::Grant | TokenPurpose::DeviceLogin => {
+                    FeatureLevel::SSO
+                }
+                TokenPurpose::SecondFactor(_) | TokenPurpose::RememberedDevice => {
+                    FeatureLevel::SECOND_FACTORS
+                }
+            },
+            Operation::LogIn(_)
+            | Operation::CountWrongCode { factor: _ }
+            | Operation::AddFactors(_)
+            | Operation::RemoveFactors {
+                account: _,
+                factor: _,
+            } => FeatureLevel::SECOND_FACTORS,
+            Operation::ReplaceRefreshToken {
+                grant: _,
+                presented: _,
+                next: _,
+            }
+            | Operation::ForgetLogoutNotices(_) => FeatureLevel::SSO,
+            Operation::ConfigureSso(sso) => {
+                let algorithms = sso.keys.iter().map(|key| key.algorithm.as_str());
+                let levels = algorithms.map(FeatureLevel::of_signing_algorithm);
+                let keeps_secrets = !sso.earlier_secrets.is_empty();
+                let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
+                levels.max().unwrap_or(FeatureLevel::SSO)
+            }
+            Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {
+                FeatureLevel::TOKENS
+            }
+        }
     }
 }
 
@@ -125,87 +202,6 @@ fn of_principal(principal: &Principal) -> FeatureLevel {
             FeatureLevel::BASE
         }
         Principal::Token { .. } => FeatureLevel::TOKENS,
-    }
-}
-
-fn of_operation(operation: &Operation) -> FeatureLevel {
-    match operation {
-        Operation::Create {
-            id: _,
-            kind,
-            edits,
-            verifier: _,
-            members,
-        } => of_kind(*kind)
-            .max(of_edits(edits))
-            .max(of_members(!members.is_empty())),
-        Operation::Change {
-            target: _,
-            expected_version: _,
-            edits,
-            verifier,
-            members,
-        } => {
-            let with_group = members.is_some() && operation.as_members_only().is_none();
-            of_edits(edits)
-                .max(of_verifier(verifier))
-                .max(of_members(with_group))
-        }
-        Operation::Delete {
-            target: _,
-            expected_version: _,
-        } => FeatureLevel::BASE,
-        Operation::Restore { target: _ }
-        | Operation::Purge { target: _ }
-        | Operation::FreeName { name: _ } => FeatureLevel::TOMBSTONES,
-        Operation::Revert { revision: _ } => FeatureLevel::REVERTS,
-        Operation::Configure(changes) => {
-            let levels = changes.iter().map(|change| change.setting().level());
-            levels.max().unwrap_or(FeatureLevel::SETTINGS)
-        }
-        Operation::Lock {
-            account: _,
-            until: _,
-        } => FeatureLevel::LOCKS,
-        Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
-        Operation::Revoke(_) => FeatureLevel::REVOCATIONS,
-        // Every server can decode the command that raises the feature level. A server that does not support the new
-        // level stops.
-        Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
-        Operation::CreateToken { account: _, token } => match token.purpose {
-            TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::PasswordLink => {
-                FeatureLevel::TOKENS
-            }
-            TokenPurpose::ClientSecret | TokenPurpose::Grant | TokenPurpose::DeviceLogin => {
-                FeatureLevel::SSO
-            }
-            TokenPurpose::SecondFactor(_) | TokenPurpose::RememberedDevice => {
-                FeatureLevel::SECOND_FACTORS
-            }
-        },
-        Operation::LogIn(_)
-        | Operation::CountWrongCode { factor: _ }
-        | Operation::AddFactors(_)
-        | Operation::RemoveFactors {
-            account: _,
-            factor: _,
-        } => FeatureLevel::SECOND_FACTORS,
-        Operation::ReplaceRefreshToken {
-            grant: _,
-            presented: _,
-            next: _,
-        }
-        | Operation::ForgetLogoutNotices(_) => FeatureLevel::SSO,
-        Operation::ConfigureSso(sso) => {
-            let algorithms = sso.keys.iter().map(|key| key.algorithm.as_str());
-            let levels = algorithms.map(FeatureLevel::of_signing_algorithm);
-            let keeps_secrets = !sso.earlier_secrets.is_empty();
-            let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
-            levels.max().unwrap_or(FeatureLevel::SSO)
-        }
-        Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {
-            FeatureLevel::TOKENS
-        }
     }
 }
 

@@ -7,7 +7,7 @@ use std::fmt;
 use crate::change_record::{GroupMemberChange, GroupWithChangedMembers};
 use crate::command::ObjectSelector;
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecutionError, find};
+use crate::execute::{OperationExecutionError, find, reject};
 use crate::id::ObjectId;
 use crate::model::{ChangeMetadata, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
@@ -135,11 +135,11 @@ pub(crate) fn change_members<V: DirectoryStateReader>(
     remove: &[ObjectSelector],
 ) -> Result<GroupMemberChanges, OperationExecutionError<V::Error>> {
     if group.kind != ObjectKind::Group && !(add.is_empty() && remove.is_empty()) {
-        return Err(OperationExecutionError::Rejected(Rejection::WrongKind {
+        return reject(Rejection::WrongKind {
             id: group.id,
             expected: ObjectKind::Group,
             actual: group.kind,
-        }));
+        });
     }
     let mut asked = BTreeMap::new();
     for (selectors, added) in [(add, true), (remove, false)] {
@@ -343,10 +343,7 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
         };
         if membership.kind == ObjectKind::Group {
             if outer.contains(&member) {
-                return Err(OperationExecutionError::Rejected(Rejection::GroupCycle {
-                    group,
-                    member,
-                }));
+                return reject(Rejection::GroupCycle { group, member });
             }
             check_limit(
                 DirectoryLimit::GroupDepth,
@@ -421,9 +418,7 @@ pub(crate) fn check_limit<E>(
 ) -> Result<(), OperationExecutionError<E>> {
     match count <= limit.max() {
         true => Ok(()),
-        false => Err(OperationExecutionError::Rejected(
-            Rejection::LimitExceeded { limit },
-        )),
+        false => reject(Rejection::LimitExceeded { limit }),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::event::StateChangeEvent;
-use crate::execute::OperationExecutionError;
+use crate::execute::{OperationExecutionError, reject};
 use crate::members::DirectoryLimit;
 use crate::object::{DirectoryObject, UniqueValueKey};
 use crate::planted::{PlantedBug, is_planted};
@@ -42,9 +42,7 @@ pub(crate) fn next_number<V: DirectoryStateReader>(
     let limit = DirectoryLimit::Numbers;
     match usize::try_from(next) {
         Ok(number) if number <= limit.max() => Ok(Some(AttributeValue::Number(next))),
-        Ok(_) | Err(_) => Err(OperationExecutionError::Rejected(
-            Rejection::LimitExceeded { limit },
-        )),
+        Ok(_) | Err(_) => reject(Rejection::LimitExceeded { limit }),
     }
 }
 

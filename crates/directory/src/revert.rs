@@ -4,20 +4,20 @@
 use std::fmt;
 
 use crate::change_record::{GroupMemberChange, ObjectChangeRecord, PasswordChangeInHistory};
-use crate::command::{GroupMemberEdits, ObjectSelector, Principal};
-use crate::deleted::restore;
+use crate::command::{GroupMemberEdits, ObjectSelector};
 use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::event::ObjectChangeKind;
 use crate::execute::{
-    OperationExecutionError, OperationExecutionResult, RequestedObjectChanges, change, delete,
+    OperationExecution, OperationExecutionError, OperationExecutionResult, RequestedObjectChanges,
+    RuleResult, change, reject,
 };
 use crate::id::ObjectId;
 use crate::members::GroupMembership;
-use crate::model::{ChangeMetadata, Revision};
+use crate::model::Revision;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, PasswordChangeToAuthorize, check_rights};
+use crate::rights::{AuthorizationAction, PasswordChangeToAuthorize};
 use crate::schema::{AttributeNumber, SECOND_FACTORS};
 use crate::view::DirectoryStateReader;
 
@@ -55,79 +55,73 @@ impl fmt::Display for IrreversibleChangeReason {
     }
 }
 
-/// Reverts the change with the revision `of`.
-pub(crate) fn revert<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    of: Revision,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let may = |action: AuthorizationAction<'_>| check_rights(view, stamp.time, principal, action);
-    let record = match view.recorded(of)? {
-        Some(HistoryRecord::Object(record)) => record,
-        Some(HistoryRecord::Directory(_)) => {
-            may(AuthorizationAction::Operate)?;
-            return Err(irreversible(of, IrreversibleChangeReason::Directory));
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Reverts the change with the revision `of`.
+    pub(crate) fn revert(self, of: Revision) -> RuleResult<V> {
+        let view = self.view;
+        let record = match view.recorded(of)? {
+            Some(HistoryRecord::Object(record)) => record,
+            Some(HistoryRecord::Directory(_)) => {
+                self.check_rights(AuthorizationAction::Operate)?;
+                return Err(irreversible(of, IrreversibleChangeReason::Directory));
+            }
+            None => {
+                return reject(Rejection::NoChange { revision: of });
+            }
+        };
+        if record.done == ObjectChangeKind::Deleted
+            && let Some(tombstone) = view.tombstone(&record.id)?
+            && tombstone.revision == of
+        {
+            self.check_rights(AuthorizationAction::Restore(&tombstone.object))?;
+            return Ok(reverting(of, self.restore(tombstone)?));
         }
-        None => {
-            return Err(OperationExecutionError::Rejected(Rejection::NoChange {
-                revision: of,
-            }));
-        }
-    };
-    if record.done == ObjectChangeKind::Deleted
-        && let Some(tombstone) = view.tombstone(&record.id)?
-        && tombstone.revision == of
-    {
-        may(AuthorizationAction::Restore(&tombstone.object))?;
-        return Ok(reverting(of, restore(view, revision, stamp, tombstone)?));
+        let Some(object) = view.object(&record.id)? else {
+            // Without the right to read the history, a client must not learn what happened to a deleted object.
+            self.check_rights(AuthorizationAction::ReadHistory(None))?;
+            return Err(irreversible_or_gone(view, of, &record)?);
+        };
+        let executed = match record.done {
+            ObjectChangeKind::Created | ObjectChangeKind::Restored => {
+                self.check_rights(AuthorizationAction::Delete(&object))?;
+                check_untouched(view, of, &object)?;
+                self.delete(object)?
+            }
+            ObjectChangeKind::Changed => {
+                let mut edits = edits_back(&record);
+                // A change of second factors is refused below, with a better reason than its read-only attribute.
+                edits.retain(|edit| edit.attribute != SECOND_FACTORS);
+                let members = (!record.members.is_empty()).then(|| opposite(&record.members));
+                if members.is_none() || !edits.is_empty() {
+                    self.check_rights(AuthorizationAction::Change(
+                        &object,
+                        &edits,
+                        PasswordChangeToAuthorize::Keep,
+                    ))?;
+                    check_reversible(of, &record)?;
+                    check_attributes(view, of, &object, &record)?;
+                }
+                if members.is_some() {
+                    self.check_rights(AuthorizationAction::ChangeMembers(&object))?;
+                    check_members(view, of, &object, &record.members)?;
+                }
+                let changes = RequestedObjectChanges {
+                    members: members.as_ref(),
+                    ..RequestedObjectChanges::of_attributes(&edits)
+                };
+                change(view, self.revision, self.stamp, object, &changes)?
+            }
+            ObjectChangeKind::Deleted => {
+                self.check_rights(AuthorizationAction::Delete(&object))?;
+                let later = Some(object.version);
+                return Err(since(of, object.id, object.kind, None, later));
+            }
+            ObjectChangeKind::Purged => {
+                return Err(irreversible(of, IrreversibleChangeReason::Erased));
+            }
+        };
+        Ok(reverting(of, executed))
     }
-    let Some(object) = view.object(&record.id)? else {
-        // Without the right to read the history, a client must not learn what happened to a deleted object.
-        may(AuthorizationAction::ReadHistory(None))?;
-        return Err(irreversible_or_gone(view, of, &record)?);
-    };
-    let executed = match record.done {
-        ObjectChangeKind::Created | ObjectChangeKind::Restored => {
-            may(AuthorizationAction::Delete(&object))?;
-            check_untouched(view, of, &object)?;
-            delete(view, revision, &stamp, object)?
-        }
-        ObjectChangeKind::Changed => {
-            let mut edits = edits_back(&record);
-            // A change of second factors is refused below, with a better reason than its read-only attribute.
-            edits.retain(|edit| edit.attribute != SECOND_FACTORS);
-            let members = (!record.members.is_empty()).then(|| opposite(&record.members));
-            if members.is_none() || !edits.is_empty() {
-                may(AuthorizationAction::Change(
-                    &object,
-                    &edits,
-                    PasswordChangeToAuthorize::Keep,
-                ))?;
-                check_reversible(of, &record)?;
-                check_attributes(view, of, &object, &record)?;
-            }
-            if members.is_some() {
-                may(AuthorizationAction::ChangeMembers(&object))?;
-                check_members(view, of, &object, &record.members)?;
-            }
-            let changes = RequestedObjectChanges {
-                members: members.as_ref(),
-                ..RequestedObjectChanges::of_attributes(&edits)
-            };
-            change(view, revision, stamp, object, &changes)?
-        }
-        ObjectChangeKind::Deleted => {
-            may(AuthorizationAction::Delete(&object))?;
-            let later = Some(object.version);
-            return Err(since(of, object.id, object.kind, None, later));
-        }
-        ObjectChangeKind::Purged => {
-            return Err(irreversible(of, IrreversibleChangeReason::Erased));
-        }
-    };
-    Ok(reverting(of, executed))
 }
 
 fn reverting(of: Revision, mut executed: OperationExecutionResult) -> OperationExecutionResult {

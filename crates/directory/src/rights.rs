@@ -46,7 +46,7 @@ use std::fmt;
 
 use crate::command::{PasswordHashChange, Principal};
 use crate::edit::AttributeValuesEdit;
-use crate::execute::OperationExecutionError;
+use crate::execute::{OperationExecutionError, reject};
 use crate::factor::has_second_factor;
 use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, all_groups_of};
@@ -379,9 +379,9 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
                 TokenPurpose::Session
                 | TokenPurpose::Grant
                 | TokenPurpose::SecondFactor(_)
-                | TokenPurpose::RememberedDevice => Err(OperationExecutionError::Rejected(
-                    Rejection::PasswordNeeded { account: target.id },
-                )),
+                | TokenPurpose::RememberedDevice => {
+                    reject(Rejection::PasswordNeeded { account: target.id })
+                }
                 TokenPurpose::Program if level(target)? >= least => Ok(()),
                 TokenPurpose::Program => Err(refused(objects, &asking, target, role)?),
             }
@@ -461,7 +461,7 @@ impl ClientWithRoles {
             object.kind.is_account() && has_password(object) && object.may_log_in(now)
         };
         if !object.as_ref().is_some_and(is_as_checked) {
-            return Err(OperationExecutionError::Rejected(ended));
+            return reject(ended);
         }
         let roles = roles_of(objects, &account)?;
         Ok(match roles.contains(&Role::Operator) {
@@ -580,12 +580,10 @@ fn check_edits<E>(
                 (ObjectAccessLevel::Operator, Role::Operator)
             }
             Some(AttributeWriteAccessLevel::Server) => {
-                return Err(OperationExecutionError::Rejected(
-                    Rejection::SchemaViolation {
-                        attribute: schema.name(edit.attribute),
-                        violation: SchemaViolation::ReadOnly,
-                    },
-                ));
+                return reject(Rejection::SchemaViolation {
+                    attribute: schema.name(edit.attribute),
+                    violation: SchemaViolation::ReadOnly,
+                });
             }
         };
         if level < least {

@@ -5,15 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::Principal;
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecutionError, OperationExecutionResult};
+use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, reject};
 use crate::id::ObjectId;
-use crate::model::{ChangeMetadata, Revision, Time};
+use crate::model::{Revision, Time};
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation};
 use crate::recorded::DirectoryWideChange;
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, check_rights, is_member_of_any};
+use crate::rights::{AuthorizationAction, is_member_of_any};
 use crate::schema::{LOGOUT_NOTICE_ADDRESS, OPENS_APP, REDIRECT_URI};
 use crate::token::{AccountToken, TokenId, TokenPurpose};
 use crate::value::AttributeValue;
@@ -190,40 +189,43 @@ impl SsoConfiguration {
     }
 }
 
-/// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed since it was read.
-pub(crate) fn configure_sso<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    new: &SsoConfiguration,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let stored = view.sso_configuration()?;
-    // Servers rotate the signing keys by themselves. All other changes need an operator.
-    let only_rotates = stored.as_ref().is_some_and(|it| {
-        (&it.issuer, &it.secret, &it.appearance) == (&new.issuer, &new.secret, &new.appearance)
-            && it.earlier_secrets == new.earlier_secrets
-    });
-    if !only_rotates {
-        check_rights(view, stamp.time, principal, AuthorizationAction::Operate)?;
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed since it was read.
+    pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
+        let stored = self.view.sso_configuration()?;
+        // Servers rotate the signing keys by themselves. All other changes need an operator.
+        let only_rotates = stored.as_ref().is_some_and(|it| {
+            (&it.issuer, &it.secret, &it.appearance) == (&new.issuer, &new.secret, &new.appearance)
+                && it.earlier_secrets == new.earlier_secrets
+        });
+        if !only_rotates {
+            self.check_rights(AuthorizationAction::Operate)?;
+        }
+        let version = stored.map_or(Revision(0), |it| it.version);
+        if version != new.version || !new.is_within_limits() {
+            return Ok(self.directory_result(None, Vec::new()));
+        }
+        let change = DirectoryWideChange::SsoConfigured {
+            issuer: new.issuer.clone(),
+            keys: new.keys.len(),
+        };
+        let stored = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
+            version: self.revision,
+            ..new.clone()
+        }));
+        Ok(self.directory_result(Some(change), vec![stored]))
     }
-    let version = stored.map_or(Revision(0), |it| it.version);
-    if version != new.version || !new.is_within_limits() {
-        return Ok(OperationExecutionResult::directory(stamp, None, Vec::new()));
+
+    /// Removes logout notices that were delivered to their apps or cannot be delivered.
+    pub(crate) fn forget_logout_notices(self, notices: &[(TokenId, ObjectId)]) -> RuleResult<V> {
+        let mut events = Vec::new();
+        for (session, app) in notices.iter().copied().collect::<BTreeSet<_>>() {
+            if self.view.has_logout_notice(&session, &app)? {
+                events.push(StateChangeEvent::LogoutNoticeRemoved { session, app });
+            }
+        }
+        Ok(self.directory_result(None, events))
     }
-    let change = DirectoryWideChange::SsoConfigured {
-        issuer: new.issuer.clone(),
-        keys: new.keys.len(),
-    };
-    let stored = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
-        version: revision,
-        ..new.clone()
-    }));
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        Some(change),
-        vec![stored],
-    ))
 }
 
 /// The logout notices to send to apps when tokens of an account end: one for each app and session
@@ -266,21 +268,6 @@ pub(crate) fn logout_notices<V: DirectoryStateReader>(
     Ok(notices)
 }
 
-/// Removes logout notices that were delivered to their apps or cannot be delivered.
-pub(crate) fn forget_logout_notices<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    notices: &[(TokenId, ObjectId)],
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let mut events = Vec::new();
-    for (session, app) in notices.iter().copied().collect::<BTreeSet<_>>() {
-        if view.has_logout_notice(&session, &app)? {
-            events.push(StateChangeEvent::LogoutNoticeRemoved { session, app });
-        }
-    }
-    Ok(OperationExecutionResult::directory(stamp, None, events))
-}
-
 /// Whether an object is an app: a service account that can log people in.
 pub fn is_app(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
@@ -300,12 +287,10 @@ pub(crate) fn check_apps_of_deleted<V: DirectoryStateReader>(
         };
         let is_app = object.is_some_and(|it| is_app(&it));
         if is_app && view.indexed(&AttributeSearchIndexKey::of(OPENS_APP, app))? == [deleted.id] {
-            return Err(OperationExecutionError::Rejected(
-                Rejection::SchemaViolation {
-                    attribute: view.schema().name(OPENS_APP),
-                    violation: SchemaViolation::OnlyGroupOfApp,
-                },
-            ));
+            return reject(Rejection::SchemaViolation {
+                attribute: view.schema().name(OPENS_APP),
+                violation: SchemaViolation::OnlyGroupOfApp,
+            });
         }
     }
     Ok(())

@@ -19,8 +19,8 @@ use crate::syntax::{AttributeSyntax, InvalidAttributeValue};
 
 pub use rules::is_grant_valid;
 pub(crate) use rules::{
-    check_new_grant, continues_session, create_token, end_sessions, end_tokens, find_tokens,
-    is_own_grant, new_token_events, replace_refresh_token, revoke_tokens, store_token_use,
+    check_new_grant, continues_session, end_sessions, end_tokens, find_tokens, is_own_grant,
+    new_token_events,
 };
 pub use text::{PresentedToken, TokenSecret};
 

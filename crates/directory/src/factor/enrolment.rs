@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use super::{LoginMethod, NewSecondFactor, SecondFactorKind, has_second_factor};
 use crate::change_record::ObjectChangeRecord;
 use crate::command::{ObjectSelector, Principal};
-use crate::event::{ObjectChangeKind, StateChangeEvent};
-use crate::execute::{OperationExecutionError, OperationExecutionResult, find};
+use crate::event::StateChangeEvent;
+use crate::execute::{
+    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
+};
 use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, check_limit, set_version};
 use crate::model::{ChangeMetadata, Revision, Time};
@@ -39,79 +41,115 @@ pub fn check_factor_change(
     }
 }
 
-/// Adds second factors to the account whose session is `principal`. An authenticator app replaces the earlier one, and
-/// recovery codes replace the earlier ones.
-pub(crate) fn add_factors<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    factors: &[NewSecondFactor],
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let Principal::Token {
-        id: session,
-        account,
-    } = principal
-    else {
-        let needed = None;
-        return Err(OperationExecutionError::Rejected(Rejection::OutOfScope {
-            needed,
-        }));
-    };
-    let account = find(view, &ObjectSelector::AccountId(*account))?;
-    check_own_change(view, stamp.time, principal, &account)?;
-    let tokens = view.tokens_of(&account.id)?;
-    let is_known = |new: &NewSecondFactor| tokens.iter().any(|it| it.digest == new.digest);
-    let first = factors.iter().find(|it| is_lasting(it.kind));
-    // A form that is sent twice adds nothing, and recovery codes alone are no second factor.
-    if factors.iter().any(is_known) || first.is_none() && !has_second_factor(&account) {
-        return Ok(OperationExecutionResult::unchanged(account));
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Adds second factors to the account of the client's session. An authenticator app replaces the earlier one,
+    /// and recovery codes replace the earlier ones.
+    pub(crate) fn add_factors(self, factors: &[NewSecondFactor]) -> RuleResult<V> {
+        let view = self.view;
+        let Principal::Token {
+            id: session,
+            account,
+        } = self.principal
+        else {
+            return reject(Rejection::OutOfScope { needed: None });
+        };
+        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        check_own_change(view, self.stamp.time, self.principal, &account)?;
+        let tokens = view.tokens_of(&account.id)?;
+        let is_known = |new: &NewSecondFactor| tokens.iter().any(|it| it.digest == new.digest);
+        let first = factors.iter().find(|it| is_lasting(it.kind));
+        // A form that is sent twice adds nothing, and recovery codes alone are no second factor.
+        if factors.iter().any(is_known) || first.is_none() && !has_second_factor(&account) {
+            return Ok(OperationExecutionResult::unchanged(account));
+        }
+        let is_replaced =
+            |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
+        let replaced = |token: &AccountToken| token.second_factor().is_some_and(is_replaced);
+        let is_first = !has_second_factor(&account);
+        let replaces_app = tokens
+            .iter()
+            .any(|it| replaced(it) && it.second_factor().is_some_and(is_lasting));
+        let mut events = match is_first || replaces_app {
+            true => end_other_logins(view, self.stamp.time, &account.id, Some(*session))?,
+            false => Vec::new(),
+        };
+        // The session in which the first factor is added has just proved that factor.
+        let own = tokens.iter().find(|it| it.id == *session);
+        if let Some((own, first)) = own.zip(first).filter(|_| is_first) {
+            events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
+                login: LoginMethod::PasswordAnd(first.kind),
+                ..own.clone()
+            })));
+        }
+        let added = factors.iter().map(|new| AccountToken {
+            id: new.id,
+            account: account.id,
+            purpose: TokenPurpose::SecondFactor(new.kind),
+            scope: TokenScope::Read,
+            label: new.label.clone(),
+            digest: new.digest,
+            created: self.stamp.clone(),
+            expires: None,
+            used: None,
+            idle_max_ms: None,
+            grant: None,
+            login: LoginMethod::Password,
+            credential: Some(new.credential.clone()),
+        });
+        let added: Vec<_> = added.collect();
+        let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
+        let passkeys = kept.iter().chain(&added);
+        let passkeys = passkeys.filter(|it| it.second_factor() == Some(SecondFactorKind::Passkey));
+        check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
+        let change = SecondFactorChanges {
+            added,
+            removed,
+            kept,
+        };
+        Ok(change.result(self.revision, self.stamp, account, events))
     }
-    let is_replaced =
-        |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
-    let replaced = |token: &AccountToken| token.second_factor().is_some_and(is_replaced);
-    let is_first = !has_second_factor(&account);
-    let replaces_app = tokens
-        .iter()
-        .any(|it| replaced(it) && it.second_factor().is_some_and(is_lasting));
-    let mut events = match is_first || replaces_app {
-        true => end_other_logins(view, stamp.time, &account.id, Some(*session))?,
-        false => Vec::new(),
-    };
-    // The session in which the first factor is added has just proved that factor.
-    let own = tokens.iter().find(|it| it.id == *session);
-    if let Some((own, first)) = own.zip(first).filter(|_| is_first) {
-        events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
-            login: LoginMethod::PasswordAnd(first.kind),
-            ..own.clone()
-        })));
+
+    /// Removes one second factor of an account, or resets all of them, and ends the account's other logins. Recovery
+    /// codes end with the last other factor.
+    pub(crate) fn remove_factors(
+        self,
+        account: &ObjectSelector,
+        only: Option<TokenId>,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let account = find(view, account)?;
+        match self.principal.account() == Some(account.id) {
+            true => check_own_change(view, self.stamp.time, self.principal, &account)?,
+            false => {
+                let action = AuthorizationAction::ChangeFactors(&account);
+                self.check_rights(action)?;
+            }
+        }
+        let mut factors = view.tokens_of(&account.id)?;
+        factors.retain(|token| token.second_factor().is_some());
+        let is_selected = |token: &AccountToken| only.is_none_or(|id| id == token.id);
+        let (mut removed, mut kept): (Vec<_>, Vec<_>) = factors.into_iter().partition(is_selected);
+        if removed.is_empty() {
+            return match only {
+                Some(token) => reject(Rejection::TokenNotFound { token }),
+                None => Ok(OperationExecutionResult::unchanged(account)),
+            };
+        }
+        if lasting_kinds(&kept).is_empty() {
+            removed.append(&mut kept);
+        }
+        let kept_session = match self.principal {
+            Principal::Token { id, .. } => only.and(Some(*id)),
+            Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+        };
+        let events = end_other_logins(view, self.stamp.time, &account.id, kept_session)?;
+        let change = SecondFactorChanges {
+            added: Vec::new(),
+            removed,
+            kept,
+        };
+        Ok(change.result(self.revision, self.stamp, account, events))
     }
-    let added = factors.iter().map(|new| AccountToken {
-        id: new.id,
-        account: account.id,
-        purpose: TokenPurpose::SecondFactor(new.kind),
-        scope: TokenScope::Read,
-        label: new.label.clone(),
-        digest: new.digest,
-        created: stamp.clone(),
-        expires: None,
-        used: None,
-        idle_max_ms: None,
-        grant: None,
-        login: LoginMethod::Password,
-        credential: Some(new.credential.clone()),
-    });
-    let added: Vec<_> = added.collect();
-    let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
-    let passkeys = kept.iter().chain(&added);
-    let passkeys = passkeys.filter(|it| it.second_factor() == Some(SecondFactorKind::Passkey));
-    check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
-    let change = SecondFactorChanges {
-        added,
-        removed,
-        kept,
-    };
-    Ok(change.result(revision, stamp, account, events))
 }
 
 /// Ends the remembered devices of an account, and its sessions and logins to apps except those of the session `kept`.
@@ -127,52 +165,6 @@ fn end_other_logins<V: DirectoryStateReader>(
         None if token.purpose == TokenPurpose::Session => Some(token.id) != kept,
         None => token.purpose == TokenPurpose::RememberedDevice,
     })
-}
-
-/// Removes one second factor of an account, or resets all of them, and ends the account's other logins. Recovery codes
-/// end with the last other factor.
-pub(crate) fn remove_factors<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    account: &ObjectSelector,
-    only: Option<TokenId>,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let account = find(view, account)?;
-    match principal.account() == Some(account.id) {
-        true => check_own_change(view, stamp.time, principal, &account)?,
-        false => {
-            let action = AuthorizationAction::ChangeFactors(&account);
-            check_rights(view, stamp.time, principal, action)?;
-        }
-    }
-    let mut factors = view.tokens_of(&account.id)?;
-    factors.retain(|token| token.second_factor().is_some());
-    let is_selected = |token: &AccountToken| only.is_none_or(|id| id == token.id);
-    let (mut removed, mut kept): (Vec<_>, Vec<_>) = factors.into_iter().partition(is_selected);
-    if removed.is_empty() {
-        return match only {
-            Some(token) => Err(OperationExecutionError::Rejected(
-                Rejection::TokenNotFound { token },
-            )),
-            None => Ok(OperationExecutionResult::unchanged(account)),
-        };
-    }
-    if lasting_kinds(&kept).is_empty() {
-        removed.append(&mut kept);
-    }
-    let kept_session = match principal {
-        Principal::Token { id, .. } => only.and(Some(*id)),
-        Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
-    };
-    let events = end_other_logins(view, stamp.time, &account.id, kept_session)?;
-    let change = SecondFactorChanges {
-        added: Vec::new(),
-        removed,
-        kept,
-    };
-    Ok(change.result(revision, stamp, account, events))
 }
 
 /// Checks that a person changes their own second factors in a browser, shortly after a login.
@@ -248,7 +240,7 @@ impl SecondFactorChanges {
         events.extend(removed.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
         let added = self.added.into_iter().map(Box::new);
         events.extend(added.map(StateChangeEvent::TokenStored));
-        OperationExecutionResult::object(ObjectChangeKind::Changed, account, record, events)
+        OperationExecutionResult::object(account, record, events)
     }
 }
 

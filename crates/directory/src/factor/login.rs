@@ -3,11 +3,11 @@
 use super::{LoginMethod, SecondFactorCredential, SecondFactorKind, SecondFactorLogin};
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecutionError, OperationExecutionResult, find};
-use crate::model::{ChangeMetadata, Revision, Time};
+use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, find, reject};
+use crate::model::{Revision, Time};
 use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, check_rights};
+use crate::rights::AuthorizationAction;
 use crate::settings::DirectorySetting;
 use crate::token::{AccountToken, TokenId, TokenPurpose, new_token_events};
 use crate::view::DirectoryStateReader;
@@ -15,51 +15,76 @@ use crate::view::DirectoryStateReader;
 /// Longest lock of one-time codes, in ms: ten days.
 const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
-/// Begins a session, unless the code or signature of the login was used before. `principal` has the verified password,
-/// or names the passkey if the person used nothing else.
-pub(crate) fn log_in<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    principal: &Principal,
-    login: &SecondFactorLogin,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let (now, id) = (stamp.time, login.proof.token);
-    let account = find(view, &ObjectSelector::AccountId(login.account))?;
-    let factor = view.token(&id)?;
-    let factor = factor.filter(|it| it.account == account.id && !it.is_expired(now));
-    let factor = factor.ok_or_else(|| refused(id))?;
-    let by_passkey = Principal::Token {
-        id,
-        account: account.id,
-    };
-    let method = match (factor.purpose, *principal == by_passkey) {
-        (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
-            if account.may_log_in(now) =>
-        {
-            LoginMethod::Passkey
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
+    /// password, or names the passkey if the person used nothing else.
+    pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
+        let view = self.view;
+        let (now, id) = (self.stamp.time, login.proof.token);
+        let account = find(view, &ObjectSelector::AccountId(login.account))?;
+        let factor = view.token(&id)?;
+        let factor = factor.filter(|it| it.account == account.id && !it.is_expired(now));
+        let factor = factor.ok_or_else(|| refused(id))?;
+        let by_passkey = Principal::Token {
+            id,
+            account: account.id,
+        };
+        let method = match (factor.purpose, *self.principal == by_passkey) {
+            (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
+                if account.may_log_in(now) =>
+            {
+                LoginMethod::Passkey
+            }
+            (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
+            (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
+            _ => return Err(refused(id)),
+        };
+        if method != LoginMethod::Passkey {
+            let action = AuthorizationAction::CreateToken(&account, TokenPurpose::Session);
+            self.check_rights(action)?;
         }
-        (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
-        (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
-        _ => return Err(refused(id)),
-    };
-    if method != LoginMethod::Passkey {
-        let action = AuthorizationAction::CreateToken(&account, TokenPurpose::Session);
-        check_rights(view, now, principal, action)?;
-    }
-    let mut events = vec![use_factor(revision, now, factor, login)?];
-    // A remembered device cannot extend its own time.
-    let device = login.device.as_ref().filter(|_| method.used_factor());
-    let device = device.map(|device| (device, LoginMethod::Password));
-    for (new, method) in [(&login.session, method)].into_iter().chain(device) {
-        // The events for the session and for the device both remove the account's expired tokens.
-        for event in new_token_events(view, &stamp, &account, new, method)? {
-            if !events.contains(&event) {
-                events.push(event);
+        let mut events = vec![use_factor(self.revision, now, factor, login)?];
+        // A remembered device cannot extend its own time.
+        let device = login.device.as_ref().filter(|_| method.used_factor());
+        let device = device.map(|device| (device, LoginMethod::Password));
+        for (new, method) in [(&login.session, method)].into_iter().chain(device) {
+            // The events for the session and for the device both remove the account's expired tokens.
+            for event in new_token_events(view, &self.stamp, &account, new, method)? {
+                if !events.contains(&event) {
+                    events.push(event);
+                }
             }
         }
+        Ok(self.directory_result(None, events))
     }
-    Ok(OperationExecutionResult::directory(stamp, None, events))
+
+    /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked twice as long as
+    /// before.
+    pub(crate) fn count_wrong_code(self, id: &TokenId) -> RuleResult<V> {
+        let view = self.view;
+        let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
+        let factor = view.token(id)?.filter(|it| it.purpose == totp);
+        let mut factor = factor.ok_or_else(|| refused(*id))?;
+        let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
+        check_unlocked(credential, self.stamp.time)?;
+        credential.wrong_codes = credential.wrong_codes.saturating_add(1);
+        // Six digits are too easy to guess without a limit, so codes have one even if passwords have none.
+        let tries = match view.setting(DirectorySetting::LockoutFailures)? {
+            0 => DirectorySetting::LockoutFailures.default_value(),
+            tries => tries,
+        };
+        let wrong = u64::from(credential.wrong_codes);
+        if wrong.is_multiple_of(tries) {
+            let doublings = u32::try_from(wrong / tries - 1).unwrap_or(u32::MAX);
+            let first_ms = view.setting(DirectorySetting::Lockout)?;
+            let lock_ms = first_ms
+                .saturating_mul(2_u64.saturating_pow(doublings))
+                .min(LOCK_MAX_MS);
+            credential.locked_until = Some(self.stamp.time.after(lock_ms));
+        }
+        let stored = StateChangeEvent::TokenStored(Box::new(factor));
+        Ok(self.directory_result(None, vec![stored]))
+    }
 }
 
 /// Returns the event that records the use of a factor, so that the same code or signature is refused from now on.
@@ -103,48 +128,12 @@ fn use_factor<E>(
     Ok(StateChangeEvent::TokenStored(Box::new(factor)))
 }
 
-/// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked twice as long as before.
-pub(crate) fn count_wrong_code<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    id: &TokenId,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
-    let factor = view.token(id)?.filter(|it| it.purpose == totp);
-    let mut factor = factor.ok_or_else(|| refused(*id))?;
-    let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
-    check_unlocked(credential, stamp.time)?;
-    credential.wrong_codes = credential.wrong_codes.saturating_add(1);
-    // Six digits are too easy to guess without a limit, so codes have one even if passwords have none.
-    let tries = match view.setting(DirectorySetting::LockoutFailures)? {
-        0 => DirectorySetting::LockoutFailures.default_value(),
-        tries => tries,
-    };
-    let wrong = u64::from(credential.wrong_codes);
-    if wrong.is_multiple_of(tries) {
-        let doublings = u32::try_from(wrong / tries - 1).unwrap_or(u32::MAX);
-        let first_ms = view.setting(DirectorySetting::Lockout)?;
-        let lock_ms = first_ms
-            .saturating_mul(2_u64.saturating_pow(doublings))
-            .min(LOCK_MAX_MS);
-        credential.locked_until = Some(stamp.time.after(lock_ms));
-    }
-    let stored = StateChangeEvent::TokenStored(Box::new(factor));
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        None,
-        vec![stored],
-    ))
-}
-
 fn check_unlocked<E>(
     credential: &SecondFactorCredential,
     now: Time,
 ) -> Result<(), OperationExecutionError<E>> {
     match credential.active_lock(now) {
-        Some(until) => Err(OperationExecutionError::Rejected(Rejection::CodesLocked {
-            until,
-        })),
+        Some(until) => reject(Rejection::CodesLocked { until }),
         None => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
 
 use super::{AuthorizationAction, PasswordChangeToAuthorize, Role, roles_of};
-use crate::execute::OperationExecutionError;
+use crate::execute::{OperationExecutionError, reject};
 use crate::factor::LoginRequirement;
 use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, Time};
@@ -34,11 +34,7 @@ pub(super) fn check_token<O: DirectoryObjectReader>(
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::SecondFactor(_)
-        | TokenPurpose::RememberedDevice => {
-            Err(OperationExecutionError::Rejected(Rejection::OutOfScope {
-                needed: None,
-            }))
-        }
+        | TokenPurpose::RememberedDevice => reject(Rejection::OutOfScope { needed: None }),
     }
 }
 
@@ -59,9 +55,7 @@ fn check_session<O: DirectoryObjectReader>(
         || !LoginRequirement::SecondFactor.applies_to(objects, &account)?;
     match is_allowed {
         true => Ok(()),
-        false => Err(OperationExecutionError::Rejected(
-            Rejection::SecondFactorNeeded { account },
-        )),
+        false => reject(Rejection::SecondFactorNeeded { account }),
     }
 }
 
@@ -74,15 +68,11 @@ fn check_link<O: DirectoryObjectReader>(
 ) -> Result<(), OperationExecutionError<O::Error>> {
     let sets = matches!(action, AuthorizationAction::Change(target, _, PasswordChangeToAuthorize::Set) if target.id == token.account);
     if !sets {
-        return Err(OperationExecutionError::Rejected(Rejection::OutOfScope {
-            needed: None,
-        }));
+        return reject(Rejection::OutOfScope { needed: None });
     }
     match has_entitled_maker(objects, token)? {
         true => Ok(()),
-        false => Err(OperationExecutionError::Rejected(Rejection::TokenEnded {
-            token: token.id,
-        })),
+        false => reject(Rejection::TokenEnded { token: token.id }),
     }
 }
 
@@ -141,8 +131,6 @@ fn check_scope<E>(
     };
     match needed {
         Some(needed) if token.scope >= needed => Ok(()),
-        needed => Err(OperationExecutionError::Rejected(Rejection::OutOfScope {
-            needed,
-        })),
+        needed => reject(Rejection::OutOfScope { needed }),
     }
 }

@@ -2,13 +2,15 @@
 
 use crate::change_record::ObjectChangeRecord;
 use crate::command::{ObjectSelector, Principal, TokenSelector};
-use crate::event::{ObjectChangeKind, StateChangeEvent};
-use crate::execute::{OperationExecutionError, OperationExecutionResult, find};
+use crate::event::StateChangeEvent;
+use crate::execute::{
+    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
+};
 use crate::factor::{LoginMethod, LoginRequirement, has_second_factor};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{DirectoryLimit, check_limit, set_version};
-use crate::model::{ChangeAuthor, ChangeMetadata, Revision, Time};
+use crate::model::{ChangeAuthor, ChangeMetadata, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
@@ -24,37 +26,112 @@ use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 /// Without it, these clients could fill the mailbox.
 const MAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
 
-/// Creates a token for an account and removes the account's expired tokens.
-pub(crate) fn create_token<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    account: DirectoryObject,
-    new: &NewTokenSpec,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    check_kind(&account)?;
-    if new.purpose == TokenPurpose::Session && has_second_factor(&account) {
-        return Err(second_factor_needed(account.id));
-    }
-    let session = match &new.grant {
-        Some(grant) => view.token(&grant.session)?,
-        None => None,
-    };
-    let login = session.map(|session| session.login).unwrap_or_default();
-    let events = new_token_events(view, &stamp, &account, new, login)?;
-    let created = events.iter().filter_map(|event| {
-        let StateChangeEvent::TokenStored(token) = event else {
-            return None;
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Creates a token for an account and removes the account's expired tokens.
+    pub(crate) fn create_token(
+        self,
+        account: DirectoryObject,
+        new: &NewTokenSpec,
+    ) -> RuleResult<V> {
+        check_kind(&account)?;
+        if new.purpose == TokenPurpose::Session && has_second_factor(&account) {
+            return Err(second_factor_needed(account.id));
+        }
+        let session = match &new.grant {
+            Some(grant) => self.view.token(&grant.session)?,
+            None => None,
         };
-        change(token, true)
-    });
-    Ok(recorded(
-        revision,
-        stamp,
-        account,
-        created.collect(),
-        events,
-    ))
+        let login = session.map(|session| session.login).unwrap_or_default();
+        let events = new_token_events(self.view, &self.stamp, &account, new, login)?;
+        let created = events.iter().filter_map(|event| {
+            let StateChangeEvent::TokenStored(token) = event else {
+                return None;
+            };
+            change(token, true)
+        });
+        Ok(self.recorded(account, created.collect(), events))
+    }
+
+    /// Rotates the refresh token of an app. The previous refresh token is still accepted here, so that
+    /// a retry succeeds. An even older token indicates theft, so the app loses its access.
+    pub(crate) fn replace_refresh_token(
+        self,
+        id: &TokenId,
+        presented: &TokenSecretDigest,
+        next: &TokenSecretDigest,
+    ) -> RuleResult<V> {
+        let ended = OperationExecutionError::Rejected(Rejection::TokenEnded { token: *id });
+        let Some(token) = self.view.token(id)? else {
+            return Err(ended);
+        };
+        if !is_grant_valid(self.view, &token, self.stamp.time)? {
+            return Err(ended);
+        }
+        let previous = token.grant.as_ref().and_then(|grant| grant.previous);
+        let event = if token.digest == *presented {
+            Some(StateChangeEvent::TokenStored(Box::new(AccountToken {
+                digest: *next,
+                used: Some(token.rounded_use_time(self.stamp.time)),
+                grant: token.grant.clone().map(|grant| OauthAppGrant {
+                    previous: Some(*presented),
+                    ..grant
+                }),
+                ..token
+            })))
+        } else if previous == Some(*presented) && token.digest == *next {
+            None
+        } else {
+            Some(removed(*id))
+        };
+        Ok(self.directory_result(None, event.into_iter().collect()))
+    }
+
+    /// Revokes tokens of an account.
+    pub(crate) fn revoke_tokens(
+        self,
+        account: DirectoryObject,
+        tokens: &[AccountToken],
+    ) -> RuleResult<V> {
+        if tokens.is_empty() {
+            return Ok(OperationExecutionResult::unchanged(account));
+        }
+        let mut events = logout_notices(self.view, self.stamp.time, &account.id, tokens)?;
+        events.extend(tokens.iter().map(|token| removed(token.id)));
+        let changes = tokens.iter().filter_map(|token| change(token, false));
+        Ok(self.recorded(account, changes.collect(), events))
+    }
+
+    /// Stores the time of a token's last use. The history gets no record of it.
+    pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let token = self.view.token(id)?.filter(|it| it.should_store_use(now));
+        let used = token.map(|token| {
+            StateChangeEvent::TokenStored(Box::new(AccountToken {
+                used: Some(token.rounded_use_time(now)),
+                ..token
+            }))
+        });
+        Ok(self.directory_result(None, used.into_iter().collect()))
+    }
+
+    fn recorded(
+        self,
+        mut account: DirectoryObject,
+        tokens: Vec<TokenCreationOrRevocation>,
+        mut events: Vec<StateChangeEvent>,
+    ) -> OperationExecutionResult {
+        if tokens.is_empty() {
+            return self.directory_result(None, events);
+        }
+        let before = account.clone();
+        set_version(&mut account, self.revision, self.stamp);
+        events.insert(0, StateChangeEvent::ObjectStored(account.clone()));
+        let record = ObjectChangeRecord {
+            tokens,
+            ..ObjectChangeRecord::between(Some(&before), &account)
+        };
+        OperationExecutionResult::object(account, record, events)
+    }
 }
 
 /// Whether a new session may have the id of a stored one: the same account logs in again in the same browser. The session
@@ -119,9 +196,7 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
             let is_recent = |link: &AccountToken| now < link.created.time.after(MAILED_PAUSE_MS);
             if others.iter().any(is_recent) {
                 let limit = DirectoryLimit::MailedLinks;
-                return Err(OperationExecutionError::Rejected(
-                    Rejection::LimitExceeded { limit },
-                ));
+                return reject(Rejection::LimitExceeded { limit });
             }
             others.retain(|link| link.created.actor == ChangeAuthor::Unauthenticated);
             ended.extend(others.iter().map(|link| link.id));
@@ -180,17 +255,13 @@ pub(crate) fn check_new_grant<V: DirectoryStateReader>(
         | Principal::Operator(_)
         | Principal::Account { .. } => {
             let token = grant.session;
-            return Err(OperationExecutionError::Rejected(Rejection::TokenEnded {
-                token,
-            }));
+            return reject(Rejection::TokenEnded { token });
         }
     };
     let app = find(view, &ObjectSelector::AccountId(grant.app))?;
     let is_open = is_app(&app) && app.may_log_in(now) && may_open_app(view, &app.id, &account)?;
     if !is_open {
-        return Err(OperationExecutionError::Rejected(Rejection::AppNotOpen {
-            app: app.id,
-        }));
+        return reject(Rejection::AppNotOpen { app: app.id });
     }
     let login = view.token(&grant.session)?.map(|session| session.login);
     match is_strong_enough(view, login.unwrap_or_default(), &account, &app)? {
@@ -242,45 +313,6 @@ pub fn is_grant_valid<O: DirectoryObjectReader>(
         && is_strong_enough(objects, token.login, &token.account, &app)?)
 }
 
-/// Rotates the refresh token of an app. The previous refresh token is still accepted here, so that
-/// a retry succeeds. An even older token indicates theft, so the app loses its access.
-pub(crate) fn replace_refresh_token<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    id: &TokenId,
-    presented: &TokenSecretDigest,
-    next: &TokenSecretDigest,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let ended = OperationExecutionError::Rejected(Rejection::TokenEnded { token: *id });
-    let Some(token) = view.token(id)? else {
-        return Err(ended);
-    };
-    if !is_grant_valid(view, &token, stamp.time)? {
-        return Err(ended);
-    }
-    let previous = token.grant.as_ref().and_then(|grant| grant.previous);
-    let event = if token.digest == *presented {
-        Some(StateChangeEvent::TokenStored(Box::new(AccountToken {
-            digest: *next,
-            used: Some(token.rounded_use_time(stamp.time)),
-            grant: token.grant.clone().map(|grant| OauthAppGrant {
-                previous: Some(*presented),
-                ..grant
-            }),
-            ..token
-        })))
-    } else if previous == Some(*presented) && token.digest == *next {
-        None
-    } else {
-        Some(removed(*id))
-    };
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        None,
-        event.into_iter().collect(),
-    ))
-}
-
 /// Finds the tokens that a request selects, and the account that owns them. Selecting a session
 /// also selects the grants that apps received in that session.
 /// Second factors are never selected: they have their own operations.
@@ -324,29 +356,6 @@ pub(crate) fn is_own_grant(principal: &Principal, selected: &[AccountToken]) -> 
         && matches!(principal, Principal::Token { id, .. } if *id == token.id)
 }
 
-/// Revokes tokens of an account.
-pub(crate) fn revoke_tokens<V: DirectoryStateReader>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    account: DirectoryObject,
-    tokens: &[AccountToken],
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    if tokens.is_empty() {
-        return Ok(OperationExecutionResult::unchanged(account));
-    }
-    let mut events = logout_notices(view, stamp.time, &account.id, tokens)?;
-    events.extend(tokens.iter().map(|token| removed(token.id)));
-    let changes = tokens.iter().filter_map(|token| change(token, false));
-    Ok(recorded(
-        revision,
-        stamp,
-        account,
-        changes.collect(),
-        events,
-    ))
-}
-
 /// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
 pub(crate) fn end_sessions<V: DirectoryStateReader>(
     view: &V,
@@ -379,27 +388,6 @@ pub(crate) fn end_tokens<V: DirectoryStateReader>(
     Ok(events)
 }
 
-/// Stores the time of a token's last use. The history gets no record of it.
-pub(crate) fn store_token_use<V: DirectoryStateReader>(
-    view: &V,
-    stamp: ChangeMetadata,
-    id: &TokenId,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
-    let now = stamp.time;
-    let token = view.token(id)?.filter(|it| it.should_store_use(now));
-    let used = token.map(|token| {
-        StateChangeEvent::TokenStored(Box::new(AccountToken {
-            used: Some(token.rounded_use_time(now)),
-            ..token
-        }))
-    });
-    Ok(OperationExecutionResult::directory(
-        stamp,
-        None,
-        used.into_iter().collect(),
-    ))
-}
-
 fn removed(id: TokenId) -> StateChangeEvent {
     StateChangeEvent::TokenRemoved { id }
 }
@@ -419,33 +407,13 @@ fn change(token: &AccountToken, created: bool) -> Option<TokenCreationOrRevocati
     is_change.then(|| TokenCreationOrRevocation::of(token, created))
 }
 
-fn recorded(
-    revision: Revision,
-    stamp: ChangeMetadata,
-    mut account: DirectoryObject,
-    tokens: Vec<TokenCreationOrRevocation>,
-    mut events: Vec<StateChangeEvent>,
-) -> OperationExecutionResult {
-    if tokens.is_empty() {
-        return OperationExecutionResult::directory(stamp, None, events);
-    }
-    let before = account.clone();
-    set_version(&mut account, revision, stamp);
-    events.insert(0, StateChangeEvent::ObjectStored(account.clone()));
-    let record = ObjectChangeRecord {
-        tokens,
-        ..ObjectChangeRecord::between(Some(&before), &account)
-    };
-    OperationExecutionResult::object(ObjectChangeKind::Changed, account, record, events)
-}
-
 fn check_kind<E>(object: &DirectoryObject) -> Result<(), OperationExecutionError<E>> {
     match object.kind.is_account() {
         true => Ok(()),
-        false => Err(OperationExecutionError::Rejected(Rejection::WrongKind {
+        false => reject(Rejection::WrongKind {
             id: object.id,
             expected: ObjectKind::Person,
             actual: object.kind,
-        })),
+        }),
     }
 }
