@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use prost::Message as _;
 use quorid_directory::{
     AttributeNumber, AttributeValuesChange, DeletedObjectCreationAndChange, DirectoryWideChange,
-    DirectoryWideHistoryRecord, FeatureLevel, HistoryRecord, HistoryRecordSummary,
+    DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord, HistoryRecordSummary,
     ObjectChangeRecord, ObjectId, PasswordChangeInHistory, Revision, SettingValueBeforeAndAfter,
 };
 use quorid_storage::{
@@ -15,12 +15,12 @@ use quorid_storage::{
 };
 
 use super::{
-    codec::ProtobufFieldCodec,
+    codec::{ProtobufFieldCodec, load, stored_oneof, stored_struct},
     field::{inconsistent, invalid_row, missing, object_id},
-    object, proto, revocation,
+    object, proto,
     scan::first_rows,
     single_values::{CHANGES_BYTES, CHANGES_FLOOR},
-    token, tombstone,
+    tombstone,
 };
 
 /// Table of the history: records of changes. Key: revision (8 bytes, big-endian). Value:
@@ -247,173 +247,111 @@ pub(super) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
     match recorded {
         HistoryRecord::Object(record) => message(record),
         HistoryRecord::Directory(record) => proto::ChangeRecord {
-            stamp: Some(object::stamp_message(&record.stamp)),
-            directory: Some(directory_message(&record.change)),
+            stamp: record.stamp.store(), directory: record.change.store(),
             ..proto::ChangeRecord::default()
         },
     }
     .encode_to_vec()
 }
 
-fn directory_message(change: &DirectoryWideChange) -> proto::DirectoryChange {
-    use proto::directory_change::Change as Kind;
-    let change = match change {
-        DirectoryWideChange::Settings(records) => Kind::Settings(proto::SettingRecords {
-            records: records
-                .iter()
-                .map(|record| proto::SettingRecord {
-                    setting: record.setting.store(),
-                    before: record.before,
-                    after: record.after,
-                })
-                .collect(),
-        }),
-        DirectoryWideChange::AttributeDefined(attribute) => {
-            Kind::AttributeDefined(attribute.store())
-        }
-        DirectoryWideChange::LevelRaised { before, after } => {
-            Kind::LevelRaised(proto::LevelRecord {
-                before: before.0,
-                after: after.0,
-            })
-        }
-        DirectoryWideChange::NameFreed { owner } => Kind::NameFreed(owner.as_bytes().to_vec()),
-        DirectoryWideChange::Revoked(it) => Kind::Revoked(revocation::message(it)),
-        DirectoryWideChange::SsoConfigured { issuer, keys } => {
-            Kind::SsoConfigured(proto::SsoRecord {
-                issuer: issuer.clone(),
-                keys: u32::try_from(*keys).unwrap_or(u32::MAX),
-            })
-        }
-    };
-    proto::DirectoryChange {
-        change: Some(change),
-    }
-}
-
-fn directory_change(message: proto::DirectoryChange) -> Result<DirectoryWideChange, Fault> {
-    use proto::directory_change::Change as Kind;
-    Ok(
-        match message.change.ok_or_else(|| missing("change.directory"))? {
-            Kind::Settings(settings) => {
-                let records = settings.records.into_iter().map(|record| {
-                    Ok(SettingValueBeforeAndAfter {
-                        setting: ProtobufFieldCodec::load(record.setting)?,
-                        before: record.before,
-                        after: record.after,
-                    })
-                });
-                DirectoryWideChange::Settings(records.collect::<Result<_, Fault>>()?)
-            }
-            Kind::AttributeDefined(it) => {
-                DirectoryWideChange::AttributeDefined(ProtobufFieldCodec::load(it)?)
-            }
-            Kind::LevelRaised(it) => DirectoryWideChange::LevelRaised {
-                before: FeatureLevel(it.before),
-                after: FeatureLevel(it.after),
-            },
-            Kind::NameFreed(owner) => DirectoryWideChange::NameFreed {
-                owner: object_id(&owner)?,
-            },
-            Kind::Revoked(it) => DirectoryWideChange::Revoked(revocation::of_message(it)?),
-            Kind::SsoConfigured(it) => DirectoryWideChange::SsoConfigured {
-                issuer: it.issuer,
-                keys: it.keys as usize,
-            },
-        },
-    )
-}
-
 fn message(record: &ObjectChangeRecord) -> proto::ChangeRecord {
     let origin = record.origin.as_deref();
+    let attributes = record.attributes.iter();
+    let attributes = attributes.map(|(number, change)| proto::ValuesChange {
+        number: number.0,
+        before: change.before.store(),
+        after: change.after.store(),
+    });
     proto::ChangeRecord {
-        stamp: Some(object::stamp_message(&record.stamp)),
+        stamp: record.stamp.store(),
         done: record.done.store(),
         id: record.id.store(),
         kind: record.kind.store(),
-        name: record.name.clone(),
+        name: record.name.store(),
         previous: record.previous.store(),
-        attributes: record
-            .attributes
-            .iter()
-            .map(|(number, change)| proto::ValuesChange {
-                number: number.0,
-                before: change.before.store(),
-                after: change.after.store(),
-            })
-            .collect(),
-        password: password_message(record.password),
+        attributes: attributes.collect(),
+        password: record.password.store(),
         members: record.members.store(),
         groups: record.groups.store(),
-        created: origin.map(|origin| object::stamp_message(&origin.created)),
-        changed: origin.map(|origin| object::stamp_message(&origin.changed)),
+        created: origin.map(|origin| origin.created.store()),
+        changed: origin.map(|origin| origin.changed.store()),
         reverts: record.reverts.store(),
         directory: None,
-        tokens: record.tokens.iter().map(token::change_message).collect(),
+        tokens: record.tokens.store(),
     }
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
     let message = proto::ChangeRecord::decode(bytes).or_fault("reading a stored change")?;
+    let stamp = load(message.stamp)?;
     if let Some(change) = message.directory {
-        return Ok(HistoryRecord::Directory(DirectoryWideHistoryRecord {
-            stamp: object::stamp(message.stamp)?,
-            change: directory_change(change)?,
-        }));
+        let change = load(change)?;
+        let record = DirectoryWideHistoryRecord { stamp, change };
+        return Ok(HistoryRecord::Directory(record));
     }
     let mut attributes = BTreeMap::new();
     for it in message.attributes {
-        let change = AttributeValuesChange {
-            before: ProtobufFieldCodec::load(it.before)?,
-            after: ProtobufFieldCodec::load(it.after)?,
-        };
+        let (before, after) = (load(it.before)?, load(it.after)?);
+        let change = AttributeValuesChange { before, after };
         attributes.insert(AttributeNumber(it.number), change);
     }
-    let tokens = message.tokens.into_iter().map(token::change);
     Ok(HistoryRecord::Object(ObjectChangeRecord {
-        stamp: object::stamp(message.stamp)?,
-        done: ProtobufFieldCodec::load(message.done)?,
-        id: ProtobufFieldCodec::load(message.id)?,
-        kind: ProtobufFieldCodec::load(message.kind)?,
+        stamp,
+        done: load(message.done)?,
+        id: load(message.id)?,
+        kind: load(message.kind)?,
         name: message.name,
-        previous: ProtobufFieldCodec::load(message.previous)?,
+        previous: load(message.previous)?,
         attributes,
-        password: password(message.password),
-        members: ProtobufFieldCodec::load(message.members)?,
-        groups: ProtobufFieldCodec::load(message.groups)?,
-        tokens: tokens.collect::<Result<_, _>>()?,
+        password: load(message.password)?,
+        members: load(message.members)?,
+        groups: load(message.groups)?,
+        tokens: load(message.tokens)?,
         origin: match (message.created, message.changed) {
             (None, None) => None,
             (created, changed) => Some(Box::new(DeletedObjectCreationAndChange {
-                created: object::stamp(created)?,
-                changed: object::stamp(changed)?,
+                created: load(created)?,
+                changed: load(changed)?,
             })),
         },
-        reverts: ProtobufFieldCodec::load(message.reverts)?,
+        reverts: load(message.reverts)?,
     }))
 }
 
-fn password_message(password: PasswordChangeInHistory) -> Option<proto::PasswordRecord> {
-    use proto::password_record::Password as Kind;
-    let password = match password {
-        PasswordChangeInHistory::Kept => return None,
-        PasswordChangeInHistory::Set { before } => Kind::Set(before.map_or(0, |before| before.0)),
-        PasswordChangeInHistory::Removed { before } => Kind::Removed(before.0),
-    };
-    Some(proto::PasswordRecord {
-        password: Some(password),
-    })
+stored_oneof! {
+    DirectoryWideChange as directory_change::Change in DirectoryChange.change, required as "change.directory" {
+        Settings(records) => Settings(proto::SettingRecords { records }),
+        AttributeDefined(attribute) => AttributeDefined(attribute),
+        LevelRaised { before, after } => LevelRaised(proto::LevelRecord { before, after }),
+        NameFreed { owner } => NameFreed(owner),
+        Revoked(revocation) => Revoked(revocation),
+        SsoConfigured { issuer, keys } => SsoConfigured(proto::SsoRecord { issuer, keys }),
+    }
 }
 
-fn password(message: Option<proto::PasswordRecord>) -> PasswordChangeInHistory {
-    use proto::password_record::Password as Kind;
-    match message.and_then(|message| message.password) {
-        None => PasswordChangeInHistory::Kept,
-        Some(Kind::Set(before)) => PasswordChangeInHistory::Set {
-            before: (before != 0).then_some(Revision(before)),
-        },
-        Some(Kind::Removed(before)) => PasswordChangeInHistory::Removed {
-            before: Revision(before),
-        },
+stored_struct! { SettingValueBeforeAndAfter as SettingRecord { setting, before, after } }
+
+stored_struct! { GroupMemberChange as MemberChange { kind, member, added } }
+
+stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous } }
+
+impl ProtobufFieldCodec<Option<proto::PasswordRecord>> for PasswordChangeInHistory {
+    fn store(&self) -> Option<proto::PasswordRecord> {
+        use proto::password_record::Password as Stored;
+        let password = Some(match self {
+            Self::Kept => return None,
+            Self::Set { before } => Stored::Set(before.store()),
+            Self::Removed { before } => Stored::Removed(before.store()),
+        });
+        Some(proto::PasswordRecord { password })
+    }
+
+    fn load(message: Option<proto::PasswordRecord>) -> Result<Self, Fault> {
+        use proto::password_record::Password as Stored;
+        Ok(match message.and_then(|message| message.password) {
+            None => Self::Kept,
+            Some(Stored::Set(it)) => Self::Set { before: load(it)? },
+            Some(Stored::Removed(it)) => Self::Removed { before: load(it)? },
+        })
     }
 }

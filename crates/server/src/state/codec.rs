@@ -1,46 +1,39 @@
-//! Conversion between the types of the directory and the fields of the messages in which they are stored. Each pair of
-//! types is listed once, for both directions.
+//! Conversion between the types of the directory and the protobuf messages in which they are stored.
+//!
+//! [`ProtobufFieldCodec`] converts in both directions. This file implements it for single values. The file of each
+//! table lists the fields of its messages once, with the macros of this file. They need the trait, `Fault` and `proto`
+//! in scope.
+//!
+//! All stored data was checked before it was written. So a field that cannot be converted means that the file is
+//! damaged or that this program is too old for it, and the conversion returns a [`Fault`].
 
 use quorid_directory::{
-    AttributeNumber, AttributeNumberAndName, AttributeValue, DirectoryLimit, DirectorySetting,
-    FeatureLevel, GroupMemberChange, GroupWithChangedMembers, IrreversibleChangeReason, LoginName,
-    ObjectChangeKind, ObjectId, ObjectKind, ObjectSelector, RequestId, Revision, Role, Time,
-    TokenId, TokenScope,
+    AttributeNumber, ClientAddress, CommonName, DirectoryLimit, DirectorySetting, FeatureLevel,
+    IrreversibleChangeReason, LoginName, ObjectChangeKind, ObjectId, ObjectKind, RequestId,
+    Revision, Role, StoredPasswordHash, Time, ValidatedGroupName,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
 use super::{
-    field::{
-        self, decode_selector, decode_value, login_name, missing, object_id, request_id, selector,
-    },
-    proto, token,
+    field::{missing, object_id, request_id},
+    proto,
 };
 
 /// A type that is converted to and from a protobuf field of the type `F` for storage.
 pub(super) trait ProtobufFieldCodec<F>: Sized {
     fn store(&self) -> F;
+
     fn load(field: F) -> Result<Self, Fault>;
 }
 
-impl<T: ProtobufFieldCodec<F>, F> ProtobufFieldCodec<Vec<F>> for Vec<T> {
-    fn store(&self) -> Vec<F> {
-        self.iter().map(T::store).collect()
-    }
-
-    fn load(field: Vec<F>) -> Result<Self, Fault> {
-        field.into_iter().map(T::load).collect()
-    }
+/// Converts a stored field to the type that the caller needs.
+pub(super) fn load<T: ProtobufFieldCodec<F>, F>(field: F) -> Result<T, Fault> {
+    T::load(field)
 }
 
-/// An optional revision is stored as a number, with 0 for `None`.
-impl ProtobufFieldCodec<u64> for Option<Revision> {
-    fn store(&self) -> u64 {
-        self.map_or(0, |revision| revision.0)
-    }
-
-    fn load(field: u64) -> Result<Self, Fault> {
-        Ok((field != 0).then_some(Revision(field)))
-    }
+/// Encodes a value as the message `M`.
+pub(super) fn encode_as<M: prost::Message>(value: &impl ProtobufFieldCodec<M>) -> Vec<u8> {
+    value.store().encode_to_vec()
 }
 
 /// Implements [`ProtobufFieldCodec`] for each listed type, from one expression that encodes it and one that
@@ -60,66 +53,127 @@ macro_rules! stored {
     )*};
 }
 
-stored! {
-    Revision as u64: |it| it.0, |field| Ok(Self(field));
-    Time as u64: |it| it.0, |field| Ok(Self(field));
-    FeatureLevel as u32: |it| it.0, |field| Ok(Self(field));
-    ObjectId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| object_id(&field);
-    RequestId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| request_id(&field);
-    TokenId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| token::token_id(&field);
-    LoginName as String: |it| it.as_str().to_owned(), |field| login_name(&field);
-    AttributeValue as proto::Value: |it| field::value(it), |field| decode_value(field);
-    ObjectSelector as proto::Selector: |it| selector(it), |field| decode_selector(Some(field));
-    Option<TokenScope> as i32:
-        |it| it.map_or(proto::Scope::Unspecified, token::scope_message).into(),
-        |field| token::scope(field);
-    AttributeNumberAndName as proto::AttributeName:
-        |it| proto::AttributeName { number: it.number.0, name: it.name.to_string() },
-        |field| Ok(Self { number: AttributeNumber(field.number), name: field.name.into() });
-}
-
-/// Implements the conversion for required protobuf message fields: decoding fails if the field is
-/// missing.
-macro_rules! stored_message {
-    ($($Type:ty as $Message:ty, $what:literal;)*) => {$(
-        impl ProtobufFieldCodec<Option<$Message>> for $Type {
-            fn store(&self) -> Option<$Message> {
-                Some(ProtobufFieldCodec::<$Message>::store(self))
+/// Implements [`ProtobufFieldCodec`] for a struct that is stored as a message with the same fields.
+///
+/// `time as time_ms` names a field that has another name in the message. With `required as "name"`, the struct can also
+/// be a field of another message, and the fault for a missing one has this name.
+macro_rules! stored_struct {
+    ($Type:ty as $Message:ident $(, required as $what:literal)? { $($field:ident $(as $stored:ident)?),* $(,)? }) => {
+        impl ProtobufFieldCodec<proto::$Message> for $Type {
+            fn store(&self) -> proto::$Message {
+                $(let $field = self.$field.store();)*
+                proto::$Message { $($($stored:)? $field),* }
             }
 
-            fn load(field: Option<$Message>) -> Result<Self, Fault> {
-                Self::load(field.ok_or_else(|| missing($what))?)
+            fn load(proto::$Message { $($($stored:)? $field),* }: proto::$Message) -> Result<Self, Fault> {
+                Ok(Self { $($field: ProtobufFieldCodec::load($field)?),* })
             }
         }
-    )*};
+
+        $($crate::state::codec::stored! {
+            $Type as Option<proto::$Message>:
+                |it| Some(it.store()), |field| Self::load(field.ok_or_else(|| $crate::state::field::missing($what))?);
+        })?
+    };
 }
 
-stored_message! {
-    AttributeNumberAndName as proto::AttributeName, "attribute";
-    AttributeValue as proto::Value, "value";
+/// Implements [`ProtobufFieldCodec`] for an enum that is stored as a `oneof`. The fault for a missing one has the name
+/// after `required as`.
+///
+/// Each row has a variant and its stored form, with the same names for the same fields. `in Message.field` names a
+/// message that consists of the `oneof` alone. Variants that need more than a row have ordinary match arms after
+/// `store` and `load`, where the `oneof` is called `Stored`.
+macro_rules! stored_oneof {
+    ($Type:ty as $module:ident::$Oneof:ident $(in $Message:ident.$oneof:ident)?, required as $what:literal {
+        $($Variant:ident $(($value:ident))? $({ $($field:ident),* })? => $Stored:ident($($form:tt)*),)*
+    } $(store { $($store_arms:tt)* } load { $($load_arms:tt)* })?) => {
+        impl ProtobufFieldCodec<Option<proto::$module::$Oneof>> for $Type {
+            fn store(&self) -> Option<proto::$module::$Oneof> {
+                use proto::$module::$Oneof as Stored;
+                Some(match self {
+                    $(Self::$Variant $(($value))? $({ $($field),* })? => {
+                        $(let $value = $value.store();)?
+                        $($(let $field = $field.store();)*)?
+                        Stored::$Stored($($form)*)
+                    })*
+                    $($($store_arms)*)?
+                })
+            }
+
+            fn load(field: Option<proto::$module::$Oneof>) -> Result<Self, Fault> {
+                use proto::$module::$Oneof as Stored;
+                Ok(match field.ok_or_else(|| $crate::state::field::missing($what))? {
+                    $(Stored::$Stored($($form)*) => Self::$Variant
+                        $((ProtobufFieldCodec::load($value)?))?
+                        $({ $($field: ProtobufFieldCodec::load($field)?),* })?,)*
+                    $($($load_arms)*)?
+                })
+            }
+        }
+
+        $($crate::state::codec::stored! {
+            $Type as proto::$Message: |it| proto::$Message { $oneof: it.store() }, |field| Self::load(field.$oneof);
+            $Type as Option<proto::$Message>: |it| Some(it.store()), |field| Self::load(field.unwrap_or_default());
+        })?
+    };
+}
+
+pub(super) use {stored, stored_oneof, stored_struct};
+
+impl<T: ProtobufFieldCodec<F>, F> ProtobufFieldCodec<Vec<F>> for Vec<T> {
+    fn store(&self) -> Vec<F> {
+        self.iter().map(T::store).collect()
+    }
+
+    fn load(field: Vec<F>) -> Result<Self, Fault> {
+        field.into_iter().map(T::load).collect()
+    }
+}
+
+impl<T: ProtobufFieldCodec<F>, F> ProtobufFieldCodec<Option<F>> for Option<T> {
+    fn store(&self) -> Option<F> {
+        self.as_ref().map(T::store)
+    }
+
+    fn load(field: Option<F>) -> Result<Self, Fault> {
+        field.map(T::load).transpose()
+    }
 }
 
 stored! {
-    GroupMemberChange as proto::MemberChange:
-        |it| proto::MemberChange {
-            kind: it.kind.store(), member: it.member.store(), added: it.added,
-        },
-        |field| Ok(Self {
-            kind: ProtobufFieldCodec::load(field.kind)?,
-            member: ProtobufFieldCodec::load(field.member)?,
-            added: field.added,
-        });
-    GroupWithChangedMembers as proto::GroupLeft:
-        |it| proto::GroupLeft { group: it.group.store(), previous: it.previous.store() },
-        |field| Ok(Self {
-            group: ProtobufFieldCodec::load(field.group)?,
-            previous: ProtobufFieldCodec::load(field.previous)?,
-        });
-    Option<AttributeNumberAndName> as Option<proto::AttributeName>:
-        |it| it.as_ref().map(AttributeNumberAndName::store),
-        |field| field.map(AttributeNumberAndName::load).transpose();
+    bool as bool: |it| *it, |field| Ok(field);
+    u32 as u32: |it| *it, |field| Ok(field);
+    u64 as u64: |it| *it, |field| Ok(field);
+    String as String: |it| it.clone(), |field| Ok(field);
+    Vec<u8> as Vec<u8>: |it| it.clone(), |field| Ok(field);
+    usize as u32: |it| u32::try_from(*it).unwrap_or(u32::MAX), |field| Ok(field as usize);
+    usize as u64: |it| *it as u64, |field| Ok(usize::try_from(field).unwrap_or(usize::MAX));
+
+    Time as u64: |it| it.0, |field| Ok(Self(field));
+    FeatureLevel as u32: |it| it.0, |field| Ok(Self(field));
+    AttributeNumber as u32: |it| it.0, |field| Ok(Self(field));
+    Revision as u64: |it| it.0, |field| Ok(Self(field));
+    // An optional revision is stored as a number, with 0 for `None`.
+    Option<Revision> as u64: |it| it.map_or(0, |it| it.0), |field| Ok((field != 0).then_some(Revision(field)));
+    ObjectId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| object_id(&field);
+    RequestId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| request_id(&field);
+
+    CommonName as String: |it| it.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
+    LoginName as String:
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored login name");
+    ValidatedGroupName as String:
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored name of a group");
+    ClientAddress as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
+    StoredPasswordHash as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored verifier");
+    // A missing password hash is stored as an empty text.
+    Option<StoredPasswordHash> as String:
+        |it| it.as_ref().map_or_else(String::new, StoredPasswordHash::store),
+        |field| (!field.is_empty()).then(|| load(field)).transpose();
 }
 
+/// Implements [`ProtobufFieldCodec`] for enums without fields that are stored as protobuf enums with the same values.
 macro_rules! stored_enum {
     ($($Type:ident as $ProtoEnum:ty, $what:literal: $($Value:ident)*;)*) => {$(
         impl ProtobufFieldCodec<i32> for $Type {

@@ -1,12 +1,11 @@
 //! Table of objects (accounts and groups) by their ids. Object ids are UUIDs of version 7, which
 //! begin with a time, so new objects are added at the end of the table.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, CommonName, DirectoryObject,
-    ObjectId, ObjectKind, Revision, Schema, Time,
+    AttributeNumber, AttributeNumberAndName, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject, ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
@@ -14,8 +13,7 @@ use quorid_storage::{
 };
 
 use super::{
-    codec::ProtobufFieldCodec,
-    field::{client_address, decode_value, invalid_row, missing, object_id},
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct}, field::{invalid_row, missing},
     index, proto, schema,
     search_source::SearchCandidateSource,
 };
@@ -71,7 +69,7 @@ pub(super) fn text_of(
         let found = read.attributes.into_iter();
         let mut found = found.filter(|it| AttributeNumber(it.number) == attribute);
         let value = found.next().and_then(|mut found| found.values.pop());
-        match decode_value(value.ok_or_else(|| missing("name of an object"))?)? {
+        match load(value.ok_or_else(|| missing("name of an object"))?)? {
             AttributeValue::Text(text) => Ok(text),
             AttributeValue::Number(_) => Err(missing("name of an object")),
         }
@@ -228,82 +226,63 @@ impl SearchPageBuilder {
 }
 
 pub(super) fn encode(object: &DirectoryObject) -> Vec<u8> {
-    to_message(object).encode_to_vec()
+    encode_as::<proto::Object>(object)
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<DirectoryObject, Fault> {
-    from_message(proto::Object::decode(bytes).or_fault("reading a stored object")?)
+    load(proto::Object::decode(bytes).or_fault("reading a stored object")?)
 }
 
-pub(super) fn to_message(object: &DirectoryObject) -> proto::Object {
-    proto::Object {
-        id: object.id.as_bytes().to_vec(),
-        kind: object.kind.store(),
-        created: Some(stamp_message(&object.created)),
-        changed: Some(stamp_message(&object.changed)),
-        version: object.version.0,
-        password_version: object.password_version.map(|version| version.0),
-        attributes: object
-            .attributes
-            .iter()
-            .map(|(number, values)| proto::Attribute {
-                number: number.0,
-                values: values.store(),
-            })
-            .collect(),
+stored_struct! {
+    DirectoryObject as Object, required as "tombstone.object" {
+        id, kind, created, changed, version, password_version, attributes,
     }
 }
 
-pub(super) fn from_message(message: proto::Object) -> Result<DirectoryObject, Fault> {
-    let mut attributes = BTreeMap::new();
-    for attribute in message.attributes {
-        let number = AttributeNumber(attribute.number);
-        attributes.insert(number, Vec::load(attribute.values)?);
-    }
-    Ok(DirectoryObject {
-        id: object_id(&message.id)?,
-        kind: ObjectKind::load(message.kind)?,
-        created: stamp(message.created)?,
-        changed: stamp(message.changed)?,
-        version: Revision(message.version),
-        password_version: message.password_version.map(Revision),
-        attributes,
-    })
-}
+stored_struct! { ChangeMetadata as Stamp, required as "stamp" { time as time_ms, client, actor } }
 
-pub(super) fn stamp_message(stamp: &ChangeMetadata) -> proto::Stamp {
-    proto::Stamp {
-        time_ms: stamp.time.0,
-        client: stamp.client.as_str().to_owned(),
-        actor: Some(actor_message(&stamp.actor)),
+stored_oneof! {
+    ChangeAuthor as actor::Actor in Actor.actor, required as "stamp.actor" {
+        Unauthenticated => Anyone(proto::Nothing {}),
+        Operator(name) => Operator(name),
+        Account(id) => Account(id),
     }
 }
 
-pub(super) fn stamp(message: Option<proto::Stamp>) -> Result<ChangeMetadata, Fault> {
-    let message = message.ok_or_else(|| missing("stamp"))?;
-    Ok(ChangeMetadata {
-        time: Time(message.time_ms),
-        client: client_address(&message.client)?,
-        actor: actor(message.actor)?,
-    })
+stored_oneof! {
+    AttributeValue as value::Value in Value.value, required as "value" {
+        Text(text) => Text(text),
+        Number(number) => Number(number),
+    }
 }
 
-fn actor_message(actor: &ChangeAuthor) -> proto::Actor {
-    use proto::actor::Actor as Kind;
-    let actor = match actor {
-        ChangeAuthor::Unauthenticated => Kind::Anyone(proto::Nothing {}),
-        ChangeAuthor::Operator(name) => Kind::Operator(name.as_str().to_owned()),
-        ChangeAuthor::Account(id) => Kind::Account(id.as_bytes().to_vec()),
-    };
-    proto::Actor { actor: Some(actor) }
+stored_oneof! {
+    ObjectSelector as selector::Selector in Selector.selector, required as "selector" {
+        AccountId(id) => Id(id),
+        LoginName(name) => LoginName(name),
+        GroupId(id) => GroupId(id),
+        GroupName(name) => GroupName(name),
+    }
 }
 
-fn actor(message: Option<proto::Actor>) -> Result<ChangeAuthor, Fault> {
-    use proto::actor::Actor as Kind;
-    let actor = message.and_then(|message| message.actor);
-    Ok(match actor.ok_or_else(|| missing("stamp.actor"))? {
-        Kind::Anyone(_) => ChangeAuthor::Unauthenticated,
-        Kind::Operator(name) => ChangeAuthor::Operator(CommonName::of_certificate(&name)),
-        Kind::Account(id) => ChangeAuthor::Account(object_id(&id)?),
-    })
+stored_struct! { AttributeNumberAndName as AttributeName, required as "attribute" { number, name } }
+
+stored! { Cow<'static, str> as String: |it| it.to_string(), |field| Ok(field.into()); }
+
+impl ProtobufFieldCodec<Vec<proto::Attribute>> for BTreeMap<AttributeNumber, Vec<AttributeValue>> {
+    fn store(&self) -> Vec<proto::Attribute> {
+        let attributes = self.iter().map(|(number, values)| proto::Attribute {
+            number: number.0,
+            values: values.store(),
+        });
+        attributes.collect()
+    }
+
+    fn load(messages: Vec<proto::Attribute>) -> Result<Self, Fault> {
+        let mut attributes = Self::new();
+        for it in messages {
+            attributes.insert(AttributeNumber(it.number), load(it.values)?);
+        }
+        Ok(attributes)
+    }
 }

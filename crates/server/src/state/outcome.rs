@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use prost::Message as _;
 use quorid_directory::{
     CommandOutcome, CommandOutcomeWithObject, ObjectChangeSummary, ObjectOrDirectoryChangeSummary,
-    Rejection, RequestFingerprint, RequestId, Revision,
+    Rejection, RequestFingerprint, RequestId,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
@@ -14,7 +14,7 @@ use quorid_storage::{
 };
 
 use super::{
-    codec::ProtobufFieldCodec,
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
     field::{missing, request_id, sixteen},
     object, proto,
     scan::first_rows,
@@ -75,37 +75,11 @@ pub(super) fn oldest_timed(
 }
 
 pub(super) fn encode(outcome: &CommandOutcome) -> Vec<u8> {
-    let result = match &outcome.result {
-        Ok(ObjectOrDirectoryChangeSummary::Object(change)) => {
-            proto::outcome::Result::Change(change_message(change))
-        }
-        Ok(ObjectOrDirectoryChangeSummary::Directory) => {
-            proto::outcome::Result::Directory(proto::Nothing {})
-        }
-        Err(rejection) => proto::outcome::Result::Rejection(rejection.store()),
-    };
-    proto::Outcome {
-        fingerprint: outcome.fingerprint.as_bytes().to_vec(),
-        revision: outcome.revision.0,
-        result: Some(result),
-    }
-    .encode_to_vec()
+    encode_as::<proto::Outcome>(outcome)
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<CommandOutcome, Fault> {
-    let message = proto::Outcome::decode(bytes).or_fault("reading a stored outcome")?;
-    let result = match message.result.ok_or_else(|| missing("outcome.result"))? {
-        proto::outcome::Result::Change(it) => {
-            Ok(ObjectOrDirectoryChangeSummary::Object(change(it)?))
-        }
-        proto::outcome::Result::Directory(_) => Ok(ObjectOrDirectoryChangeSummary::Directory),
-        proto::outcome::Result::Rejection(it) => Err(Rejection::load(it)?),
-    };
-    Ok(CommandOutcome {
-        fingerprint: RequestFingerprint::from_bytes(sixteen(&message.fingerprint, "fingerprint")?),
-        revision: Revision(message.revision),
-        result,
-    })
+    load(proto::Outcome::decode(bytes).or_fault("reading a stored outcome")?)
 }
 
 /// Encodes the reply to a forwarded command for another server: the outcome, and the changed object. The object is
@@ -124,20 +98,31 @@ pub fn decode_reply(outcome: &[u8], object: &[u8]) -> Result<CommandOutcomeWithO
     })
 }
 
-fn change_message(change: &ObjectChangeSummary) -> proto::Change {
-    proto::Change {
-        done: change.change_kind.store(),
-        kind: change.kind.store(),
-        id: change.id.store(),
-        version: change.version.store(),
-    }
+stored_struct! { CommandOutcome as Outcome { fingerprint, revision, result } }
+
+stored_struct! { ObjectChangeSummary as Change { change_kind as done, kind, id, version } }
+
+stored! {
+    RequestFingerprint as Vec<u8>:
+        |it| it.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
 }
 
-fn change(message: proto::Change) -> Result<ObjectChangeSummary, Fault> {
-    Ok(ObjectChangeSummary {
-        change_kind: ProtobufFieldCodec::load(message.done)?,
-        kind: ProtobufFieldCodec::load(message.kind)?,
-        id: ProtobufFieldCodec::load(message.id)?,
-        version: ProtobufFieldCodec::load(message.version)?,
-    })
+impl ProtobufFieldCodec<Option<proto::outcome::Result>> for Result<ObjectOrDirectoryChangeSummary, Rejection> {
+    fn store(&self) -> Option<proto::outcome::Result> {
+        use proto::outcome::Result as Stored;
+        Some(match self {
+            Ok(ObjectOrDirectoryChangeSummary::Object(change)) => Stored::Change(change.store()),
+            Ok(ObjectOrDirectoryChangeSummary::Directory) => Stored::Directory(proto::Nothing {}),
+            Err(rejection) => Stored::Rejection(rejection.store()),
+        })
+    }
+
+    fn load(field: Option<proto::outcome::Result>) -> Result<Self, Fault> {
+        use proto::outcome::Result as Stored;
+        Ok(match field.ok_or_else(|| missing("outcome.result"))? {
+            Stored::Change(change) => Ok(ObjectOrDirectoryChangeSummary::Object(load(change)?)),
+            Stored::Directory(_) => Ok(ObjectOrDirectoryChangeSummary::Directory),
+            Stored::Rejection(rejection) => Err(load(rejection)?),
+        })
+    }
 }

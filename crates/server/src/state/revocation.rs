@@ -8,7 +8,7 @@ use quorid_storage::{
     TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{field::missing, proto};
+use super::{codec::{stored_oneof, stored_struct}};
 
 /// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`. Value: time (8 bytes,
 /// big-endian, Unix ms). Certificates that were issued to the holder up to this time are refused.
@@ -82,30 +82,11 @@ pub(super) fn all(
     Ok(all)
 }
 
-pub(super) fn message(revocation: &CertificateRevocationByHolder) -> proto::Revocation {
-    use proto::revocation::Holder;
-    proto::Revocation {
-        holder: Some(match &revocation.holder {
-            CertificateHolderName::Server(name) => Holder::Server(name.as_str().to_owned()),
-            CertificateHolderName::Operator(name) => Holder::Operator(name.as_str().to_owned()),
-        }),
-        issued_until_ms: revocation.issued_until.0,
-    }
-}
+stored_struct! { CertificateRevocationByHolder as Revocation { holder, issued_until as issued_until_ms } }
 
-pub(super) fn of_message(
-    message: proto::Revocation,
-) -> Result<CertificateRevocationByHolder, Fault> {
-    use proto::revocation::Holder;
-    Ok(CertificateRevocationByHolder {
-        holder: match message.holder.ok_or_else(|| missing("holder"))? {
-            Holder::Server(name) => {
-                CertificateHolderName::Server(CommonName::of_certificate(&name))
-            }
-            Holder::Operator(name) => {
-                CertificateHolderName::Operator(CommonName::of_certificate(&name))
-            }
-        },
-        issued_until: Time(message.issued_until_ms),
-    })
+stored_oneof! {
+    CertificateHolderName as revocation::Holder, required as "holder" {
+        Server(name) => Server(name),
+        Operator(name) => Operator(name),
+    }
 }

@@ -5,14 +5,14 @@ use prost::Message as _;
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel,
     CustomAttributeDefinition, CustomAttributeProperties, DirectoryLimit, DirectoryObject,
-    InvalidAttributeDefinition, Schema, SchemaAttribute,
+    Schema, SchemaAttribute,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
     TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{field::missing, proto};
+use super::{codec::{encode_as, load, stored, stored_struct}, field::missing, proto};
 
 /// Attributes that operators have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
 /// `AttributeRow`.
@@ -76,12 +76,8 @@ pub(super) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Resu
 }
 
 pub(super) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Result<(), Fault> {
-    let message = row_message(&CustomAttributeProperties::of(row));
-    batch.insert(
-        &TABLE,
-        &row.number.0.to_be_bytes(),
-        &message.encode_to_vec(),
-    )
+    let value = encode_as::<proto::AttributeRow>(&CustomAttributeProperties::of(row));
+    batch.insert(&TABLE, &row.number.0.to_be_bytes(), &value)
 }
 
 fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
@@ -94,37 +90,20 @@ fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
         ));
     }
     let message = proto::AttributeRow::decode(value).or_fault(READING)?;
-    Ok(definition(message)?.numbered(number))
+    Ok(CustomAttributeDefinition::load(message)?.numbered(number))
 }
 
-pub(super) fn row_message(properties: &CustomAttributeProperties) -> proto::AttributeRow {
-    proto::AttributeRow {
-        name: properties.name.clone(),
-        accounts: properties.accounts,
-        groups: properties.groups,
-        syntax: properties.syntax.clone(),
-        values_max: u32::try_from(properties.values_max).unwrap_or(u32::MAX),
-        unique: properties.unique,
-        indexed: properties.indexed,
-        changed_by: properties.changed_by.as_str().to_owned(),
-        read_by: properties.read_by.as_str().to_owned(),
+stored_struct! {
+    CustomAttributeProperties as AttributeRow {
+        name, accounts, groups, syntax, values_max, unique, indexed, changed_by, read_by,
     }
 }
 
-pub(super) fn definition(message: proto::AttributeRow) -> Result<CustomAttributeDefinition, Fault> {
-    let changed_by = AttributeWriteAccessLevel::parse(&message.changed_by);
-    let read_by = AttributeReadAccessLevel::parse(&message.read_by);
-    let properties = CustomAttributeProperties {
-        name: message.name,
-        accounts: message.accounts,
-        groups: message.groups,
-        syntax: message.syntax,
-        values_max: usize::try_from(message.values_max).unwrap_or(usize::MAX),
-        unique: message.unique,
-        indexed: message.indexed,
-        changed_by: changed_by.ok_or_else(|| missing("changed_by"))?,
-        read_by: read_by.ok_or_else(|| missing("read_by"))?,
-    };
-    CustomAttributeDefinition::new(properties)
-        .map_err(|why: InvalidAttributeDefinition| Fault::new(READING, why))
+stored! {
+    CustomAttributeDefinition as proto::AttributeRow:
+        |it| it.properties().store(), |field| Self::new(load(field)?).or_fault(READING);
+    AttributeWriteAccessLevel as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("changed_by"));
+    AttributeReadAccessLevel as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("read_by"));
 }

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    BackChannelLogoutNotice, LoginPageAppearance, ObjectId, Revision, SsoConfiguration,
+    BackChannelLogoutNotice, LoginPageAppearance, ObjectId, SsoConfiguration,
     SsoSigningKey, Time, TokenId,
 };
 use quorid_storage::{
@@ -10,7 +10,7 @@ use quorid_storage::{
     TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{field::object_id, proto, token};
+use super::{codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct}, field::object_id, proto, token};
 
 /// Configuration of single sign-on. It has one row at most. Key: `configuration`. Value: `SsoConfiguration`.
 pub(super) const TABLE: StateTable = StateTable {
@@ -49,7 +49,7 @@ pub(super) fn configuration(
 }
 
 pub(super) fn put(batch: &mut TableWriteBatch<'_>, sso: &SsoConfiguration) -> Result<(), Fault> {
-    batch.insert(&TABLE, KEY, &message(sso).encode_to_vec())
+    batch.insert(&TABLE, KEY, &encode_as::<proto::SsoConfiguration>(sso))
 }
 
 /// Table key of the back-channel logout notice for this session and app.
@@ -58,7 +58,7 @@ pub(super) fn notice_key(session: &TokenId, app: &ObjectId) -> Vec<u8> {
 }
 
 /// Splits the table key of a back-channel logout notice into the ids of the session and the app.
-pub(super) fn session_and_app(key: &[u8]) -> Result<(TokenId, ObjectId), Fault> {
+fn session_and_app(key: &[u8]) -> Result<(TokenId, ObjectId), Fault> {
     let (session, app) = key.split_at_checked(8).unwrap_or_default();
     Ok((token::token_id(session)?, object_id(app)?))
 }
@@ -100,49 +100,44 @@ pub(super) fn notices(
 }
 
 fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {
-    of_message(proto::SsoConfiguration::decode(value).or_fault(READING)?)
+    load(proto::SsoConfiguration::decode(value).or_fault(READING)?)
 }
 
-pub(super) fn message(sso: &SsoConfiguration) -> proto::SsoConfiguration {
-    let key = |key: &SsoSigningKey| proto::SsoSigningKey {
-        algorithm: key.algorithm.clone(),
-        public_key: key.public.clone(),
-        private_key: key.private.clone(),
-        published_ms: key.published.0,
-        signs_from_ms: key.signs_from.map(|time| time.0),
-        replaced_ms: key.replaced.map(|time| time.0),
-    };
-    proto::SsoConfiguration {
-        issuer: sso.issuer.clone(),
-        secret: sso.secret.to_vec(),
-        earlier_secrets: sso.earlier_secrets.clone(),
-        keys: sso.keys.iter().map(key).collect(),
-        version: sso.version.0,
-        name: sso.appearance.name.clone(),
-        color: sso.appearance.color.clone(),
-        logo: sso.appearance.logo.clone(),
+impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
+    fn store(&self) -> proto::SsoConfiguration {
+        proto::SsoConfiguration {
+            issuer: self.issuer.store(),
+            secret: self.secret.to_vec(),
+            earlier_secrets: self.earlier_secrets.store(),
+            keys: self.keys.store(),
+            version: self.version.store(),
+            name: self.appearance.name.store(),
+            color: self.appearance.color.store(),
+            logo: self.appearance.logo.store(),
+        }
+    }
+
+    fn load(message: proto::SsoConfiguration) -> Result<Self, Fault> {
+        Ok(Self {
+            issuer: message.issuer,
+            secret: message.secret.as_slice().try_into().or_fault(READING)?,
+            earlier_secrets: message.earlier_secrets,
+            keys: load(message.keys)?,
+            version: load(message.version)?,
+            appearance: LoginPageAppearance {
+                name: message.name,
+                color: message.color,
+                logo: message.logo,
+            },
+        })
     }
 }
 
-pub(super) fn of_message(message: proto::SsoConfiguration) -> Result<SsoConfiguration, Fault> {
-    let key = |key: proto::SsoSigningKey| SsoSigningKey {
-        algorithm: key.algorithm,
-        public: key.public_key,
-        private: key.private_key,
-        published: Time(key.published_ms),
-        signs_from: key.signs_from_ms.map(Time),
-        replaced: key.replaced_ms.map(Time),
-    };
-    Ok(SsoConfiguration {
-        issuer: message.issuer,
-        secret: message.secret.as_slice().try_into().or_fault(READING)?,
-        earlier_secrets: message.earlier_secrets,
-        keys: message.keys.into_iter().map(key).collect(),
-        version: Revision(message.version),
-        appearance: LoginPageAppearance {
-            name: message.name,
-            color: message.color,
-            logo: message.logo,
-        },
-    })
+stored_struct! {
+    SsoSigningKey as SsoSigningKey {
+        algorithm, public as public_key, private as private_key,
+        published as published_ms, signs_from as signs_from_ms, replaced as replaced_ms,
+    }
 }
+
+stored! { (TokenId, ObjectId) as Vec<u8>: |it| notice_key(&it.0, &it.1), |key| session_and_app(&key); }

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AccountToken, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind, Time,
+    AccountToken, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
     TokenCreationOrRevocation, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
@@ -11,8 +11,7 @@ use quorid_storage::{
 };
 
 use super::{
-    factor,
-    field::{missing, object_id},
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct}, field::{missing, object_id},
     object, proto,
 };
 
@@ -121,7 +120,8 @@ pub(super) fn scan(
 }
 
 pub(super) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
-    batch.insert(&TABLE, token.id.as_bytes(), &encode(token))?;
+    let value = encode_as::<proto::Token>(token);
+    batch.insert(&TABLE, token.id.as_bytes(), &value)?;
     batch.insert(&OF_ACCOUNT, &key(&token.account, &token.id), &[])
 }
 
@@ -144,191 +144,126 @@ pub(super) fn token_id(bytes: &[u8]) -> Result<TokenId, Fault> {
     Ok(TokenId::from_bytes(bytes.try_into().or_fault(READING)?))
 }
 
-pub(super) fn digest(bytes: &[u8]) -> Result<TokenSecretDigest, Fault> {
-    Ok(TokenSecretDigest::from_bytes(
-        bytes.try_into().or_fault(READING)?,
-    ))
-}
-
-pub(super) fn label(text: String) -> Result<TokenLabel, Fault> {
-    TokenLabel::from_stored(text).ok_or_else(|| missing("token.label"))
-}
-
-pub(super) fn purpose_message(purpose: TokenPurpose) -> proto::Purpose {
-    match purpose {
-        TokenPurpose::Program => proto::Purpose::Program,
-        TokenPurpose::Session => proto::Purpose::Session,
-        TokenPurpose::PasswordLink => proto::Purpose::PasswordLink,
-        TokenPurpose::ClientSecret => proto::Purpose::ClientSecret,
-        TokenPurpose::Grant => proto::Purpose::Grant,
-        TokenPurpose::DeviceLogin => proto::Purpose::DeviceLogin,
-        TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => proto::Purpose::Passkey,
-        TokenPurpose::SecondFactor(SecondFactorKind::Totp) => proto::Purpose::Totp,
-        TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => proto::Purpose::RecoveryCode,
-        TokenPurpose::RememberedDevice => proto::Purpose::RememberedDevice,
-    }
-}
-
-pub(super) fn purpose(number: i32) -> Result<TokenPurpose, Fault> {
-    match proto::Purpose::try_from(number).or_fault(READING)? {
-        proto::Purpose::Program => Ok(TokenPurpose::Program),
-        proto::Purpose::Session => Ok(TokenPurpose::Session),
-        proto::Purpose::PasswordLink => Ok(TokenPurpose::PasswordLink),
-        proto::Purpose::ClientSecret => Ok(TokenPurpose::ClientSecret),
-        proto::Purpose::Grant => Ok(TokenPurpose::Grant),
-        proto::Purpose::DeviceLogin => Ok(TokenPurpose::DeviceLogin),
-        proto::Purpose::Passkey => Ok(TokenPurpose::SecondFactor(SecondFactorKind::Passkey)),
-        proto::Purpose::Totp => Ok(TokenPurpose::SecondFactor(SecondFactorKind::Totp)),
-        proto::Purpose::RecoveryCode => {
-            Ok(TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode))
-        }
-        proto::Purpose::RememberedDevice => Ok(TokenPurpose::RememberedDevice),
-        proto::Purpose::Unspecified => Err(missing("token.purpose")),
-    }
-}
-
-pub(super) fn scope_message(scope: TokenScope) -> proto::Scope {
-    match scope {
-        TokenScope::Read => proto::Scope::Read,
-        TokenScope::Write => proto::Scope::Write,
-    }
-}
-
-pub(super) fn scope(number: i32) -> Result<Option<TokenScope>, Fault> {
-    Ok(match proto::Scope::try_from(number).or_fault(READING)? {
-        proto::Scope::Read => Some(TokenScope::Read),
-        proto::Scope::Write => Some(TokenScope::Write),
-        proto::Scope::Unspecified => None,
-    })
-}
-
-pub(super) fn grant_message(grant: &OauthAppGrant) -> proto::AppGrant {
-    let previous = grant.previous.map(|digest| digest.as_bytes().to_vec());
-    proto::AppGrant {
-        app: grant.app.as_bytes().to_vec(),
-        session: grant.session.as_bytes().to_vec(),
-        scopes: grant.scopes.clone(),
-        logged_in_ms: grant.logged_in.0,
-        previous: previous.unwrap_or_default(),
-    }
-}
-
-/// Decodes the OAuth grant that is stored with an app's token. Tokens with another purpose have no
-/// grant.
-pub(super) fn grant(
-    purpose: TokenPurpose,
-    message: Option<proto::AppGrant>,
-) -> Result<Option<OauthAppGrant>, Fault> {
-    let Some(message) = message else {
-        return match purpose {
-            TokenPurpose::Grant => Err(missing("token.grant")),
-            TokenPurpose::Program
-            | TokenPurpose::Session
-            | TokenPurpose::PasswordLink
-            | TokenPurpose::ClientSecret
-            | TokenPurpose::DeviceLogin
-            | TokenPurpose::SecondFactor(_)
-            | TokenPurpose::RememberedDevice => Ok(None),
-        };
-    };
-    if purpose != TokenPurpose::Grant || message.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX {
-        return Err(Fault::new(
-            READING,
-            "its grant does not fit its purpose, or is too long",
-        ));
-    }
-    Ok(Some(OauthAppGrant {
-        app: object_id(&message.app)?,
-        session: token_id(&message.session)?,
-        scopes: message.scopes,
-        logged_in: Time(message.logged_in_ms),
-        previous: match message.previous.is_empty() {
-            true => None,
-            false => Some(digest(&message.previous)?),
-        },
-    }))
-}
-
-/// Encodes a token that a command creates, without its account.
-pub(super) fn new_token_message(token: &NewTokenSpec) -> proto::CreateToken {
-    proto::CreateToken {
-        account: None,
-        id: token.id.as_bytes().to_vec(),
-        digest: token.digest.as_bytes().to_vec(),
-        purpose: purpose_message(token.purpose).into(),
-        scope: scope_message(token.scope).into(),
-        label: token.label.as_str().to_owned(),
-        lifetime_ms: token.lifetime_ms,
-        grant: token.grant.as_ref().map(grant_message),
-    }
-}
-
-pub(super) fn new_token(message: proto::CreateToken) -> Result<NewTokenSpec, Fault> {
-    let purpose = purpose(message.purpose)?;
-    Ok(NewTokenSpec {
-        id: token_id(&message.id)?,
-        digest: digest(&message.digest)?,
-        purpose,
-        scope: scope(message.scope)?.ok_or_else(|| missing("create_token.scope"))?,
-        label: label(message.label)?,
-        lifetime_ms: message.lifetime_ms,
-        grant: grant(purpose, message.grant)?,
-    })
-}
-
-fn encode(token: &AccountToken) -> Vec<u8> {
-    proto::Token {
-        id: token.id.as_bytes().to_vec(),
-        account: token.account.as_bytes().to_vec(),
-        purpose: purpose_message(token.purpose).into(),
-        scope: scope_message(token.scope).into(),
-        label: token.label.as_str().to_owned(),
-        digest: token.digest.as_bytes().to_vec(),
-        created: Some(object::stamp_message(&token.created)),
-        expires_ms: token.expires.map(|time| time.0),
-        used_ms: token.used.map(|time| time.0),
-        idle_max_ms: token.idle_max_ms,
-        grant: token.grant.as_ref().map(grant_message),
-        login: factor::method_message(token.login).into(),
-        credential: token.credential.as_ref().map(factor::credential_message),
-    }
-    .encode_to_vec()
-}
-
 fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
-    let message = proto::Token::decode(bytes).or_fault(READING)?;
-    let purpose = purpose(message.purpose)?;
-    Ok(AccountToken {
-        id: token_id(&message.id)?,
-        account: object_id(&message.account)?,
-        purpose,
-        scope: scope(message.scope)?.ok_or_else(|| missing("token.scope"))?,
-        label: label(message.label)?,
-        digest: digest(&message.digest)?,
-        created: object::stamp(message.created)?,
-        expires: message.expires_ms.map(Time),
-        used: message.used_ms.map(Time),
-        idle_max_ms: message.idle_max_ms,
-        grant: grant(purpose, message.grant)?,
-        login: factor::method(message.login)?,
-        credential: message.credential.map(factor::credential).transpose()?,
-    })
+    let token = AccountToken::load(proto::Token::decode(bytes).or_fault(READING)?)?;
+    check_grant(token.purpose, token.grant.as_ref())?;
+    Ok(token)
 }
 
-pub(super) fn change_message(change: &TokenCreationOrRevocation) -> proto::TokenChange {
-    proto::TokenChange {
-        id: change.id.as_bytes().to_vec(),
-        label: change.label.as_str().to_owned(),
-        created: change.created,
-        purpose: purpose_message(change.purpose).into(),
+/// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no grant.
+fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(), Fault> {
+    let is_of_app = purpose == TokenPurpose::Grant;
+    match grant {
+        None if is_of_app => Err(missing("token.grant")),
+        Some(grant) if !is_of_app || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
+            let why = "its grant does not fit its purpose, or is too long";
+            Err(Fault::new(READING, why))
+        }
+        None | Some(_) => Ok(()),
     }
 }
 
-pub(super) fn change(message: proto::TokenChange) -> Result<TokenCreationOrRevocation, Fault> {
-    Ok(TokenCreationOrRevocation {
-        id: token_id(&message.id)?,
-        purpose: purpose(message.purpose)?,
-        label: label(message.label)?,
-        created: message.created,
-    })
+stored_struct! {
+    AccountToken as Token {
+        id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
+        grant, login, credential,
+    }
+}
+
+stored_struct! { OauthAppGrant as AppGrant { app, session, scopes, logged_in as logged_in_ms, previous } }
+
+stored_struct! { TokenCreationOrRevocation as TokenChange { id, purpose, label, created } }
+
+stored! {
+    TokenId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| token_id(&field);
+    TokenSecretDigest as Vec<u8>:
+        |it| it.as_bytes().to_vec(), |field| field.as_slice().try_into().map(Self::from_bytes).or_fault(READING);
+    // A missing digest is stored as no bytes.
+    Option<TokenSecretDigest> as Vec<u8>:
+        |it| it.as_ref().map_or_else(Vec::new, TokenSecretDigest::store),
+        |field| (!field.is_empty()).then(|| load(field)).transpose();
+    TokenLabel as String:
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).ok_or_else(|| missing("token.label"));
+    TokenScope as i32: |it| Some(*it).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
+}
+
+impl ProtobufFieldCodec<i32> for Option<TokenScope> {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Some(TokenScope::Read) => proto::Scope::Read,
+            Some(TokenScope::Write) => proto::Scope::Write,
+            None => proto::Scope::Unspecified,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(match proto::Scope::try_from(number).or_fault(READING)? {
+            proto::Scope::Read => Some(TokenScope::Read),
+            proto::Scope::Write => Some(TokenScope::Write),
+            proto::Scope::Unspecified => None,
+        })
+    }
+}
+
+impl ProtobufFieldCodec<i32> for TokenPurpose {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Self::Program => proto::Purpose::Program,
+            Self::Session => proto::Purpose::Session,
+            Self::PasswordLink => proto::Purpose::PasswordLink,
+            Self::ClientSecret => proto::Purpose::ClientSecret,
+            Self::Grant => proto::Purpose::Grant,
+            Self::DeviceLogin => proto::Purpose::DeviceLogin,
+            Self::SecondFactor(SecondFactorKind::Passkey) => proto::Purpose::Passkey,
+            Self::SecondFactor(SecondFactorKind::Totp) => proto::Purpose::Totp,
+            Self::SecondFactor(SecondFactorKind::RecoveryCode) => proto::Purpose::RecoveryCode,
+            Self::RememberedDevice => proto::Purpose::RememberedDevice,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(match proto::Purpose::try_from(number).or_fault(READING)? {
+            proto::Purpose::Program => Self::Program,
+            proto::Purpose::Session => Self::Session,
+            proto::Purpose::PasswordLink => Self::PasswordLink,
+            proto::Purpose::ClientSecret => Self::ClientSecret,
+            proto::Purpose::Grant => Self::Grant,
+            proto::Purpose::DeviceLogin => Self::DeviceLogin,
+            proto::Purpose::Passkey => Self::SecondFactor(SecondFactorKind::Passkey),
+            proto::Purpose::Totp => Self::SecondFactor(SecondFactorKind::Totp),
+            proto::Purpose::RecoveryCode => Self::SecondFactor(SecondFactorKind::RecoveryCode),
+            proto::Purpose::RememberedDevice => Self::RememberedDevice,
+            proto::Purpose::Unspecified => return Err(missing("token.purpose")),
+        })
+    }
+}
+
+/// A token that a command creates. The command adds the account to the message.
+impl ProtobufFieldCodec<proto::CreateToken> for NewTokenSpec {
+    fn store(&self) -> proto::CreateToken {
+        proto::CreateToken {
+            account: None,
+            id: self.id.store(),
+            digest: self.digest.store(),
+            purpose: self.purpose.store(),
+            scope: self.scope.store(),
+            label: self.label.store(),
+            lifetime_ms: self.lifetime_ms,
+            grant: self.grant.store(),
+        }
+    }
+
+    fn load(message: proto::CreateToken) -> Result<Self, Fault> {
+        let token = Self {
+            purpose: load(message.purpose)?,
+            id: load(message.id)?,
+            digest: load(message.digest)?,
+            scope: Option::load(message.scope)?.ok_or_else(|| missing("create_token.scope"))?,
+            label: load(message.label)?,
+            lifetime_ms: message.lifetime_ms,
+            grant: load(message.grant)?,
+        };
+        check_grant(token.purpose, token.grant.as_ref())?;
+        Ok(token)
+    }
 }

@@ -2,18 +2,13 @@
 //! with the deletion.
 
 use prost::Message as _;
-use quorid_directory::{GroupMembership, ObjectId, Revision, Schema, Time, Tombstone};
+use quorid_directory::{GroupMembership, ObjectId, Schema, Tombstone};
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
     TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{
-    field::{decode_verifier, invalid_row, missing, object_id, verifier_text},
-    member, object, proto,
-    scan::rows_with_prefix,
-    schema, unique,
-};
+use super::{codec::{encode_as, load, stored_struct}, field::{invalid_row, missing, object_id}, member, object, proto, scan::rows_with_prefix, schema, unique};
 
 /// Tombstones of deleted accounts and groups. Key: id of a deleted object (16 bytes). Value:
 /// `Tombstone`.
@@ -155,24 +150,11 @@ fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
 }
 
 pub(super) fn encode(tombstone: &Tombstone) -> Vec<u8> {
-    proto::Tombstone {
-        object: Some(object::to_message(&tombstone.object)),
-        verifier: verifier_text(tombstone.verifier.as_ref()),
-        deleted: Some(object::stamp_message(&tombstone.deleted)),
-        revision: tombstone.revision.0,
-        until_ms: tombstone.until.0,
-    }
-    .encode_to_vec()
+    encode_as::<proto::Tombstone>(tombstone)
 }
 
 fn decode(bytes: &[u8]) -> Result<Tombstone, Fault> {
-    let message = proto::Tombstone::decode(bytes).or_fault("reading a stored tombstone")?;
-    let object = message.object.ok_or_else(|| missing("tombstone.object"))?;
-    Ok(Tombstone {
-        object: object::from_message(object)?,
-        verifier: decode_verifier(message.verifier)?,
-        deleted: object::stamp(message.deleted)?,
-        revision: Revision(message.revision),
-        until: Time(message.until_ms),
-    })
+    load(proto::Tombstone::decode(bytes).or_fault("reading a stored tombstone")?)
 }
+
+stored_struct! { Tombstone as Tombstone { object, verifier, deleted, revision, until as until_ms } }

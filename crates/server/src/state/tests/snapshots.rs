@@ -1,7 +1,6 @@
 //! Tests of loading snapshots that are valid, damaged, or have rows that no server writes.
 
 use bytes::Bytes;
-use prost::Message as _;
 use quorid_directory::{
     AttributeValue, AttributeValuesEdit, CustomAttributeDefinition, CustomAttributeProperties,
     DirectoryHistoryReader as _, DirectoryObject, DirectoryObjectReader as _, GroupMemberEdits,
@@ -19,8 +18,8 @@ use super::{
     store,
 };
 use crate::state::{
-    DirectoryStateStore, change, encode_command, expirations, index, member, object, outcome,
-    schema, single_values, token, tombstone, unique, verifier,
+    DirectoryStateStore, change, codec, encode_command, expirations, index, member, object,
+    outcome, proto, schema, single_values, token, tombstone, unique, verifier,
 };
 
 pub(super) fn chunks(store: &StateStore) -> (Vec<SnapshotChunk>, SnapshotRowCountAndChecksum) {
@@ -236,7 +235,7 @@ fn broken_attributes() -> [InvalidSnapshotRowTestCase; 3] {
         ..definition(0).properties()
     });
     let second = second.expect("a site may add it").properties();
-    let second = Bytes::from(schema::row_message(&second).encode_to_vec());
+    let second = Bytes::from(codec::encode_as::<proto::AttributeRow>(&second));
     [
         ("unreadable attribute", schema::TABLE, None, junk()),
         (
