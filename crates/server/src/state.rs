@@ -41,8 +41,9 @@ use parking_lot::RwLock;
 use quorid_directory::{FeatureLevel, Schema};
 use quorid_storage::{
     AppliedPositionAndMembership, Fault, ServerStorageBackend, SnapshotReader,
-    SnapshotReadyToInstall, SnapshotVerifier, StateStore, StateStoreOptions, StateTableDefinitions,
-    StateTableReader,
+    SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier, StateStore,
+    StateStoreOptions, StateTable, StateTableDefinitions, StateTableReader, TableDigestCoverage,
+    TableKeyValueTypes,
 };
 use tokio::sync::watch;
 
@@ -84,6 +85,19 @@ const TABLES: StateTableDefinitions = &[
     &sso::TABLE,
     &sso::NOTICES,
 ];
+
+/// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if
+/// `check_row` accepts each row.
+const fn table(number: u32, name: &'static str, check_row: SnapshotRowValidatorFn) -> StateTable {
+    StateTable {
+        number,
+        name,
+        shape: TableKeyValueTypes::BytesToBytes,
+        digested: TableDigestCoverage::Rows,
+        check_row,
+        check_whole: |_| Ok(()),
+    }
+}
 
 /// Code that is generated from `proto/state.proto`.
 #[allow(

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, VecDeque};
 use prost::Message as _;
 use quorid_directory::{
     AttributeNumber, AttributeValuesChange, DeletedObjectCreationAndChange, DirectoryWideChange,
-    DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord, HistoryRecordSummary,
-    ObjectChangeRecord, ObjectId, PasswordChangeInHistory, Revision, SettingValueBeforeAndAfter,
+    DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord,
+    HistoryRecordSummary, ObjectChangeRecord, ObjectId, PasswordChangeInHistory, Revision,
+    SettingValueBeforeAndAfter,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
 };
 
 use super::{
@@ -20,18 +20,14 @@ use super::{
     object, proto,
     scan::first_rows,
     single_values::{CHANGES_BYTES, CHANGES_FLOOR},
-    tombstone,
+    table, tombstone,
 };
 
 /// Table of the history: records of changes. Key: revision (8 bytes, big-endian). Value:
 /// `ObjectChangeRecord`, for a change of an object or of the directory as a whole.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 13,
-    name: "changes",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole,
+    ..table(13, "changes", check_row)
 };
 
 /// Index of mentions: for each object, the changes of other objects that concern it, and its own deletion. Key: object
@@ -39,12 +35,8 @@ pub(super) const TABLE: StateTable = StateTable {
 /// first. Value: empty. The other changes of an object are found by its version, which is the revision of the latest
 /// one.
 pub(super) const MENTIONS: StateTable = StateTable {
-    number: 14,
-    name: "mentions",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: check_mention,
     check_whole: check_mentions,
+    ..table(14, "mentions", check_mention)
 };
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
@@ -247,7 +239,8 @@ pub(super) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
     match recorded {
         HistoryRecord::Object(record) => message(record),
         HistoryRecord::Directory(record) => proto::ChangeRecord {
-            stamp: record.stamp.store(), directory: record.change.store(),
+            stamp: record.stamp.store(),
+            directory: record.change.store(),
             ..proto::ChangeRecord::default()
         },
     }

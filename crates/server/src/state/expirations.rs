@@ -6,39 +6,27 @@ use quorid_directory::{
     UniqueValueKey,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
 };
 
 use super::{
     field::{inconsistent, invalid_row, missing, object_id},
     object,
     scan::{first_rows, rows_with_prefix},
-    tombstone, unique,
+    table, tombstone, unique,
 };
 
 /// Reserved unique values, such as the former login name of an account. Key: id of the last owner
 /// (16 bytes) and the value's key in the table `unique`. Value: time at which the reservation ends
 /// (8 bytes, big-endian, Unix ms).
-pub(super) const RESERVED: StateTable = StateTable {
-    number: 11,
-    name: "reserved",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: check_reserved,
-    check_whole: |_: &StateReadView| Ok(()),
-};
+pub(super) const RESERVED: StateTable = table(11, "reserved", check_reserved);
 
 /// Index of tombstones (deleted objects) and reserved values by expiry time. Key: time (8 bytes, big-endian, Unix ms),
 /// then 1 and the id of a deleted object, or 2 and a key of the table `reserved`. Value: empty. The first row expires
 /// first.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 12,
-    name: "due",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole,
+    ..table(12, "due", check_row)
 };
 
 const TOMBSTONE: u8 = 1;

@@ -7,27 +7,20 @@ use std::collections::BTreeSet;
 use quorid_directory::{
     AttributeNumber, AttributeSearchIndexKey, DirectoryObject, ObjectId, Schema,
 };
-use quorid_storage::{
-    Fault, StateReadView, StateTable, StateTableReader, TableDigestCoverage, TableKeyValueTypes,
-    TableWriteBatch,
-};
+use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
     field::{inconsistent, object_id},
     object,
     scan::rows_with_prefix,
-    schema,
+    schema, table,
 };
 
 /// Index of objects by attribute values. Key: number of the attribute (4 bytes, big-endian), length
 /// of the value's key (2 bytes, big-endian), that key, and the object id (16 bytes). Value: empty.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 5,
-    name: "index",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole,
+    ..table(5, "index", check_row)
 };
 
 /// Checks a row of the index of attribute values: its object has this value. A snapshot loads the

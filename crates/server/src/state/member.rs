@@ -2,36 +2,23 @@
 //! member.
 
 use quorid_directory::{GroupMembership, ObjectId, ObjectKind};
-use quorid_storage::{
-    Fault, StateReadView, StateTable, StateTableReader, TableDigestCoverage, TableKeyValueTypes,
-    TableWriteBatch,
-};
+use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
     field::{inconsistent, invalid_row, missing, sixteen},
     object,
     scan::rows_with_prefix,
+    table,
 };
 
 /// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see `ObjectKind::byte`)
 /// and id of the member (16 bytes). Value: empty.
-pub(super) const TABLE: StateTable = StateTable {
-    number: 7,
-    name: "members",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
-    check_whole: |_: &StateReadView| Ok(()),
-};
+pub(super) const TABLE: StateTable = table(7, "members", check_row);
 
 /// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
 pub(super) const GROUPS_OF: StateTable = StateTable {
-    number: 8,
-    name: "groups_of",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: check_group_of,
     check_whole: check_sides,
+    ..table(8, "groups_of", check_group_of)
 };
 
 /// Checks that the group and the member of a membership exist. A snapshot loads the objects first.

@@ -5,28 +5,26 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeNumberAndName, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject, ObjectId, ObjectSelector, Schema,
+    AttributeNumber, AttributeNumberAndName, AttributeValue, ChangeAuthor, ChangeMetadata,
+    DirectoryObject, ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
 use super::{
-    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct}, field::{invalid_row, missing},
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
+    field::{invalid_row, missing},
     index, proto, schema,
     search_source::SearchCandidateSource,
+    table,
 };
 
 /// Table of objects (accounts and groups). Key: object id (16 bytes, a UUID, big-endian). Value:
 /// `Object`.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 3,
-    name: "objects",
     shape: TableKeyValueTypes::IdToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
-    check_whole: |_: &StateReadView| Ok(()),
+    ..table(3, "objects", check_row)
 };
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {

@@ -9,8 +9,7 @@ use quorid_directory::{
     Rejection, RequestFingerprint, RequestId,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
 use super::{
@@ -18,16 +17,13 @@ use super::{
     field::{missing, request_id, sixteen},
     object, proto,
     scan::first_rows,
+    table,
 };
 
 /// Outcomes of executed commands. Key: request id (16 bytes). Value: `Outcome`.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 15,
-    name: "outcomes",
     shape: TableKeyValueTypes::IdToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
-    check_whole: |_: &StateReadView| Ok(()),
+    ..table(15, "outcomes", check_row)
 };
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
@@ -107,7 +103,9 @@ stored! {
         |it| it.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
 }
 
-impl ProtobufFieldCodec<Option<proto::outcome::Result>> for Result<ObjectOrDirectoryChangeSummary, Rejection> {
+impl ProtobufFieldCodec<Option<proto::outcome::Result>>
+    for Result<ObjectOrDirectoryChangeSummary, Rejection>
+{
     fn store(&self) -> Option<proto::outcome::Result> {
         use proto::outcome::Result as Stored;
         Some(match self {

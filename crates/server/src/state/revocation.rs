@@ -4,21 +4,19 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{CertificateHolderName, CertificateRevocationByHolder, CommonName, Time};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{codec::{stored_oneof, stored_struct}};
+use super::{
+    codec::{ProtobufFieldCodec, stored_oneof, stored_struct},
+    proto, table,
+};
 
 /// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`. Value: time (8 bytes,
 /// big-endian, Unix ms). Certificates that were issued to the holder up to this time are refused.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 16,
-    name: "revoked",
     shape: TableKeyValueTypes::TextToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: |_, key, value| decode(key, value).map(drop),
-    check_whole: |_| Ok(()),
+    ..table(16, "revoked", |_, key, value| decode(key, value).map(drop))
 };
 
 const READING: &str = "reading which certificates were revoked";

@@ -4,25 +4,24 @@
 use prost::Message as _;
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel,
-    CustomAttributeDefinition, CustomAttributeProperties, DirectoryLimit, DirectoryObject,
-    Schema, SchemaAttribute,
+    CustomAttributeDefinition, CustomAttributeProperties, DirectoryLimit, DirectoryObject, Schema,
+    SchemaAttribute,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
 };
 
-use super::{codec::{encode_as, load, stored, stored_struct}, field::missing, proto};
+use super::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::missing,
+    proto, table,
+};
 
 /// Attributes that operators have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
 /// `AttributeRow`.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 2,
-    name: "schema",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole: |view: &StateReadView| read(view).map(drop),
+    ..table(2, "schema", check_row)
 };
 
 const READING: &str = "reading a stored attribute of the site";

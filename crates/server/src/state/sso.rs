@@ -2,45 +2,41 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    BackChannelLogoutNotice, LoginPageAppearance, ObjectId, SsoConfiguration,
-    SsoSigningKey, Time, TokenId,
+    BackChannelLogoutNotice, LoginPageAppearance, ObjectId, SsoConfiguration, SsoSigningKey, Time,
+    TokenId,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct}, field::object_id, proto, token};
+use super::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::object_id,
+    proto, table, token,
+};
 
 /// Configuration of single sign-on. It has one row at most. Key: `configuration`. Value: `SsoConfiguration`.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 19,
-    name: "sso",
     shape: TableKeyValueTypes::TextToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: |_, key, value| match key == KEY {
-        true => decode(value).map(drop),
-        false => Err(Fault::new(
-            READING,
-            "the table has a row that no server writes",
-        )),
-    },
-    check_whole: |_| Ok(()),
+    ..table(19, "sso", check_configuration)
 };
 
 /// Pending back-channel logout notices, which tell apps that a session has ended. Key: session
 /// (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
-pub(super) const NOTICES: StateTable = StateTable {
-    number: 20,
-    name: "logout_notices",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: |_, key, value| notice(key, value).map(drop),
-    check_whole: |_| Ok(()),
-};
+pub(super) const NOTICES: StateTable = table(20, "logout_notices", |_, key, value| {
+    notice(key, value).map(drop)
+});
 
 const KEY: &[u8] = b"configuration";
 const READING: &str = "reading the configuration of single sign-on";
+
+fn check_configuration(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    if key != KEY {
+        let why = "the table has a row that no server writes";
+        return Err(Fault::new(READING, why));
+    }
+    decode(value).map(drop)
+}
 
 pub(super) fn configuration(
     rows: &impl StateTableReader,

@@ -6,36 +6,24 @@ use quorid_directory::{
     TokenCreationOrRevocation, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
 };
 
 use super::{
-    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct}, field::{missing, object_id},
-    object, proto,
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::{inconsistent, invalid_row, missing, object_id},
+    object, proto, table,
 };
 
 /// API tokens. Key: token id (8 bytes). Value: `Token`.
-pub(super) const TABLE: StateTable = StateTable {
-    number: 17,
-    name: "tokens",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
-    check_whole: |_: &StateReadView| Ok(()),
-};
+pub(super) const TABLE: StateTable = table(17, "tokens", check_row);
 
 /// Index of API tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
 pub(super) const OF_ACCOUNT: StateTable = StateTable {
-    number: 18,
-    name: "tokens_of",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: check_of_account,
     check_whole,
+    ..table(18, "tokens_of", check_of_account)
 };
 
-const STORING: &str = "storing a received snapshot";
 const READING: &str = "reading a stored token";
 
 /// Checks that an API token belongs to an account. A snapshot loads the objects first.
@@ -44,10 +32,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let account = object::find(batch, &token.account)?;
     let is_of_account = account.is_some_and(|account| account.kind.is_account());
     if token.id != token_id(key)? || !is_of_account {
-        return Err(Fault::new(
-            STORING,
-            "a token belongs to no account, or is stored under another id",
-        ));
+        return invalid_row("a token belongs to no account, or is stored under another id");
     }
     Ok(())
 }
@@ -58,10 +43,7 @@ fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Re
     let (account, id) = account_and_id(key)?;
     let token = find(batch, &id)?;
     if token.is_none_or(|token| token.account != account) || !value.is_empty() {
-        return Err(Fault::new(
-            STORING,
-            "a token is listed for an account that does not have it",
-        ));
+        return invalid_row("a token is listed for an account that does not have it");
     }
     Ok(())
 }
@@ -71,9 +53,8 @@ fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Re
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let (tokens, of_accounts) = (view.count(&TABLE)?, view.count(&OF_ACCOUNT)?);
     if tokens != of_accounts {
-        return Err(Fault::new(
-            "reading the state",
-            format!("there are {tokens} tokens, but accounts have {of_accounts}"),
+        return inconsistent(format!(
+            "there are {tokens} tokens, but accounts have {of_accounts}"
         ));
     }
     Ok(())

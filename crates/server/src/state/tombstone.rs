@@ -4,33 +4,28 @@
 use prost::Message as _;
 use quorid_directory::{GroupMembership, ObjectId, Schema, Tombstone};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
+    TableWriteBatch,
 };
 
-use super::{codec::{encode_as, load, stored_struct}, field::{invalid_row, missing, object_id}, member, object, proto, scan::rows_with_prefix, schema, unique};
+use super::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored_struct},
+    field::{invalid_row, missing, object_id},
+    member, object, proto,
+    scan::rows_with_prefix,
+    schema, table, unique,
+};
 
 /// Tombstones of deleted accounts and groups. Key: id of a deleted object (16 bytes). Value:
 /// `Tombstone`.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 9,
-    name: "tombstones",
     shape: TableKeyValueTypes::IdToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
-    check_whole: |_: &StateReadView| Ok(()),
+    ..table(9, "tombstones", check_row)
 };
 
 /// Group memberships that ended because an object was deleted. Key: id of the deleted object (16 bytes) and the key of
 /// a membership in the table `members`, in which the object was the member or the group. Value: empty.
-pub(super) const FORMER: StateTable = StateTable {
-    number: 10,
-    name: "former",
-    shape: TableKeyValueTypes::BytesToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row: check_former,
-    check_whole: |_: &StateReadView| Ok(()),
-};
+pub(super) const FORMER: StateTable = table(10, "former", check_former);
 
 /// Checks a tombstone: no existing object has its id, and the index of unique values still maps the
 /// deleted object's values to this id. A snapshot loads objects and unique values first.

@@ -4,25 +4,21 @@ use quorid_directory::{
     AttributeNumber, AttributeValue, LOGIN_NAME, ObjectId, Schema, UniqueValueKey,
 };
 use quorid_storage::{
-    Fault, StateReadView, StateTable, StateTableReader, TableDigestCoverage, TableKeyValueTypes,
-    TableWriteBatch,
+    Fault, StateReadView, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
 use super::{
     expirations,
     field::{inconsistent, invalid_row, object_id},
-    object, schema, tombstone,
+    object, schema, table, tombstone,
 };
 
 /// Unique attribute values, such as login names. Key: number of the attribute (4 bytes, big-endian) and the value's
 /// key. Value: id of the object that has the value.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 4,
-    name: "unique",
     shape: TableKeyValueTypes::BytesToId,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole,
+    ..table(4, "unique", check_row)
 };
 
 /// Checks a row of the index of unique values: the object has this value. A snapshot loads the objects first. Rows of

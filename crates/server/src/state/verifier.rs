@@ -3,23 +3,20 @@
 
 use quorid_directory::{ObjectId, StoredPasswordHash};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
+    TableWriteBatch,
 };
 
 use super::{
     field::{inconsistent, invalid_row, object_id},
-    object,
+    object, table,
 };
 
 /// Password hashes. Key: account id (16 bytes). Value: hash with the name of its scheme in ASCII, such as a PHC string.
 pub(super) const TABLE: StateTable = StateTable {
-    number: 6,
-    name: "verifiers",
     shape: TableKeyValueTypes::IdToBytes,
-    digested: TableDigestCoverage::Rows,
-    check_row,
     check_whole,
+    ..table(6, "verifiers", check_row)
 };
 
 /// Checks that a password hash belongs to an account with a password. A snapshot loads the objects first.
