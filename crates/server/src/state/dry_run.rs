@@ -9,7 +9,9 @@ use quorid_directory::{
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    change, expirations, member, outcome,
+    change, expirations,
+    lookups::uncached_lookups,
+    member, outcome,
     read_view::DirectoryReadView,
     revocation,
     single_values::{self, CHANGES_BYTES, CLOCK, NEXT_NUMBER, TIMED_REQUESTS_FLOOR},
@@ -25,64 +27,18 @@ impl DirectoryReadView {
 }
 
 impl DirectoryStateReader for DirectoryReadView {
-    fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
-        member::is_member(self.rows(), membership)
-    }
-
-    fn members(
-        &self,
-        group: &ObjectId,
-        kind: ObjectKind,
-        limit: usize,
-    ) -> Result<Vec<ObjectId>, Fault> {
-        member::of_kind(self.rows(), group, kind, limit)
-    }
-
-    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
-        verifier::find(self.rows(), id)
-    }
-
-    fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
-        token::of_account(self.rows(), account)
-    }
+    uncached_lookups!();
 
     fn next_number(&self) -> Result<u64, Fault> {
         self.rows().number(NEXT_NUMBER)
-    }
-
-    fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
-        expirations::reserved_until(self.rows(), reserved)
-    }
-
-    fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
-        expirations::reserved_of(self.rows(), owner)
     }
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<TombstoneOrReservationExpiry>, Fault> {
         expirations::first(self.rows(), limit)
     }
 
-    fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Fault> {
-        revocation::until(self.rows(), holder)
-    }
-
-    fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
-        sso::configuration(self.rows())
-    }
-
-    fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Fault> {
-        let found = self
-            .rows()
-            .get(&sso::NOTICES, &sso::notice_key(session, app), |_| Ok(()))?;
-        Ok(found.is_some())
-    }
-
     fn level(&self) -> Result<FeatureLevel, Fault> {
         single_values::level(self.rows())
-    }
-
-    fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
-        outcome::find(self.rows(), request)
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
@@ -91,14 +47,6 @@ impl DirectoryStateReader for DirectoryReadView {
 
     fn outcome_count(&self) -> Result<u64, Fault> {
         self.rows().count(&outcome::TABLE)
-    }
-
-    fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-        outcome::oldest_timed(self.rows(), limit)
-    }
-
-    fn timed_requests_floor(&self) -> Result<Time, Fault> {
-        Ok(Time(self.rows().number(TIMED_REQUESTS_FLOOR)?))
     }
 
     fn changes_bytes(&self) -> Result<u64, Fault> {

@@ -78,3 +78,66 @@ macro_rules! implement_readers {
 
 implement_readers!(DirectoryReadView);
 implement_readers!(StateWriteBatch<'_, '_>);
+
+/// The methods of `DirectoryStateReader` that only read tables, for a type with a method `rows`. The other methods
+/// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
+macro_rules! uncached_lookups {
+    () => {
+        fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
+            member::is_member(self.rows(), membership)
+        }
+
+        fn members(
+            &self,
+            group: &ObjectId,
+            kind: ObjectKind,
+            limit: usize,
+        ) -> Result<Vec<ObjectId>, Fault> {
+            member::of_kind(self.rows(), group, kind, limit)
+        }
+
+        fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
+            verifier::find(self.rows(), id)
+        }
+
+        fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
+            token::of_account(self.rows(), account)
+        }
+
+        fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
+            expirations::reserved_until(self.rows(), reserved)
+        }
+
+        fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
+            expirations::reserved_of(self.rows(), owner)
+        }
+
+        fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Fault> {
+            revocation::until(self.rows(), holder)
+        }
+
+        fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
+            sso::configuration(self.rows())
+        }
+
+        fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Fault> {
+            let found = self
+                .rows()
+                .get(&sso::NOTICES, &sso::notice_key(session, app), |_| Ok(()))?;
+            Ok(found.is_some())
+        }
+
+        fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
+            outcome::find(self.rows(), request)
+        }
+
+        fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
+            outcome::oldest_timed(self.rows(), limit)
+        }
+
+        fn timed_requests_floor(&self) -> Result<Time, Fault> {
+            Ok(Time(self.rows().number(TIMED_REQUESTS_FLOOR)?))
+        }
+    };
+}
+pub(super) use uncached_lookups;

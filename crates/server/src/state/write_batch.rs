@@ -17,7 +17,9 @@ use quorid_storage::{
 use super::{
     change,
     command::PartlyDecodedLogCommand,
-    expirations, member, object, outcome, revocation, schema,
+    expirations,
+    lookups::uncached_lookups,
+    member, object, outcome, revocation, schema,
     single_values::{
         self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, LEVEL, NEXT_NUMBER, SERVER_ID_MAX,
         TIMED_REQUESTS_FLOOR,
@@ -370,37 +372,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 }
 
 impl DirectoryStateReader for StateWriteBatch<'_, '_> {
-    fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
-        member::is_member(self.batch, membership)
-    }
-
-    fn members(
-        &self,
-        group: &ObjectId,
-        kind: ObjectKind,
-        limit: usize,
-    ) -> Result<Vec<ObjectId>, Fault> {
-        member::of_kind(self.batch, group, kind, limit)
-    }
-
-    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
-        verifier::find(self.batch, id)
-    }
-
-    fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
-        token::of_account(self.batch, account)
-    }
+    uncached_lookups!();
 
     fn next_number(&self) -> Result<u64, Fault> {
         Ok(self.next_number)
-    }
-
-    fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
-        expirations::reserved_until(self.batch, reserved)
-    }
-
-    fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
-        expirations::reserved_of(self.batch, owner)
     }
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<TombstoneOrReservationExpiry>, Fault> {
@@ -411,27 +386,8 @@ impl DirectoryStateReader for StateWriteBatch<'_, '_> {
         }
     }
 
-    fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Fault> {
-        revocation::until(self.batch, holder)
-    }
-
-    fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
-        sso::configuration(self.batch)
-    }
-
-    fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Fault> {
-        let found = self
-            .batch
-            .get(&sso::NOTICES, &sso::notice_key(session, app), |_| Ok(()))?;
-        Ok(found.is_some())
-    }
-
     fn level(&self) -> Result<FeatureLevel, Fault> {
         Ok(self.level)
-    }
-
-    fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
-        outcome::find(self.batch, request)
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
@@ -443,14 +399,6 @@ impl DirectoryStateReader for StateWriteBatch<'_, '_> {
 
     fn outcome_count(&self) -> Result<u64, Fault> {
         Ok(self.outcome_count)
-    }
-
-    fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-        outcome::oldest_timed(self.batch, limit)
-    }
-
-    fn timed_requests_floor(&self) -> Result<Time, Fault> {
-        Ok(Time(self.batch.number(TIMED_REQUESTS_FLOOR)?))
     }
 
     fn changes_bytes(&self) -> Result<u64, Fault> {
