@@ -101,7 +101,7 @@ pub use self::{
         ForwardedRequestCounts, LoginDelayAndLockDecision, PasswordAttemptAtFollower,
         ReportedPasswordAttemptOutcome,
     },
-    leader_operations::{ForwardOrRefusePolicy, LeaderOperationDispatcher},
+    leader_operations::ForwardOrRefusePolicy,
     membership::ClusterMembershipChangeError,
     new_cluster::{apply_all, begin_new_cluster},
     peer_service::{PeerCertificateName, PeerService},

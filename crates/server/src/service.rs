@@ -107,15 +107,7 @@ pub use crate::node::{
     ClusterMember, ClusterMembershipChangeError, ForwardOrRefusePolicy, ObservedLeaderAndMembers,
     RaftRole, ServerStatus, ServerStatusForPeers, ServerUnavailable, VotersShortOfDiskSpace,
 };
-use crate::{
-    access::{AccessDenied, AnonymousAccessMode},
-    audit::AuditLineQueue,
-    node::{LeaderOperationDispatcher, RunningRaftNode},
-    passwords::{PasswordHashPriority, PasswordHashThreadPool},
-    seams::{Clock, RandomByteSource},
-    state::DirectoryReadView,
-    traces::part,
-};
+use crate::{access::{AccessDenied, AnonymousAccessMode}, audit::AuditLineQueue, node::{RunningRaftNode}, passwords::{PasswordHashPriority, PasswordHashThreadPool}, seams::{Clock, RandomByteSource}, state::DirectoryReadView, traces::part};
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
 
@@ -468,7 +460,7 @@ impl DirectoryService {
     /// known of the revocation when it accepted the connection.
     pub async fn read_barrier(&self, caller: &RequestingClient) -> Result<(), ServiceError> {
         if !caller.state_is_current {
-            self.leader(caller).read_barrier().await?;
+            self.node.read_barrier_anywhere(caller.if_not_leader).await?;
         }
         let certificate = caller.certificate.as_ref();
         match certificate.is_some_and(|it| self.node.has_revoked(it)) {
@@ -484,7 +476,7 @@ impl DirectoryService {
         caller: &RequestingClient,
     ) -> Result<(), ServiceError> {
         // The barrier would wait for an election, for seconds in each request of a long outage.
-        if !self.leader(caller).is_known() {
+        if !self.node.knows_leader(caller.if_not_leader) {
             return Ok(());
         }
         match self.read_barrier(caller).await {
@@ -495,12 +487,6 @@ impl DirectoryService {
             )) => Ok(()),
             passed => passed,
         }
-    }
-
-    /// Returns a handle for operations that only the Raft leader can execute. If the client allows
-    /// it, a follower forwards these operations to the leader.
-    fn leader(&self, caller: &RequestingClient) -> LeaderOperationDispatcher<'_> {
-        self.node.leader_operations(caller.if_not_leader)
     }
 
     /// Minimum length of a new password at this server, in characters.
@@ -638,7 +624,10 @@ impl DirectoryService {
         // The future that proposes the command is boxed, because the state of `execute_audited`
         // would contain it twice.
         let propose = Box::pin(async {
-            let reply = self.leader(caller).propose(command).await?;
+            let reply = match caller.if_not_leader {
+ ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
+ ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
+ };
             let revision = reply.outcome.revision;
             accepted(reply, revision)
         });
@@ -653,7 +642,7 @@ impl DirectoryService {
         caller: &RequestingClient,
         request: Option<RequestId>,
     ) -> Result<(), ServiceError> {
-        self.leader(caller).wait_for_leader().await?;
+        self.node.wait_for_leader(caller.if_not_leader).await?;
         let applied = self.node.applied();
         let judged = match request.map(|request| request.made_at()) {
             Some(RequestIdRevisionOrTime::Revision(seen)) => {

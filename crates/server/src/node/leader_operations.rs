@@ -39,27 +39,9 @@ pub enum ForwardOrRefusePolicy {
     Refuse,
 }
 
-/// Runs operations that need the Raft leader: locally if this server leads, otherwise by forwarding
-/// them.
-pub struct LeaderOperationDispatcher<'n> {
-    node: &'n RunningRaftNode,
-    if_not_leader: ForwardOrRefusePolicy,
-}
-
+// Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
+// them.
 impl RunningRaftNode {
-    /// Returns a handle for operations that need the Raft leader. `if_not_leader` determines
-    /// whether a follower forwards or refuses them.
-    #[must_use]
-    pub fn leader_operations(
-        &self,
-        if_not_leader: ForwardOrRefusePolicy,
-    ) -> LeaderOperationDispatcher<'_> {
-        LeaderOperationDispatcher {
-            node: self,
-            if_not_leader,
-        }
-    }
-
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
     pub async fn count_guess(
@@ -73,25 +55,24 @@ impl RunningRaftNode {
         let counted = channel.count_guess(self, leader, guess, until);
         counted.boxed().await
     }
-}
 
-// Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
-// them.
-impl LeaderOperationDispatcher<'_> {
     /// Returns true if a leader is known that can execute a request now.
-    pub fn is_known(&self) -> bool {
-        match self.if_not_leader {
-            ForwardOrRefusePolicy::Forward => self.node.state().leader_member().is_some(),
-            ForwardOrRefusePolicy::Refuse => self.node.check_leader().is_ok(),
+    pub fn knows_leader(&self, policy: ForwardOrRefusePolicy) -> bool {
+        match policy {
+            ForwardOrRefusePolicy::Forward => self.state().leader_member().is_some(),
+            ForwardOrRefusePolicy::Refuse => self.check_leader().is_ok(),
         }
     }
 
     /// Waits until a leader is known. Callers do this before expensive work for a request to the
     /// leader.
-    pub async fn wait_for_leader(&self) -> Result<(), ServerUnavailable> {
-        match self.node.check_leader() {
-            Err(_) if self.forwards() => {
-                let mut search = LeaderDiscoveryRetryLoop::of(self.node);
+    pub async fn wait_for_leader(
+        &self,
+        policy: ForwardOrRefusePolicy,
+    ) -> Result<(), ServerUnavailable> {
+        match self.check_leader() {
+            Err(_) if policy == ForwardOrRefusePolicy::Forward => {
+                let mut search = LeaderDiscoveryRetryLoop::of(self);
                 let found = search.next().boxed().await;
                 found.map(drop)
             }
@@ -99,28 +80,19 @@ impl LeaderOperationDispatcher<'_> {
         }
     }
 
-    /// Appends a command to the replicated log, as [`RunningRaftNode::propose`] does, and waits until [`RunningRaftNode::read`] shows its
-    /// effect.
-    pub async fn propose(
-        &self,
-        command: Command,
-    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
-        match self.forwards() {
-            true => self.propose_anywhere(command).boxed().await,
-            false => self.node.propose(command).await,
-        }
-    }
-
-    async fn propose_anywhere(
+    /// Appends a command to the replicated log at the current leader, as [`RunningRaftNode::propose`] does at this
+    /// server, and waits until [`RunningRaftNode::read`] shows its effect. The future is large, so callers box or spawn
+    /// it.
+    pub async fn propose_anywhere(
         &self,
         command: Command,
     ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
         let command = Bytes::from(encode_command(&command));
-        let mut search = LeaderDiscoveryRetryLoop::of(self.node);
+        let mut search = LeaderDiscoveryRetryLoop::of(self);
         loop {
             let proposed = match search.next().await? {
                 None => {
-                    let proposed = self.node.propose_encoded(command.clone()).await;
+                    let proposed = self.propose_encoded(command.clone()).await;
                     proposed.map_err(ForwardedRequestError::from)
                 }
                 Some(leader) => self.propose_at(&leader, &command, search.until).await,
@@ -133,9 +105,12 @@ impl LeaderOperationDispatcher<'_> {
     }
 
     /// Waits until [`RunningRaftNode::read`] shows every change that any server had acknowledged before this call.
-    pub async fn read_barrier(&self) -> Result<(), ServerUnavailable> {
-        match self.node.read_barrier().await {
-            Err(why) if self.forwards() => {
+    pub async fn read_barrier_anywhere(
+        &self,
+        policy: ForwardOrRefusePolicy,
+    ) -> Result<(), ServerUnavailable> {
+        match self.read_barrier().await {
+            Err(why) if policy == ForwardOrRefusePolicy::Forward => {
                 let caught_up = self.catch_up(why, |index| index.acknowledged);
                 caught_up.boxed().await
             }
@@ -145,18 +120,14 @@ impl LeaderOperationDispatcher<'_> {
 
     /// Waits until [`RunningRaftNode::read`] shows the effect of every entry that the leader's log had at the
     /// time of the call.
-    pub async fn settle(&self) -> Result<(), ServerUnavailable> {
-        match self.node.wait_log_applied().await {
-            Err(why) if self.forwards() => {
+    pub async fn settle(&self, policy: ForwardOrRefusePolicy) -> Result<(), ServerUnavailable> {
+        match self.wait_log_applied().await {
+            Err(why) if policy == ForwardOrRefusePolicy::Forward => {
                 let caught_up = self.catch_up(why, |index| index.last);
                 caught_up.boxed().await
             }
             settled => settled,
         }
-    }
-
-    fn forwards(&self) -> bool {
-        self.if_not_leader == ForwardOrRefusePolicy::Forward
     }
 
     async fn propose_at(
@@ -165,11 +136,11 @@ impl LeaderOperationDispatcher<'_> {
         command: &Bytes,
         until: Instant,
     ) -> Result<CommandOutcomeWithObject, ForwardedRequestError> {
-        let channel = &self.node.inner.leader;
-        let reply = channel.propose(self.node, leader, command, until).await?;
+        let channel = &self.inner.leader;
+        let reply = channel.propose(self, leader, command, until).await?;
         // The client will read the result of its command from this server's state, so the follower waits until it has
         // applied the command.
-        match self.node.wait_applied(reply.outcome.revision).await {
+        match self.wait_applied(reply.outcome.revision).await {
             Ok(()) => Ok(reply),
             Err(_) => Err(ForwardedRequestError::Final(
                 ServerUnavailable::OutcomeUnknown,
@@ -187,24 +158,20 @@ impl LeaderOperationDispatcher<'_> {
         if is_planted(PlantedBug::LeaderNotAsked) {
             return Ok(());
         }
-        let mut search = LeaderDiscoveryRetryLoop::of(self.node);
+        let mut search = LeaderDiscoveryRetryLoop::of(self);
         if !matches!(why, ServerUnavailable::NotLeader { .. }) {
             search.failed(why.into())?;
         }
         loop {
             let index = match search.next().await? {
-                None => self
-                    .node
-                    .read_index()
-                    .await
-                    .map_err(ForwardedRequestError::from),
+                None => self.read_index().await.map_err(ForwardedRequestError::from),
                 Some(leader) => {
-                    let channel = &self.node.inner.leader;
-                    channel.read_index(self.node, &leader, search.until).await
+                    let channel = &self.inner.leader;
+                    channel.read_index(self, &leader, search.until).await
                 }
             };
             match index {
-                Ok(index) => return self.node.wait_applied(needed(&index)).await,
+                Ok(index) => return self.wait_applied(needed(&index)).await,
                 Err(failure) => search.failed(failure)?,
             }
         }

@@ -15,7 +15,7 @@ use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
 use super::{DirectoryService, LoginCredentials, RequestingClient, ServiceError};
-use crate::{access::AccessDenied, node::ForwardOrRefusePolicy, state::DirectoryReadView};
+use crate::{access::AccessDenied, state::DirectoryReadView};
 
 /// Interval at which the use of the same access token is recorded again.
 const NOTED_FOR: Duration = Duration::from_secs(300);
@@ -151,8 +151,7 @@ impl DirectoryService {
         };
         let node = self.node.clone();
         tokio::spawn(async move {
-            node.leader_operations(ForwardOrRefusePolicy::Forward)
-                .propose(command)
+            node.propose_anywhere(command)
                 .await
         });
     }

@@ -77,7 +77,7 @@ impl DirectoryService {
             return Ok(());
         }
         if let Some(request) = request {
-            self.leader(caller).settle().await?;
+            self.node.settle(caller.if_not_leader).await?;
             if self.node.read()?.outcome(&request)?.is_some() {
                 return Ok(());
             }

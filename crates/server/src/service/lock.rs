@@ -129,9 +129,7 @@ impl DirectoryService {
         let (caller, target) = (caller.clone(), LoginAccountOrNameKey::of_account(account));
         let login_name = account.login_name().to_owned();
         tokio::spawn(async move {
-            let why = match node
-                .leader_operations(ForwardOrRefusePolicy::Forward)
-                .propose(command)
+            let why = match node.propose_anywhere(command)
                 .await
             {
                 Ok(reply) => match reply.outcome.result {

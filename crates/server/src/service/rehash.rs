@@ -28,7 +28,7 @@ impl DirectoryService {
         checked: Option<StoredPasswordHash>,
     ) -> Option<ResultWithRevision<ClientViewOfObject>> {
         let foreign = checked.is_some_and(|checked| !self.passwords.are_as_made_here(&checked));
-        if !foreign || caller.dry_run || !self.leader(caller).is_known() {
+        if !foreign || caller.dry_run || !self.node.knows_leader(caller.if_not_leader) {
             return None;
         }
         // Below this feature level, passwords are not rehashed, because a new hash would count as a

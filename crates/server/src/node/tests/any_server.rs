@@ -11,11 +11,11 @@ async fn a_server_that_was_shut_down_forwards_nothing() {
     let mut others = cluster.running.iter().filter(|(it, _)| **it != leading);
     let follower = others.next().expect("another server").1.node.clone();
 
-    let by_leader = follower.leader_operations(ForwardOrRefusePolicy::Forward);
-    by_leader.propose(create(1)).await.expect("made");
-    by_leader.read_barrier().await.expect("caught up");
+    let barrier = || follower.read_barrier_anywhere(ForwardOrRefusePolicy::Forward);
+    follower.propose_anywhere(create(1)).await.expect("made");
+    barrier().await.expect("caught up");
     follower.shutdown().await.expect("stopped");
-    let refused = by_leader.read_barrier().await;
+    let refused = barrier().await;
     assert!(
         matches!(refused, Err(ServerUnavailable::ShuttingDown)),
         "{refused:?}"
