@@ -37,7 +37,7 @@ use std::sync::{Arc, atomic::AtomicUsize};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, Command,
+    AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, ClientAddress, Command,
     CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _, LOGIN_NAME, ObjectId,
     ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation,
     OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug, Principal, Rejection, RequestId,
@@ -541,8 +541,8 @@ impl DirectoryService {
         operation: Operation,
     ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
         let executed = self.execute(caller, principal.clone(), request, operation);
-        let ResultWithRevision { value, revision } = executed.await?;
-        let object = match value {
+        let accepted = executed.await?;
+let object = match (accepted.effect, accepted.object) {
             (_, Some(object)) => object,
             // For a retried request, the server reconstructs the changed object as it was after the
             // request's first execution.
@@ -559,9 +559,7 @@ impl DirectoryService {
             false => self.sight(&self.node.read()?, &principal)?,
         };
         Ok(ResultWithRevision {
-            value: self.named(sight.show(object))?,
-            revision,
-        })
+            value: self.named(sight.show(object))?, revision: accepted.revision, })
     }
 
     /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
@@ -581,44 +579,31 @@ impl DirectoryService {
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
-    ) -> Result<
-        ResultWithRevision<(ObjectOrDirectoryChangeSummary, Option<DirectoryObject>)>,
-        ServiceError,
-    > {
+    ) -> Result<AcceptedCommand, ServiceError> {
         self.check_before_proposal(caller, request).await?;
         self.execute(caller, principal, request, operation).await
     }
 
     /// Executes a command in the Raft cluster, and writes it to the audit log. In a dry run,
-    /// returns the result that the command would have now. The result includes the changed object,
-    /// unless the request is a retry or the command changed no object.
+    /// returns the result that the command would have now.
     async fn execute(
         &self,
         caller: &RequestingClient,
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
-    ) -> Result<
-        ResultWithRevision<(ObjectOrDirectoryChangeSummary, Option<DirectoryObject>)>,
-        ServiceError,
-    > {
+    ) -> Result<AcceptedCommand, ServiceError> {
         if caller.certificate.is_some() && self.node.check_leader().is_err() {
             // The state machine checks the rights of accounts again when it applies a command, but
             // it cannot check operators' certificates. So a follower must know all certificate
             // revocations before it forwards an operator's command.
             self.read_barrier(caller).await?;
         }
-        let command = Command {
-            request: request.unwrap_or_else(|| self.new_request_id()),
-            time: self.clock.now(),
-            client: caller.address.clone(),
-            principal,
-            operation,
-        };
+        let command = self.command(&caller.address, principal, request, operation);
         if caller.dry_run {
             self.read_barrier(caller).await?;
             let view = self.node.read()?;
-            return accepted(view.dry_run(&command)?.reply(), view.revision()?);
+            return AcceptedCommand::of(view.dry_run(&command)?.reply(), view.revision()?);
         }
         let line = self.command_line(&command);
         // The future that proposes the command is boxed, because the state of `execute_audited`
@@ -629,10 +614,27 @@ impl DirectoryService {
  ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
  };
             let revision = reply.outcome.revision;
-            accepted(reply, revision)
+            AcceptedCommand::of(reply, revision)
         });
         self.execute_audited(line, propose, audit::tell_proposed)
             .await
+    }
+
+    /// Creates a command with this server's time. Without `request`, the command gets a new request id.
+    fn command(
+        &self,
+        client: &ClientAddress,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Command {
+        Command {
+            request: request.unwrap_or_else(|| self.new_request_id()),
+            time: self.clock.now(),
+            client: client.clone(),
+            principal,
+            operation,
+        }
     }
 
     /// Refuses a write before any expensive work if the Raft leader is unknown or the request id
@@ -663,33 +665,39 @@ impl DirectoryService {
     }
 
     fn new_object_id(&self) -> ObjectId {
-        let mut random = [0; 10];
-        self.entropy.fill(&mut random);
+        let random = self.random_bytes();
         let now = self.clock.now().0;
         ObjectId::new(uuid::Builder::from_unix_timestamp_millis(now, &random).into_uuid())
     }
 
     fn new_request_id(&self) -> RequestId {
-        let mut random = [0; 8];
-        self.entropy.fill(&mut random);
-        RequestId::new(self.node.applied(), u64::from_be_bytes(random))
+        RequestId::new(self.node.applied(), u64::from_be_bytes(self.random_bytes()))
     }
 }
 
-/// Converts the state machine's reply to a command into a result or an error for the client.
-/// `revision` is the revision of the state that produced the reply.
-fn accepted(
-    reply: CommandOutcomeWithObject,
+/// Result of a command that the rules accepted.
+struct AcceptedCommand {
+    effect: ObjectOrDirectoryChangeSummary,
+    /// The changed object. `None` if the request is a retry or the command changed no object.
+    object: Option<DirectoryObject>,
     revision: Revision,
-) -> Result<
-    ResultWithRevision<(ObjectOrDirectoryChangeSummary, Option<DirectoryObject>)>,
-    ServiceError,
-> {
-    match reply.outcome.result {
-        Ok(effect) => Ok(ResultWithRevision {
-            value: (effect, reply.object),
+}
+
+impl AcceptedCommand {
+    /// Converts the state machine's reply to a command into a result or an error for the client.
+    /// `revision` is the revision of the state that produced the reply.
+    fn of(reply: CommandOutcomeWithObject, revision: Revision) -> Result<Self, ServiceError> {
+        let effect = reply.outcome.result;
+        Ok(Self {
+            effect: effect.map_err(|rejection| ServiceError::rejected(rejection, revision))?,
+            object: reply.object,
             revision,
-        }),
-        Err(rejection) => Err(ServiceError::rejected(rejection, revision)),
+        })
+    }
+
+    /// Pairs a value for the client with the revision of the command.
+    fn answer<T>(&self, value: T) -> ResultWithRevision<T> {
+        let revision = self.revision;
+        ResultWithRevision { value, revision }
     }
 }

@@ -16,7 +16,7 @@ use quorid_directory::{
 };
 
 use super::{
-    DirectoryService, LoginCredentials, RequestingClient, ResultWithRevision, ServiceError,
+    AcceptedCommand, DirectoryService, LoginCredentials, RequestingClient, ServiceError,
     account_authorization::AccountChangeToAuthorize,
 };
 use crate::{
@@ -230,16 +230,12 @@ impl DirectoryService {
 }
 
 /// Adds the revision and the changed object of an accepted command to its audit line.
-pub(super) fn tell_proposed(
-    answer: &ResultWithRevision<(ObjectOrDirectoryChangeSummary, Option<DirectoryObject>)>,
-    line: &mut AuditLine,
-) {
-    let (effect, object) = &answer.value;
-    line.revision = answer.revision.0;
-    if let ObjectOrDirectoryChangeSummary::Object(change) = effect {
+pub(super) fn tell_proposed(accepted: &AcceptedCommand, line: &mut AuditLine) {
+    line.revision = accepted.revision.0;
+    if let ObjectOrDirectoryChangeSummary::Object(change) = &accepted.effect {
         (line.kind, line.id) = (change.kind.to_string(), change.id.to_string());
     }
-    if let (Some(object), "") = (object, line.display_name.as_str()) {
+    if let (Some(object), "") = (&accepted.object, line.display_name.as_str()) {
         line.display_name = object.name().to_owned();
     }
 }

@@ -8,8 +8,8 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AccountToken, Command, DirectoryObject, DirectoryObjectReader as _, LoginName, ObjectId,
-    ObjectSelector, Operation, PresentedToken, Principal, TokenId, TokenPurpose,
+    AccountToken, DirectoryObject, DirectoryObjectReader as _, LoginName, ObjectId, ObjectSelector,
+    Operation, PresentedToken, Principal, TokenId, TokenPurpose,
 };
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
@@ -142,18 +142,10 @@ impl DirectoryService {
     /// Proposes a command that records the use of an access token, without waiting for the outcome.
     /// If the token does not exist, the command changes nothing.
     pub(super) fn propose_use(&self, caller: &RequestingClient, token: TokenId) {
-        let command = Command {
-            request: self.new_request_id(),
-            time: self.clock.now(),
-            client: caller.address.clone(),
-            principal: Principal::Unauthenticated,
-            operation: Operation::NoteTokenUse { token },
-        };
+        let operation = Operation::NoteTokenUse { token };
+        let command = self.command(&caller.address, Principal::Unauthenticated, None, operation);
         let node = self.node.clone();
-        tokio::spawn(async move {
-            node.propose_anywhere(command)
-                .await
-        });
+        tokio::spawn(async move { node.propose_anywhere(command).await });
     }
 }
 

@@ -225,10 +225,7 @@ impl DirectoryService {
             return Err(ServiceError::ChangesGone { since: made, floor });
         };
         let sight = self.change_sight(&view, &principal)?;
-        Ok(ResultWithRevision {
-            value: shown(&view, sight, made, record)?,
-            revision: made,
-        })
+        Ok(proposed.answer(shown(&view, sight, made, record)?))
     }
 
     /// Returns up to `limit` changes of an account or group, the newest first. `from` is the end of

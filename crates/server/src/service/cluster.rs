@@ -3,11 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorid_directory::{
-    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, Command,
-    DirectoryObjectReader as _, DirectorySetting, FeatureLevel, Operation, Principal, RequestId,
-    Revision, SettingChange, Time,
-};
+use quorid_directory::{AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, DirectoryObjectReader as _, DirectorySetting, FeatureLevel, Operation, Principal, RequestId, Revision, SettingChange, Time};
 use quorid_storage::Fault;
 use tokio::sync::watch;
 use tracing::info;
@@ -208,11 +204,7 @@ impl DirectoryService {
     ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
         let lost = replacement.lost.clone();
         let replace = async {
-            let cluster = self.now();
-            let member = cluster.named(&lost);
-            let member =
-                member.ok_or_else(|| ClusterMembershipChangeError::NotFound(lost.clone()))?;
-            let old = member.server.clone();
+            let old = self.server_named(&lost)?;
             let new = ServerNameAndAddresses {
                 name: replacement.name.unwrap_or(old.name),
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
@@ -233,11 +225,7 @@ impl DirectoryService {
         peer_address: Option<String>,
     ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
         let change = async {
-            let cluster = self.now();
-            let member = cluster.named(name);
-            let member =
-                member.ok_or_else(|| ClusterMembershipChangeError::NotFound(name.to_owned()))?;
-            let old = member.server.clone();
+            let old = self.server_named(name)?;
             let moved = ServerNameAndAddresses {
                 name: old.name,
                 client_address: client_address.unwrap_or(old.client_address),
@@ -347,13 +335,7 @@ impl DirectoryService {
     ) -> Result<ResultWithRevision<FeatureLevel>, ServiceError> {
         let principal = self.operate(caller).await?;
         let line = self.cluster_line(caller, &principal, "raise_level", "");
-        let command = |to| Command {
-            request: self.new_request_id(),
-            time: self.clock.now(),
-            client: caller.address.clone(),
-            principal,
-            operation: Operation::RaiseLevel { to },
-        };
+        let command = |to| self.command(&caller.address, principal, None, Operation::RaiseLevel { to });
         let raise = async {
             let (value, outcome) = self.node.raise_level(to, command).await?;
             let revision = outcome.revision;
@@ -393,6 +375,11 @@ impl DirectoryService {
         let principal = self.operator(caller, "changing the cluster").await?;
         self.node.check_leader()?;
         Ok(principal)
+    }
+
+    fn server_named(&self, name: &str) -> Result<ServerNameAndAddresses, ClusterMembershipChangeError> {
+        let server = self.now().named(name).map(|member| member.server.clone());
+        server.ok_or_else(|| ClusterMembershipChangeError::NotFound(name.to_owned()))
     }
 
     fn now(&self) -> Arc<ObservedLeaderAndMembers> {

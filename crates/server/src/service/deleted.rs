@@ -128,12 +128,12 @@ impl DirectoryService {
         let operation = Operation::Purge { target };
         let proposed = self.propose_any(caller, principal, request, operation);
         let purged = proposed.await?;
-        let revision = purged.revision;
-        Ok(purged.map(|(effect, _)| match effect { ObjectOrDirectoryChangeSummary::Object(change) => {
-                info!(event = "purged", id = %change.id, %by, revision = revision.0, "{by} permanently deleted the object {}", change.id);
-                Some(change.kind)
-            }
-            ObjectOrDirectoryChangeSummary::Directory => None }))
+        let ObjectOrDirectoryChangeSummary::Object(change) = purged.effect else {
+            return Ok(purged.answer(None));
+        };
+        let (id, revision) = (change.id, purged.revision.0);
+        info!(event = "purged", %id, %by, revision, "{by} permanently deleted the object {id}");
+        Ok(purged.answer(Some(change.kind)))
     }
 
     /// Returns up to `limit` reserved login names that follow the reservation `after`.
@@ -173,7 +173,7 @@ impl DirectoryService {
         let freed = proposed.await?;
         let revision = freed.revision;
         info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} freed the reserved login name {name}");
-        Ok(freed.map(drop))
+        Ok(freed.answer(()))
     }
 
     async fn who_reads_deleted(

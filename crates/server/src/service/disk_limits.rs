@@ -19,33 +19,11 @@ const EDIT_BYTES_MAX: usize = 1024;
 /// Returns false for operations that an operator needs while disks are almost full: deleting,
 /// disabling accounts, new passwords, small values, settings, and undoing a deletion or a change.
 fn needs_disk_space(operation: &Operation) -> bool {
-    match operation {
-        Operation::Create { .. } => true,
-        Operation::Change { edits, members, .. } => {
-            let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());
-            adds_members || edits.iter().map(added_bytes).sum::<usize>() > EDIT_BYTES_MAX
-        }
-        Operation::Lock { .. }
-        | Operation::Delete { .. }
-        | Operation::Restore { .. }
-        | Operation::Purge { .. }
-        | Operation::FreeName { .. }
-        | Operation::Revert { .. }
-        | Operation::Configure(_)
-        | Operation::DefineAttribute { .. }
-        | Operation::Revoke(_)
-        | Operation::CreateToken { .. }
-        | Operation::RevokeTokens { .. }
-        | Operation::NoteTokenUse { .. }
-        | Operation::ReplaceRefreshToken { .. }
-        | Operation::ConfigureSso(_)
-        | Operation::ForgetLogoutNotices(_)
-        | Operation::LogIn(_)
-        | Operation::CountWrongCode { .. }
-        | Operation::AddFactors(_)
-        | Operation::RemoveFactors { .. }
-        | Operation::RaiseLevel { .. } => false,
-    }
+    let Operation::Change { edits, members, .. } = operation else {
+        return matches!(operation, Operation::Create { .. });
+    };
+    let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());
+    adds_members || edits.iter().map(added_bytes).sum::<usize>() > EDIT_BYTES_MAX
 }
 
 fn added_bytes(edit: &AttributeValuesEdit) -> usize {

@@ -96,6 +96,7 @@ impl ServiceError {
     /// Creates the error for a request that a rule rejected. `revision` is the revision of the
     /// state that the rule checked.
     #[must_use]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "others need no conversion")]
     pub fn rejected(rejection: Rejection, revision: Revision) -> Self {
         // The client gets the same errors about passwords and tokens whether the service layer or
         // the state machine detects them.
@@ -103,35 +104,7 @@ impl ServiceError {
             Rejection::PasswordNeeded { .. } => Self::Denied(AccessDenied::PasswordNeeded),
             Rejection::PasswordChanged { .. } => Self::Denied(AccessDenied::PasswordChanged),
             Rejection::TokenEnded { .. } => Self::Denied(AccessDenied::WrongToken),
-            Rejection::ValueTaken { .. }
-            | Rejection::SchemaViolation { .. }
-            | Rejection::ReferenceInvalid { .. }
-            | Rejection::NoChange { .. }
-            | Rejection::ChangedSince { .. }
-            | Rejection::NotReversible { .. }
-            | Rejection::AttributeExists { .. }
-            | Rejection::NotPermitted { .. }
-            | Rejection::NotFound { .. }
-            | Rejection::NotDeleted { .. }
-            | Rejection::NotReserved { .. }
-            | Rejection::WrongKind { .. }
-            | Rejection::GroupCycle { .. }
-            | Rejection::LimitExceeded { .. }
-            | Rejection::TokenNotFound { .. }
-            | Rejection::OutOfScope { .. }
-            | Rejection::AppNotOpen { .. }
-            | Rejection::SecondFactorNeeded { .. }
-            | Rejection::FreshLoginNeeded { .. }
-            | Rejection::FactorRefused { .. }
-            | Rejection::CodesLocked { .. }
-            | Rejection::FeatureLevel { .. }
-            | Rejection::LevelTooLow { .. }
-            | Rejection::VersionMismatch { .. }
-            | Rejection::RequestExpired { .. }
-            | Rejection::TimedRequestExpired { .. }
-            | Rejection::TimedRequestFromFuture { .. }
-            | Rejection::RequestReused { .. }
-            | Rejection::RequestFromFuture { .. } => Self::Rejected {
+            _ => Self::Rejected {
                 rejection,
                 revision,
             },

@@ -32,8 +32,6 @@ impl<K: Hash + Eq + Copy> KeyedLock<K> {
     }
 }
 
-impl<K> KeyedLock<K> {}
-
 impl<K: Hash + Eq> KeyedLockEntry<'_, K> {
     /// Waits until no other task holds the lock of this key.
     pub(super) async fn acquire(&self) -> tokio::sync::MutexGuard<'_, ()> {

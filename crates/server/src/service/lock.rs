@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use quorid_directory::{
-    Command, DirectoryObject, DirectoryObjectReader as _, ObjectId, Operation, Principal, Time,
+    DirectoryObject, DirectoryObjectReader as _, ObjectId, Operation, Principal, Time,
 };
 use tracing::info;
 
@@ -109,17 +109,13 @@ impl DirectoryService {
     ) {
         let now = self.clock.now();
         let lock_ms = u64::try_from(limits.lock.as_millis()).unwrap_or(u64::MAX);
-        let until = Time(now.0.saturating_add(lock_ms));
-        let command = Command {
-            request: self.new_request_id(),
-            time: now,
-            client: caller.address.clone(),
-            principal: Principal::Unauthenticated,
-            operation: Operation::Lock {
-                account: account.id,
-                until,
-            },
+        let operation = Operation::Lock {
+            account: account.id,
+            until: Time(now.0.saturating_add(lock_ms)),
         };
+        let mut command =
+            self.command(&caller.address, Principal::Unauthenticated, None, operation);
+        command.time = now;
         let line = self.command_line(&command);
         let (node, guard, audit) = (
             self.node.clone(),
@@ -129,9 +125,7 @@ impl DirectoryService {
         let (caller, target) = (caller.clone(), LoginAccountOrNameKey::of_account(account));
         let login_name = account.login_name().to_owned();
         tokio::spawn(async move {
-            let why = match node.propose_anywhere(command)
-                .await
-            {
+            let why = match node.propose_anywhere(command).await {
                 Ok(reply) => match reply.outcome.result {
                     Ok(_) => {
                         guard.locked(&caller, target, reply.outcome.revision);

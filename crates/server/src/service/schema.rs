@@ -52,21 +52,15 @@ impl DirectoryService {
         let actor = principal.actor();
         let operation = Operation::DefineAttribute { definition };
         let proposed = self.propose_any(caller, principal, request, operation);
-        let ResultWithRevision {
-            value: (effect, _),
-            revision,
-        } = proposed.await?;
+        let added = proposed.await?;
         let unknown = || Fault::new(what, "the schema does not have it afterwards");
-        match effect {
+        match added.effect {
             ObjectOrDirectoryChangeSummary::Directory => {}
             ObjectOrDirectoryChangeSummary::Object(_) => return Err(unknown().into()),
         }
         let schema = self.schema();
         let row = schema.by_name(&name).map_err(|_| unknown())?;
         info!(event = "attribute_added", attribute = %name, number = row.number.0, by = %actor, "{actor} added the attribute {name}");
-        Ok(ResultWithRevision {
-            value: row.clone(),
-            revision,
-        })
+        Ok(added.answer(row.clone()))
     }
 }

@@ -14,13 +14,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorid_directory::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice, ClientAddress,
-    Command, DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _,
-    ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, LoginName,
-    LoginPageAppearance, LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector,
-    Operation, PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId,
-    Revision, SIGNING_ALGORITHM, SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecret, TokenSelector, is_app, is_grant_valid, may_open_app,
-    token_lifetime_ms,
+    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _, ID_TOKEN_LIFETIME,
+    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, LoginName, LoginPageAppearance,
+    LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, Operation,
+    PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId, Revision,
+    SIGNING_ALGORITHM, SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecret, TokenSelector, is_app, is_grant_valid, may_open_app, token_lifetime_ms,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
@@ -508,13 +507,7 @@ impl DirectoryService {
     async fn propose_own(&self, operation: Operation) -> Result<(), ServiceError> {
         let own =
             ClientAddress::parse("127.0.0.1").or_fault("proposing a command of the server")?;
-        let command = Command {
-            request: self.new_request_id(),
-            time: self.clock.now(),
-            client: own,
-            principal: Principal::Unauthenticated,
-            operation,
-        };
+        let command = self.command(&own, Principal::Unauthenticated, None, operation);
         self.node.propose(command).await?;
         Ok(())
     }

@@ -13,7 +13,7 @@ use super::{
     DirectoryService, LOOKED_AT_MAX, LoginCredentials, ReadConsistency, RequestingClient,
     ResultWithRevision, ServiceError, authorization::AnonymousAccess,
 };
-use crate::state::ApiTokenCursor;
+use crate::state::{ApiTokenCursor, DirectoryReadView};
 
 /// Request to create an access token for a program, a client secret, or the token of a password
 /// link.
@@ -75,6 +75,14 @@ pub struct TokenWithLoginName {
     pub login_name: String,
 }
 
+impl TokenWithLoginName {
+    fn of(view: &DirectoryReadView, token: AccountToken) -> Result<Self, Fault> {
+        let name = view.text_of(&token.account, LOGIN_NAME)?;
+        let login_name = name.unwrap_or_default();
+        Ok(Self { token, login_name })
+    }
+}
+
 /// Page of access tokens, sorted by account and token id.
 #[derive(Debug)]
 pub struct TokensPage {
@@ -117,11 +125,8 @@ impl DirectoryService {
         let (request, purpose) = (new.request, new.purpose.as_str());
         let operation = new.operation(id, &secret);
         let proposed = self.propose_any(caller, principal, request, operation);
-        let ResultWithRevision {
-            value: (effect, _),
-            revision,
-        } = proposed.await?;
-        let ObjectOrDirectoryChangeSummary::Object(change) = effect else {
+        let created = proposed.await?;
+        let ObjectOrDirectoryChangeSummary::Object(change) = created.effect else {
             let why = "the outcome names no object";
             return Err(Fault::new(what, why).into());
         };
@@ -131,23 +136,12 @@ impl DirectoryService {
         let mut tokens = view.tokens_of(&change.id)?.into_iter();
         let Some(token) = tokens.find(|token| token.digest == digest) else {
             let request = request.unwrap_or_else(|| self.new_request_id());
-            return Err(ServiceError::rejected(
-                Rejection::RequestReused { request },
-                revision,
-            ));
+            let reused = Rejection::RequestReused { request };
+return Err(ServiceError::rejected(reused, created.revision));
         };
         let (id, account) = (token.id, token.account);
         info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
-        Ok(ResultWithRevision {
-            value: NewTokenWithSecret {
-                text: secret.text(id),
-                shown: TokenWithLoginName {
-                    token,
-                    login_name: view.text_of(&account, LOGIN_NAME)?.unwrap_or_default(),
-                },
-            },
-            revision,
-        })
+        Ok(created.answer(NewTokenWithSecret { text: secret.text(id), shown: TokenWithLoginName::of(&view, token)?, }))
     }
 
     /// Creates the random id and secret of a new token.
@@ -192,13 +186,7 @@ impl DirectoryService {
             }
             None => view.tokens(after, limit, LOOKED_AT_MAX, is_wanted)?,
         };
-        let shown = tokens.into_iter().map(|token| {
-            let login_name = view.text_of(&token.account, LOGIN_NAME)?;
-            Ok(TokenWithLoginName {
-                token,
-                login_name: login_name.unwrap_or_default(),
-            })
-        });
+        let shown = tokens.into_iter().map(|token| TokenWithLoginName::of(&view, token));
         Ok(ResultWithRevision {
             value: TokensPage {
                 tokens: shown.collect::<Result<_, Fault>>()?,
@@ -228,12 +216,9 @@ impl DirectoryService {
         };
         let operation = Operation::RevokeTokens { tokens };
         let proposed = self.propose_any(caller, principal, request, operation);
-        let ResultWithRevision { revision, .. } = proposed.await?;
+        let revoked = proposed.await?;
         info!(event = "token_revoked", token = what, %by, "{by} revoked tokens: {what}");
-        Ok(ResultWithRevision {
-            value: (),
-            revision,
-        })
+        Ok(revoked.answer(()))
     }
 
     /// Detects a client that used a token to revoke this same token, and repeats the request

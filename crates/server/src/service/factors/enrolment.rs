@@ -195,7 +195,7 @@ impl DirectoryService {
         let principal = self.authenticate(caller).await?;
         let added = self.propose_any(caller, principal, None, operation).await?;
         // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
-        let is_stored = matches!(added.value.0, ObjectOrDirectoryChangeSummary::Object(change) if change.version == added.revision);
+        let is_stored = matches!(added.effect, ObjectOrDirectoryChangeSummary::Object(change) if change.version == added.revision);
         let codes = codes.iter().filter(|_| is_stored);
         Ok(codes.map(RecoveryCode::text).collect())
     }

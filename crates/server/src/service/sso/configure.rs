@@ -221,8 +221,7 @@ impl DirectoryService {
         let generate = move || generate_key(algorithm, &mut |bytes| entropy.fill(bytes));
         let private = threads.run_in_pool(generate).await?;
         let key = JwtSigningKey::from_pkcs8(algorithm, &private).or_fault(GENERATING)?;
-        let mut salt = [0; 32];
-        self.entropy.fill(&mut salt);
+        let salt = self.random_bytes();
         Ok(SsoSigningKey {
             algorithm: algorithm.as_str().to_owned(),
             public: key.public().to_bytes(),
