@@ -44,17 +44,7 @@ use quorid_directory::{
     RequestIdRevisionOrTime, Revision, StoredPasswordHash, is_planted,
 };
 
-use self::{
-    account_authorization::AccountChangeToAuthorize,
-    audit::RefusalAuditRateLimiter,
-    authorization::{AnonymousAccess, AttributeVisibility},
-    by_token::TokenLastUseTimes,
-    forgotten_passwords::PasswordResetRateLimiter,
-    guard::{LoginAttempt, PasswordGuessThrottle},
-    invitations::OpenClusterInvitations,
-    logins::VerifiedLoginCache,
-    sso::{DeviceLoginPollTimes, SsoIssuerCache},
-};
+use self::{account_authorization::AccountChangeToAuthorize, audit::RefusalAuditRateLimiter, authorization::{AttributeVisibility}, by_token::TokenLastUseTimes, forgotten_passwords::PasswordResetRateLimiter, guard::{LoginAttempt, PasswordGuessThrottle}, invitations::OpenClusterInvitations, logins::VerifiedLoginCache, sso::{DeviceLoginPollTimes, SsoIssuerCache}};
 pub use self::{
     changes::{
         ChangeSubscription, ChangeSubscriptionStart, ClientViewOfChange, DirectoryChangesPage,
@@ -196,11 +186,10 @@ impl DirectoryService {
             true => "creating a group",
             false => "creating an account",
         };
-        let strangers = match self.access.anonymous_can_write() && !is_group {
-            true => AnonymousAccess::Allowed,
-            false => AnonymousAccess::Refused,
-        };
-        let principal = self.principal(caller, strangers, action, what).await?;
+        let is_open = self.access.anonymous_can_write() && !is_group;
+        self.update_rights(caller).await?;
+        let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+        let principal = authorized.await?;
         if new.verifier.is_some() {
             self.may_give_hashes(caller, &principal)?;
         }
@@ -325,21 +314,13 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<ObjectWithParentGroups>, ServiceError> {
         let (view, sight) = self.authorize_reader(caller, consistency).await?;
-        let revision = view.revision()?;
-        let object = view
-            .find(named)?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let object = existing(&view, named)?;
         let groups = match with_groups {
             true => view.all_group_names_of(&object.id)?,
             false => Vec::new(),
         };
-        Ok(ResultWithRevision {
-            value: ObjectWithParentGroups {
-                shown: sight.show(object).named(&view)?,
-                groups,
-            },
-            revision,
-        })
+        let shown = sight.show(object).named(&view)?;
+ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
     }
 
     /// Verifies the password of an account. Returns the account if the password is correct and the
@@ -672,6 +653,14 @@ let object = match (accepted.effect, accepted.object) {
 
     fn new_request_id(&self) -> RequestId {
         RequestId::new(self.node.applied(), u64::from_be_bytes(self.random_bytes()))
+    }
+}
+
+/// Finds the account or group that a request names, or returns the error for the client.
+fn existing(view: &DirectoryReadView, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
+    match view.find(named)? {
+        Ok(object) => Ok(object),
+        Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
     }
 }
 

@@ -12,23 +12,6 @@ use super::{ClientViewOfObject, DirectoryService, RequestingClient, ServiceError
 use crate::{access::AccessDenied, state::DirectoryReadView};
 
 impl DirectoryService {
-    /// Authorizes an action of a client, using the newest state of the directory.
-    ///
-    /// If unauthenticated clients may execute the action, an account without the right is treated
-    /// like an unauthenticated client. `what` describes the action in errors, as in `creating an
-    /// account`.
-    pub(super) async fn principal(
-        &self,
-        caller: &RequestingClient,
-        strangers: AnonymousAccess,
-        action: AuthorizationAction<'_>,
-        what: &'static str,
-    ) -> Result<Principal, ServiceError> {
-        self.update_rights(caller).await?;
-        self.principal_by_own_state(caller, strangers, action, what)
-            .await
-    }
-
     /// Makes sure that this server knows the current rights of the client's account, if the client
     /// has one.
     pub(super) async fn update_rights(
@@ -47,51 +30,46 @@ impl DirectoryService {
         caller: &RequestingClient,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
-        let action = AuthorizationAction::Operate;
-        self.principal(caller, AnonymousAccess::Refused, action, what)
+        self.update_rights(caller).await?;
+        self.authorize(caller, AuthorizationAction::Operate, what)
             .await
     }
 
-    /// Authorizes an action of a client, using this server's own state, which may be stale.
-    pub(super) async fn principal_by_own_state(
+    /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
+    /// stale. `what` describes the action in errors, as in `creating an account`.
+    pub(super) async fn authorize(
         &self,
         caller: &RequestingClient,
-        strangers: AnonymousAccess,
         action: AuthorizationAction<'_>,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
-        let known = self.find_principal(caller, strangers, action, what).await;
-        self.audit_refusal(caller, || refused(action, what), known)
+        self.authorize_or_anonymous(caller, action, what, false)
+            .await
     }
 
-    async fn find_principal(
+    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the action too, and an
+    /// account without the right is treated like one of them.
+    pub(super) async fn authorize_or_anonymous(
         &self,
         caller: &RequestingClient,
-        strangers: AnonymousAccess,
         action: AuthorizationAction<'_>,
         what: &'static str,
+        is_open: bool,
     ) -> Result<Principal, ServiceError> {
-        if let Some(name) = &caller.operator {
-            return Ok(Principal::Operator(name.clone()));
-        }
-        if caller.login.is_none() {
-            return match strangers {
-                AnonymousAccess::Allowed => Ok(Principal::Unauthenticated),
-                AnonymousAccess::Refused => Err(AccessDenied::OperatorNeeded { what }.into()),
-            };
-        }
-        let principal = self.authenticate(caller).await?;
-        match (
-            self.check_right(&self.node.read()?, &principal, action),
-            strangers,
-        ) {
-            (Ok(()), _) => Ok(principal),
-            (Err(refused), _) if refused.is_out_of_scope() => Err(refused),
-            (Err(ServiceError::Rejected { .. }), AnonymousAccess::Allowed) => {
-                Ok(Principal::Unauthenticated)
-            }
-            (Err(refused), _) => Err(refused),
-        }
+        let principal = match (&caller.operator, &caller.login) {
+            (Some(name), _) => Ok(Principal::Operator(name.clone())),
+            (None, None) if is_open => Ok(Principal::Unauthenticated),
+            (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
+            (None, Some(_)) => self.authenticate(caller).await.and_then(|principal| {
+                match self.check_right(&self.node.read()?, &principal, action) {
+                    Ok(()) => Ok(principal),
+                    Err(refused) if refused.is_out_of_scope() => Err(refused),
+                    Err(ServiceError::Rejected { .. }) if is_open => Ok(Principal::Unauthenticated),
+                    Err(refused) => Err(refused),
+                }
+            }),
+        };
+        self.audit_refusal(caller, || refused(action, what), principal)
     }
 
     /// Returns an error if the principal may not execute the action in this state of the directory.
@@ -150,13 +128,6 @@ impl DirectoryService {
             }
         })
     }
-}
-
-/// Whether unauthenticated clients may execute an action.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AnonymousAccess {
-    Allowed,
-    Refused,
 }
 
 /// Attributes that a client may see. A client always sees all attributes of its own account.

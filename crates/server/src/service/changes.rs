@@ -19,8 +19,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 
 use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-    authorization::AnonymousAccess, by_token,
+    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError, by_token,
 };
 /// Position at which the next page of an object's change history starts.
 pub use crate::state::ObjectHistoryCursor;
@@ -129,9 +128,7 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         self.node.wait_applied(since).await?;
         let action = AuthorizationAction::ReadHistory(None);
-        let principal = self
-            .principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
-            .await?;
+        let principal = self.authorize(caller, action, WHAT).await?;
         let view = self.node.read()?;
         let since = match since {
             Revision(0) => view.changes_floor()?,
@@ -185,9 +182,7 @@ impl DirectoryService {
         };
         drop(view);
         let action = AuthorizationAction::ReadHistory(own);
-        let principal = self
-            .principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
-            .await?;
+        let principal = self.authorize(caller, action, WHAT).await?;
         Ok((record, principal))
     }
 
@@ -241,9 +236,7 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         let id = self.known(named)?;
         let action = AuthorizationAction::ReadHistory(id.as_ref().ok().copied());
-        let principal = self
-            .principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
-            .await?;
+        let principal = self.authorize(caller, action, WHAT).await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
         let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
@@ -273,9 +266,7 @@ impl DirectoryService {
             self.node.wait_applied(since).await?;
         }
         let action = AuthorizationAction::ReadHistory(None);
-        let principal = self
-            .principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
-            .await?;
+        let principal = self.authorize(caller, action, WHAT).await?;
         // A subscription is counted after the client was authorized, so that refused clients use up
         // no slots.
         let counted = self.watching()?;

@@ -8,10 +8,7 @@ use quorid_storage::Fault;
 use tokio::sync::watch;
 use tracing::info;
 
-use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-    authorization::AnonymousAccess,
-};
+use super::{DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
 use crate::{
     audit::AuditLine,
     named_server::ServerNameAndAddresses,
@@ -112,12 +109,7 @@ impl DirectoryService {
             // The client is authorized by this server's own state, because clients also request
             // digests from followers.
             let what = "computing the digest of the directory";
-            self.principal_by_own_state(
-                caller,
-                AnonymousAccess::Refused,
-                AuthorizationAction::Operate,
-                what,
-            )
+            self.authorize(caller, AuthorizationAction::Operate, what)
             .await?;
         }
         self.node.wait_applied(min_revision).await?;
@@ -152,12 +144,7 @@ impl DirectoryService {
         // backup.
         let what = "making a backup of the directory";
         let principal = self
-            .principal_by_own_state(
-                caller,
-                AnonymousAccess::Refused,
-                AuthorizationAction::Operate,
-                what,
-            )
+            .authorize(caller, AuthorizationAction::Operate, what)
             .await?;
         self.node.wait_applied(min_revision).await?;
         let begin = async { Ok(self.node.backup(self.clock.now(), with_secret)?) };

@@ -8,10 +8,7 @@ use quorid_directory::{
 };
 use tracing::info;
 
-use super::{
-    ClientViewOfObject, DirectoryService, PAGE_BYTES_MAX, ReadConsistency, RequestingClient,
-    ResultWithRevision, ServiceError, authorization::AnonymousAccess,
-};
+use super::{ClientViewOfObject, DirectoryService, PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
 
 const READING: &str = "reading what was deleted";
 
@@ -99,14 +96,10 @@ impl DirectoryService {
             // have the right to restore it.
             Err(_) => AuthorizationAction::ReadHistory(None),
         };
-        let strangers = match self.access.anonymous_can_write() {
-            true => AnonymousAccess::Allowed,
-            false => AnonymousAccess::Refused,
-        };
+        let is_open = self.access.anonymous_can_write();
         let what = "restoring what was deleted";
-        let principal = self
-            .principal_by_own_state(caller, strangers, action, what)
-            .await?;
+        let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+let principal = authorized.await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };
         let restored = self.propose(caller, principal, request, operation).await?;
@@ -183,7 +176,7 @@ impl DirectoryService {
     ) -> Result<Principal, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let action = AuthorizationAction::ReadHistory(None);
-        self.principal_by_own_state(caller, AnonymousAccess::Refused, action, READING)
+        self.authorize(caller, action, READING)
             .await
     }
 }

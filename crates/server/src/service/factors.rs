@@ -25,7 +25,7 @@ pub use self::{
 };
 use super::{
     DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError, SsoApp,
-    WebConsoleUser, authorization::AnonymousAccess,
+    WebConsoleUser,
 };
 use crate::access::AccessDenied;
 
@@ -185,8 +185,7 @@ impl DirectoryService {
                     Ok(account) => AuthorizationAction::ChangeFactors(account),
                     Err(_) => AuthorizationAction::Create(ObjectKind::Service, &[]),
                 };
-                self.principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
-                    .await?
+                self.authorize(caller, action, WHAT).await?
             }
         };
         let by = principal.actor();

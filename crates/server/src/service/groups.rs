@@ -10,7 +10,7 @@ use quorid_directory::{
 use super::{
     ClientViewOfObject, DirectoryService, GroupsPage, ObjectChangeRequest, ObjectDeletionRequest,
     PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-    audit::refused,
+    audit::refused, existing,
 };
 use crate::turns::{SEARCHES, turn};
 
@@ -124,8 +124,7 @@ impl DirectoryService {
         self.read_barrier(caller).await?;
         let view = self.node.read()?;
         for member in members.add.iter().chain(&members.remove) {
-            let (found, revision) = (view.find(member)?, view.revision()?);
-            found.map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+            existing(&view, member)?;
         }
         drop(view);
         let is_new = matches!(operation, Operation::Create { .. });
@@ -188,10 +187,7 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<GroupMembersPage>, ServiceError> {
         let (view, _) = self.authorize_reader(caller, consistency).await?;
-        let revision = view.revision()?;
-        let group = view
-            .find(group)?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let group = existing(&view, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
@@ -205,18 +201,11 @@ impl DirectoryService {
                 GroupMember {
                     kind: object.kind,
                     id: object.id,
-                    name: match object.kind {
-                        ObjectKind::Person | ObjectKind::Service => object.login_name(),
-                        ObjectKind::Group => object.group_name(),
-                    }
-                    .to_owned(),
+                    name: object.name().to_owned(),
                 }
             }));
         }
-        Ok(ResultWithRevision {
-            value: GroupMembersPage { members, more },
-            revision,
-        })
+        ResultWithRevision::read_from(&view, GroupMembersPage { members, more })
     }
 }
 

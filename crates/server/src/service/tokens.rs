@@ -9,10 +9,7 @@ use quorid_storage::Fault;
 use tracing::info;
 use zeroize::Zeroizing;
 
-use super::{
-    DirectoryService, LOOKED_AT_MAX, LoginCredentials, ReadConsistency, RequestingClient,
-    ResultWithRevision, ServiceError, authorization::AnonymousAccess,
-};
+use super::{DirectoryService, LOOKED_AT_MAX, LoginCredentials, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
 use crate::state::{ApiTokenCursor, DirectoryReadView};
 
 /// Request to create an access token for a program, a client secret, or the token of a password
@@ -114,7 +111,7 @@ impl DirectoryService {
         let principal = match is_mistyped && caller.has_login() {
             true => self.authenticate(caller).await?,
             false => {
-                self.principal_by_own_state(caller, AnonymousAccess::Refused, action, what)
+                self.authorize(caller, action, what)
                     .await?
             }
         };
@@ -171,7 +168,7 @@ return Err(ServiceError::rejected(reused, created.revision));
         // Clients that may read the change history of an account may also list its access tokens.
         let account = found.as_ref().and_then(|found| found.as_ref().ok());
         let action = AuthorizationAction::ReadHistory(account.map(|account| account.id));
-        self.principal_by_own_state(caller, AnonymousAccess::Refused, action, "reading tokens")
+        self.authorize(caller, action, "reading tokens")
             .await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
@@ -272,7 +269,7 @@ return Err(ServiceError::rejected(reused, created.revision));
             }
             (None, _) => AuthorizationAction::Create(ObjectKind::Service, &[]),
         };
-        self.principal_by_own_state(caller, AnonymousAccess::Refused, action, WHAT)
+        self.authorize(caller, action, WHAT)
             .await
     }
 }
