@@ -37,14 +37,24 @@ use std::sync::{Arc, atomic::AtomicUsize};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, ClientAddress, Command,
-    CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation,
+    AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, ClientAddress,
+    Command, CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _, LOGIN_NAME,
+    ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation,
     OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug, Principal, Rejection, RequestId,
     RequestIdRevisionOrTime, Revision, StoredPasswordHash, is_planted,
 };
 
-use self::{account_authorization::AccountChangeToAuthorize, audit::RefusalAuditRateLimiter, authorization::{AttributeVisibility}, by_token::TokenLastUseTimes, forgotten_passwords::PasswordResetRateLimiter, guard::{LoginAttempt, PasswordGuessThrottle}, invitations::OpenClusterInvitations, logins::VerifiedLoginCache, sso::{DeviceLoginPollTimes, SsoIssuerCache}};
+use self::{
+    account_authorization::AccountChangeToAuthorize,
+    audit::RefusalAuditRateLimiter,
+    authorization::AttributeVisibility,
+    by_token::TokenLastUseTimes,
+    forgotten_passwords::PasswordResetRateLimiter,
+    guard::{LoginAttempt, PasswordGuessThrottle},
+    invitations::OpenClusterInvitations,
+    logins::VerifiedLoginCache,
+    sso::{DeviceLoginPollTimes, SsoIssuerCache},
+};
 pub use self::{
     changes::{
         ChangeSubscription, ChangeSubscriptionStart, ClientViewOfChange, DirectoryChangesPage,
@@ -54,9 +64,7 @@ pub use self::{
         LeaderAndMembersReceiver, RevocationTimesByHolder, ServerReplacementRequest,
         ServerStateChecksums, ServerStatusWithChecksums,
     },
-    deleted::{
-        ClientViewOfDeletedObject, DeletedObjectsPage, ReservedLoginName, ReservedLoginNamesPage,
-    },
+    deleted::{ClientViewOfDeletedObject, ReservedLoginName},
     error::ServiceError,
     factors::{
         AccountSecondFactors, BrowserStateAtLogin, NewBrowserSession, PasskeyPrompt,
@@ -64,7 +72,7 @@ pub use self::{
         SecondFactorPrompt, SecondFactorReset, TotpEnrolment,
     },
     forgotten_passwords::PasswordResetLinkMail,
-    groups::{GroupMember, GroupMembersPage},
+    groups::GroupMember,
     guard::FailedLoginCounts,
     importing::{AccountImportDryRunOutcome, AccountImportOutcome},
     invitations::{
@@ -77,10 +85,9 @@ pub use self::{
         RunningDirectorySearch,
     },
     requests::{
-        AccountReferencedByAttribute, AccountsPage, ClientViewOfObject, GroupsPage,
-        LoginCredentials, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
-        ObjectWithParentGroups, ReadConsistency, RequestedPasswordChange, RequestingClient,
-        ResultWithRevision,
+        AccountReferencedByAttribute, ClientViewOfObject, ListPage, LoginCredentials,
+        ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest, ObjectWithParentGroups,
+        ReadConsistency, RequestedPasswordChange, RequestingClient, ResultWithRevision,
     },
     sessions::{AllowedObjectActions, BrowserSessionTimeLimits, WebConsoleUser},
     sso::{
@@ -90,14 +97,22 @@ pub use self::{
         SsoConfigurationChangeRequest, SsoConfigurationOverview, SsoIssuerWithKeys,
         device_refresh_secret,
     },
-    tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName, TokensPage},
+    tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };
 /// Parameters and results of operations on the Raft cluster.
 pub use crate::node::{
     ClusterMember, ClusterMembershipChangeError, ForwardOrRefusePolicy, ObservedLeaderAndMembers,
     RaftRole, ServerStatus, ServerStatusForPeers, ServerUnavailable, VotersShortOfDiskSpace,
 };
-use crate::{access::{AccessDenied, AnonymousAccessMode}, audit::AuditLineQueue, node::{RunningRaftNode}, passwords::{PasswordHashPriority, PasswordHashThreadPool}, seams::{Clock, RandomByteSource}, state::DirectoryReadView, traces::part};
+use crate::{
+    access::{AccessDenied, AnonymousAccessMode},
+    audit::AuditLineQueue,
+    node::RunningRaftNode,
+    passwords::{PasswordHashPriority, PasswordHashThreadPool},
+    seams::{Clock, RandomByteSource},
+    state::DirectoryReadView,
+    traces::part,
+};
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
 
@@ -320,7 +335,7 @@ impl DirectoryService {
             false => Vec::new(),
         };
         let shown = sight.show(object).named(&view)?;
-ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
+        ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
     }
 
     /// Verifies the password of an account. Returns the account if the password is correct and the
@@ -441,7 +456,9 @@ ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
     /// known of the revocation when it accepted the connection.
     pub async fn read_barrier(&self, caller: &RequestingClient) -> Result<(), ServiceError> {
         if !caller.state_is_current {
-            self.node.read_barrier_anywhere(caller.if_not_leader).await?;
+            self.node
+                .read_barrier_anywhere(caller.if_not_leader)
+                .await?;
         }
         let certificate = caller.certificate.as_ref();
         match certificate.is_some_and(|it| self.node.has_revoked(it)) {
@@ -523,7 +540,7 @@ ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
     ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
         let executed = self.execute(caller, principal.clone(), request, operation);
         let accepted = executed.await?;
-let object = match (accepted.effect, accepted.object) {
+        let object = match (accepted.effect, accepted.object) {
             (_, Some(object)) => object,
             // For a retried request, the server reconstructs the changed object as it was after the
             // request's first execution.
@@ -540,7 +557,9 @@ let object = match (accepted.effect, accepted.object) {
             false => self.sight(&self.node.read()?, &principal)?,
         };
         Ok(ResultWithRevision {
-            value: self.named(sight.show(object))?, revision: accepted.revision, })
+            value: self.named(sight.show(object))?,
+            revision: accepted.revision,
+        })
     }
 
     /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
@@ -591,9 +610,9 @@ let object = match (accepted.effect, accepted.object) {
         // would contain it twice.
         let propose = Box::pin(async {
             let reply = match caller.if_not_leader {
- ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
- ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
- };
+                ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
+                ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
+            };
             let revision = reply.outcome.revision;
             AcceptedCommand::of(reply, revision)
         });
@@ -657,7 +676,10 @@ let object = match (accepted.effect, accepted.object) {
 }
 
 /// Finds the account or group that a request names, or returns the error for the client.
-fn existing(view: &DirectoryReadView, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
+fn existing(
+    view: &DirectoryReadView,
+    named: &ObjectSelector,
+) -> Result<DirectoryObject, ServiceError> {
     match view.find(named)? {
         Ok(object) => Ok(object),
         Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),

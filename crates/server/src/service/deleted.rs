@@ -8,7 +8,10 @@ use quorid_directory::{
 };
 use tracing::info;
 
-use super::{ClientViewOfObject, DirectoryService, PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
+use super::{
+    ClientViewOfObject, DirectoryService, ListPage, PAGE_BYTES_MAX, ReadConsistency,
+    RequestingClient, ResultWithRevision, ServiceError,
+};
 
 const READING: &str = "reading what was deleted";
 
@@ -25,15 +28,6 @@ pub struct ClientViewOfDeletedObject {
     pub until: Time,
 }
 
-/// Page of the deleted objects, sorted by id.
-#[derive(Debug)]
-pub struct DeletedObjectsPage {
-    /// Deleted objects on this page of results.
-    pub objects: Vec<ClientViewOfDeletedObject>,
-    /// Whether more deleted objects follow after this page of results.
-    pub more: bool,
-}
-
 /// Login name that is reserved for its last owner.
 #[derive(Debug)]
 pub struct ReservedLoginName {
@@ -46,15 +40,6 @@ pub struct ReservedLoginName {
     pub until: Time,
 }
 
-/// Page of the reserved login names, sorted by the ids of their last owners.
-#[derive(Debug)]
-pub struct ReservedLoginNamesPage {
-    /// Reserved login names on this page of results.
-    pub names: Vec<ReservedLoginName>,
-    /// Whether more reserved login names follow after this page of results.
-    pub more: bool,
-}
-
 impl DirectoryService {
     /// Returns up to `limit` deleted objects whose id is greater than `after`.
     pub async fn deleted(
@@ -63,7 +48,8 @@ impl DirectoryService {
         after: Option<ObjectId>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<DeletedObjectsPage>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<ClientViewOfDeletedObject, ObjectId>>, ServiceError>
+    {
         let principal = self.who_reads_deleted(caller, consistency).await?;
         let view = self.node.read()?;
         let sight = self.sight(&view, &principal)?;
@@ -76,8 +62,9 @@ impl DirectoryService {
                 revision: tombstone.revision,
                 until: tombstone.until,
             });
-        let objects = objects.collect();
-        ResultWithRevision::read_from(&view, DeletedObjectsPage { objects, more })
+        let objects: Vec<_> = objects.collect();
+        let page = ListPage::new(objects, more, |last| last.shown.object.id);
+        ResultWithRevision::read_from(&view, page)
     }
 
     /// Restores a deleted account or group and returns it.
@@ -99,7 +86,7 @@ impl DirectoryService {
         let is_open = self.access.anonymous_can_write();
         let what = "restoring what was deleted";
         let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
-let principal = authorized.await?;
+        let principal = authorized.await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };
         let restored = self.propose(caller, principal, request, operation).await?;
@@ -129,14 +116,16 @@ let principal = authorized.await?;
         Ok(purged.answer(Some(change.kind)))
     }
 
-    /// Returns up to `limit` reserved login names that follow the reservation `after`.
+    /// Returns up to `limit` reserved login names that follow the reservation `after`, sorted by the ids of their last
+    /// owners.
     pub async fn reserved_names(
         &self,
         caller: &RequestingClient,
         after: Option<LoginNameReservation>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ReservedLoginNamesPage>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError>
+    {
         self.who_reads_deleted(caller, consistency).await?;
         let view = self.node.read()?;
         let (reserved, more) = view.reserved(after.as_ref(), limit)?;
@@ -149,7 +138,8 @@ let principal = authorized.await?;
                 until,
             });
         }
-        ResultWithRevision::read_from(&view, ReservedLoginNamesPage { names, more })
+        let page = ListPage::new(names, more, |last| last.reserved.clone());
+        ResultWithRevision::read_from(&view, page)
     }
 
     /// Ends the reservation of a login name before its time.
@@ -176,7 +166,6 @@ let principal = authorized.await?;
     ) -> Result<Principal, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let action = AuthorizationAction::ReadHistory(None);
-        self.authorize(caller, action, READING)
-            .await
+        self.authorize(caller, action, READING).await
     }
 }

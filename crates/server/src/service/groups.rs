@@ -2,13 +2,14 @@
 //! can change them.
 
 use quorid_directory::{
-    AuthorizationAction, DirectoryObject, DirectoryObjectReader as _, FeatureLevel,
-    GroupMemberEdits, GroupMembership, ObjectId, ObjectKind, ObjectSelector, Operation,
-    PasswordChangeToAuthorize, PasswordHashChange, Principal, RequestId, UniqueValueKey,
+    AttributeSyntax, AttributeValue, AuthorizationAction, DirectoryObject,
+    DirectoryObjectReader as _, FeatureLevel, GROUP_NAME, GroupMemberEdits, GroupMembership,
+    ObjectId, ObjectKind, ObjectSelector, Operation, PasswordChangeToAuthorize, PasswordHashChange,
+    Principal, RequestId, UniqueValueKey,
 };
 
 use super::{
-    ClientViewOfObject, DirectoryService, GroupsPage, ObjectChangeRequest, ObjectDeletionRequest,
+    ClientViewOfObject, DirectoryService, ListPage, ObjectChangeRequest, ObjectDeletionRequest,
     PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
     audit::refused, existing,
 };
@@ -23,15 +24,6 @@ pub struct GroupMember {
     pub id: ObjectId,
     /// Login name of the member if it is an account, or group name if it is a group.
     pub name: String,
-}
-
-/// Page of a group's members, sorted by kind and id.
-#[derive(Debug)]
-pub struct GroupMembersPage {
-    /// Group members on this page of results.
-    pub members: Vec<GroupMember>,
-    /// Whether more group members follow after this page of results.
-    pub more: bool,
 }
 
 impl DirectoryService {
@@ -167,17 +159,25 @@ impl DirectoryService {
         after: Option<UniqueValueKey>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<GroupsPage>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<ClientViewOfObject, UniqueValueKey>>, ServiceError>
+    {
         let (view, sight) = self.authorize_reader(caller, consistency).await?;
         turn(&SEARCHES, caller.source()).await;
         let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX)?;
         let groups = groups.into_iter();
         let groups = groups.map(|group| sight.show(group).named(&view));
-        let groups = groups.collect::<Result<_, _>>()?;
-        ResultWithRevision::read_from(&view, GroupsPage { groups, more })
+        let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
+        let page = ListPage::new(groups, more, |last| {
+            let name = AttributeValue::Text(last.object.group_name().to_owned());
+            UniqueValueKey {
+                attribute: GROUP_NAME,
+                key: AttributeSyntax::GroupName.key(&name),
+            }
+        });
+        ResultWithRevision::read_from(&view, page)
     }
 
-    /// Returns up to `limit` direct members of a group that follow the member `after`.
+    /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by kind and id.
     pub async fn members(
         &self,
         caller: &RequestingClient,
@@ -185,7 +185,8 @@ impl DirectoryService {
         after: Option<(ObjectKind, ObjectId)>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<GroupMembersPage>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError>
+    {
         let (view, _) = self.authorize_reader(caller, consistency).await?;
         let group = existing(&view, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
@@ -197,15 +198,14 @@ impl DirectoryService {
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;
-            members.extend(object.map(|object| {
-                GroupMember {
-                    kind: object.kind,
-                    id: object.id,
-                    name: object.name().to_owned(),
-                }
+            members.extend(object.map(|object| GroupMember {
+                kind: object.kind,
+                id: object.id,
+                name: object.name().to_owned(),
             }));
         }
-        ResultWithRevision::read_from(&view, GroupMembersPage { members, more })
+        let page = ListPage::new(members, more, |last| (last.kind, last.id));
+        ResultWithRevision::read_from(&view, page)
     }
 }
 

@@ -16,7 +16,7 @@ use quorid_directory::{
 use tokio::time::Instant;
 
 use super::{
-    AccountsPage, ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ReadConsistency,
+    ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency,
     RequestingClient, ResultWithRevision, ServiceError, authorization::AttributeVisibility,
 };
 use crate::{
@@ -127,7 +127,7 @@ impl DirectoryService {
         filter: Option<SearchFilter>,
         consistency: ReadConsistency,
         write: impl Fn(&ClientViewOfObject) -> A,
-    ) -> Result<ResultWithRevision<AccountsPage<A>>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<A, ObjectId>>, ServiceError> {
         let reading = self.reading(caller, consistency).await?;
         let filter = SearchFilter::And(
             [SearchFilter::Kinds(kinds)]
@@ -169,7 +169,10 @@ impl DirectoryService {
         }
         let next = search.after().filter(|_| !search.has_ended());
         Ok(ResultWithRevision {
-            value: AccountsPage { accounts, next },
+            value: ListPage {
+                items: accounts,
+                next,
+            },
             revision: reading.revision,
         })
     }

@@ -342,21 +342,19 @@ pub struct ObjectWithParentGroups {
     pub groups: Vec<String>,
 }
 
-/// Page of accounts, sorted by id.
-#[derive(Debug, Default)]
-pub struct AccountsPage<A> {
-    /// Accounts on this page of results, converted for the client.
-    pub accounts: Vec<A>,
-    /// Id after which the next page of accounts starts. It need not belong to an account. None on
-    /// the last page.
-    pub next: Option<ObjectId>,
+/// Page of a list. `Cursor` is a position in the list.
+#[derive(Debug)]
+pub struct ListPage<Item, Cursor> {
+    /// Entries on this page, in the order of the list.
+    pub items: Vec<Item>,
+    /// Position after which the next page starts. It need not be that of an entry. None on the last page.
+    pub next: Option<Cursor>,
 }
 
-/// Page of groups, sorted by name.
-#[derive(Debug)]
-pub struct GroupsPage {
-    /// Groups on this page of results.
-    pub groups: Vec<ClientViewOfObject>,
-    /// Whether more groups follow after this page of results.
-    pub more: bool,
+impl<Item, Cursor> ListPage<Item, Cursor> {
+    /// Creates a page. If `more` entries follow, the next page starts after the position of the last one.
+    pub(super) fn new(items: Vec<Item>, more: bool, cursor: impl FnOnce(&Item) -> Cursor) -> Self {
+        let next = items.last().filter(|_| more).map(cursor);
+        Self { items, next }
+    }
 }

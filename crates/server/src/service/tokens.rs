@@ -9,7 +9,10 @@ use quorid_storage::Fault;
 use tracing::info;
 use zeroize::Zeroizing;
 
-use super::{DirectoryService, LOOKED_AT_MAX, LoginCredentials, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
+use super::{
+    DirectoryService, LOOKED_AT_MAX, ListPage, LoginCredentials, ReadConsistency, RequestingClient,
+    ResultWithRevision, ServiceError,
+};
 use crate::state::{ApiTokenCursor, DirectoryReadView};
 
 /// Request to create an access token for a program, a client secret, or the token of a password
@@ -80,15 +83,6 @@ impl TokenWithLoginName {
     }
 }
 
-/// Page of access tokens, sorted by account and token id.
-#[derive(Debug)]
-pub struct TokensPage {
-    /// Access tokens on this page of results.
-    pub tokens: Vec<TokenWithLoginName>,
-    /// Position at which the next page of access tokens starts. None on the last page.
-    pub next: Option<ApiTokenCursor>,
-}
-
 impl DirectoryService {
     /// Creates an access token. Only this response contains the token's secret.
     pub async fn create_token(
@@ -110,10 +104,7 @@ impl DirectoryService {
         let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
         let principal = match is_mistyped && caller.has_login() {
             true => self.authenticate(caller).await?,
-            false => {
-                self.authorize(caller, action, what)
-                    .await?
-            }
+            false => self.authorize(caller, action, what).await?,
         };
         let by = principal.actor();
         let (id, made_here) = self.new_token();
@@ -134,11 +125,14 @@ impl DirectoryService {
         let Some(token) = tokens.find(|token| token.digest == digest) else {
             let request = request.unwrap_or_else(|| self.new_request_id());
             let reused = Rejection::RequestReused { request };
-return Err(ServiceError::rejected(reused, created.revision));
+            return Err(ServiceError::rejected(reused, created.revision));
         };
         let (id, account) = (token.id, token.account);
         info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
-        Ok(created.answer(NewTokenWithSecret { text: secret.text(id), shown: TokenWithLoginName::of(&view, token)?, }))
+        Ok(created.answer(NewTokenWithSecret {
+            text: secret.text(id),
+            shown: TokenWithLoginName::of(&view, token)?,
+        }))
     }
 
     /// Creates the random id and secret of a new token.
@@ -159,7 +153,8 @@ return Err(ServiceError::rejected(reused, created.revision));
         after: Option<ApiTokenCursor>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<TokensPage>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError>
+    {
         self.wait_until_fresh(caller, consistency).await?;
         let found = match of {
             Some(named) => Some(self.node.read()?.find(named)?),
@@ -168,8 +163,7 @@ return Err(ServiceError::rejected(reused, created.revision));
         // Clients that may read the change history of an account may also list its access tokens.
         let account = found.as_ref().and_then(|found| found.as_ref().ok());
         let action = AuthorizationAction::ReadHistory(account.map(|account| account.id));
-        self.authorize(caller, action, "reading tokens")
-            .await?;
+        self.authorize(caller, action, "reading tokens").await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
         let is_wanted = |token: &AccountToken| token.purpose == purpose;
@@ -183,14 +177,11 @@ return Err(ServiceError::rejected(reused, created.revision));
             }
             None => view.tokens(after, limit, LOOKED_AT_MAX, is_wanted)?,
         };
-        let shown = tokens.into_iter().map(|token| TokenWithLoginName::of(&view, token));
-        Ok(ResultWithRevision {
-            value: TokensPage {
-                tokens: shown.collect::<Result<_, Fault>>()?,
-                next,
-            },
-            revision,
-        })
+        let shown = tokens
+            .into_iter()
+            .map(|token| TokenWithLoginName::of(&view, token));
+        let items = shown.collect::<Result<_, _>>()?;
+        ResultWithRevision::read_from(&view, ListPage { items, next })
     }
 
     /// Revokes one token, or all tokens and sessions of an account. After the response, no server
@@ -269,7 +260,6 @@ return Err(ServiceError::rejected(reused, created.revision));
             }
             (None, _) => AuthorizationAction::Create(ObjectKind::Service, &[]),
         };
-        self.authorize(caller, action, WHAT)
-            .await
+        self.authorize(caller, action, WHAT).await
     }
 }

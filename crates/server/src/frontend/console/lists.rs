@@ -177,8 +177,7 @@ pub(super) async fn deleted(
         .service()
         .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
     let listed = listed.await?.value;
-    let last = listed.objects.last().map(|it| it.shown.object.id);
-    let rows = listed.objects.into_iter().map(|gone| {
+    let rows = listed.items.into_iter().map(|gone| {
         let object = gone.shown.object;
         let restore = ButtonForm {
             name: "Restore",
@@ -201,7 +200,7 @@ pub(super) async fn deleted(
         rows,
     );
     let mut page = WebConsolePage::new("Deleted").section(PageSection::default().table(table));
-    if let (true, Some(last)) = (listed.more, last) {
+    if let Some(last) = listed.next {
         page = page.link("Next page", format!("/console/deleted?after={last}"));
     }
     Ok(WebConsoleResponse::Page(page))

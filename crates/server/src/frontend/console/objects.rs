@@ -249,7 +249,7 @@ async fn members(
         ReadConsistency::Stale,
     );
     let listed = listed.await?.value;
-    let rows = listed.members.into_iter().map(|member| {
+    let rows = listed.items.into_iter().map(|member| {
         let remove = allowed.members.then(|| ButtonForm {
             name: "Remove",
             about: member.name.clone(),
@@ -264,7 +264,7 @@ async fn members(
     });
     let table = HtmlTable::new(&["Name", "Kind", "Action"], "It has no members.", rows);
     let mut section = PageSection::new("Members").table(table);
-    if listed.more {
+    if listed.next.is_some() {
         section = section.lead(format!(
             "The first {MEMBERS_MAX}. `quorid group show` lists all of them."
         ));

@@ -70,7 +70,7 @@ pub(super) async fn table(
         .service()
         .tokens(&visit.caller, purpose, of, None, usize::MAX, stale);
     let is_client_secret = purpose == TokenPurpose::ClientSecret;
-    let rows = listed.await?.value.tokens.into_iter().map(|shown| {
+    let rows = listed.await?.value.items.into_iter().map(|shown| {
         let token = shown.token;
         let kind = if is_client_secret {
             "client secret"

@@ -9,7 +9,7 @@ use quorid_directory::InvalidSearchFilter;
 use super::{
     InvalidGrpcRequestReason,
     call::{UnaryGrpcResult, grpc_service},
-    convert, schema_with,
+    convert::{self, pages}, schema_with,
 };
 use crate::{
     frontend::SharedFrontendServices,
@@ -48,7 +48,7 @@ pub(super) async fn list_accounts(
     caller: &RequestingClient,
 ) -> UnaryGrpcResult<ListAccountsResponse> {
     let size = convert::page_size(request.page_size)?;
-    let after = convert::accounts_start(&request.page_token)?;
+    let after = pages::ACCOUNTS.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let kinds = convert::kinds(request.kinds)?;
     let service = &frontend.service;
@@ -70,8 +70,8 @@ pub(super) async fn list_accounts(
         )
         .await?;
     Ok(page.map(|page| ListAccountsResponse {
-        accounts: page.accounts,
-        next_page_token: page.next.map(convert::accounts_token).unwrap_or_default(),
+        accounts: page.items,
+        next_page_token: pages::ACCOUNTS.token(page.next),
     }))
 }
 

@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     call::{UnaryGrpcResult, grpc_service},
-    caller, convert, errors,
+    caller, convert::{self, pages}, errors,
 };
 use crate::{
     frontend::SharedFrontendServices,
@@ -89,13 +89,13 @@ async fn list_history(
 ) -> UnaryGrpcResult<ListHistoryResponse> {
     let named = convert::object_name(&request.name)?;
     let size = convert::page_size(request.page_size)?;
-    let from = convert::history_start(&request.page_token)?;
+    let from = pages::HISTORY.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let service = &frontend.service;
     let page = service.history(caller, &named, from, size, consistency);
     Ok(page.await?.map(|page| ListHistoryResponse {
         changes: page.changes.iter().map(convert::change).collect(),
-        next_page_token: page.next.map(convert::history_token).unwrap_or_default(),
+        next_page_token: pages::HISTORY.token(page.next),
         older_are_gone: page.older_are_gone,
     }))
 }

@@ -5,7 +5,7 @@ mod changes;
 mod deleted;
 mod factors;
 mod groups;
-mod pages;
+pub(super) mod pages;
 mod schema;
 mod sso;
 mod tokens;
@@ -26,11 +26,7 @@ pub(super) use self::{
     deleted::{deleted_object, reserved_name, restored},
     factors::{factor_list, factor_reset},
     groups::{group, group_change, group_name, member, members, new_group, object_name},
-    pages::{
-        accounts_start, accounts_token, deleted_start, deleted_token, groups_start, groups_token,
-        history_start, history_token, members_start, members_token, page_size, reserved_start,
-        reserved_token, tokens_start, tokens_token,
-    },
+    pages::page_size,
     schema::{attribute_row, definition},
     sso::{sso_change, sso_configuration},
     tokens::{

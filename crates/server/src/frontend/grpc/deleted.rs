@@ -8,12 +8,9 @@ use quorid_api::proto::{
 
 use super::{
     call::{UnaryGrpcResult, grpc_service},
-    convert,
+    convert::{self, pages},
 };
-use crate::{
-    frontend::SharedFrontendServices,
-    service::{DeletedObjectsPage, RequestingClient, ReservedLoginNamesPage},
-};
+use crate::{frontend::SharedFrontendServices, service::{RequestingClient}};
 
 grpc_service!(Deleted {
     list_deleted(ListDeletedRequest) -> ListDeletedResponse;
@@ -29,18 +26,11 @@ async fn list_deleted(
     caller: &RequestingClient,
 ) -> UnaryGrpcResult<ListDeletedResponse> {
     let size = convert::page_size(request.page_size)?;
-    let after = convert::deleted_start(&request.page_token)?;
+    let after = pages::DELETED.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let service = &frontend.service;
     let page = service.deleted(caller, after, size, consistency).await?;
-    Ok(page.map(|DeletedObjectsPage { objects, more }| {
-        let next = objects.last().filter(|_| more);
-        let next = next.map(|last| convert::deleted_token(last.shown.object.id));
-        ListDeletedResponse {
-            objects: objects.iter().map(convert::deleted_object).collect(),
-            next_page_token: next.unwrap_or_default(),
-        }
-    }))
+    Ok(page.map(|page| ListDeletedResponse { objects: page.items.iter().map(convert::deleted_object).collect(), next_page_token: pages::DELETED.token(page.next), }))
 }
 
 async fn restore(
@@ -70,18 +60,11 @@ async fn list_reserved_names(
     caller: &RequestingClient,
 ) -> UnaryGrpcResult<ListReservedNamesResponse> {
     let size = convert::page_size(request.page_size)?;
-    let after = convert::reserved_start(&request.page_token)?;
+    let after = pages::RESERVED_NAMES.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let service = &frontend.service;
     let page = service.reserved_names(caller, after, size, consistency);
-    Ok(page.await?.map(|ReservedLoginNamesPage { names, more }| {
-        let next = names.last().filter(|_| more);
-        let next = next.map(|last| convert::reserved_token(&last.reserved));
-        ListReservedNamesResponse {
-            names: names.iter().map(convert::reserved_name).collect(),
-            next_page_token: next.unwrap_or_default(),
-        }
-    }))
+    Ok(page.await?.map(|page| ListReservedNamesResponse { names: page.items.iter().map(convert::reserved_name).collect(), next_page_token: pages::RESERVED_NAMES.token(page.next), }))
 }
 
 async fn free_name(

@@ -23,7 +23,8 @@ use tonic_types::StatusExt as _;
 
 use super::{
     call_middleware::{DEADLINE_MAX, deadline},
-    convert, errors,
+    convert::{self, pages},
+    errors,
 };
 use crate::{
     fuzzing::seed,
@@ -161,8 +162,8 @@ fn members(request: &ChangeMembersRequest) -> Result<(), Status> {
 
 fn lists_of_groups(request: &ListMembersRequest) -> Result<(), Status> {
     let ends = [
-        convert::groups_start(&request.page_token).map(drop),
-        convert::members_start(&request.page_token).map(drop),
+        pages::GROUPS.start(&request.page_token).map(drop),
+        pages::MEMBERS.start(&request.page_token).map(drop),
     ];
     // A page token is valid for only one kind of list.
     assert!(request.page_token.is_empty() || ends.iter().any(Result::is_err));
@@ -174,13 +175,13 @@ fn lists_of_groups(request: &ListMembersRequest) -> Result<(), Status> {
 /// same position.
 fn lists_of_deleted(request: &ListReservedNamesRequest) -> Result<(), Status> {
     let token = &request.page_token;
-    if let Ok(Some(from)) = convert::reserved_start(token) {
-        let again = convert::reserved_start(&convert::reserved_token(&from));
+    if let Ok(Some(from)) = pages::RESERVED_NAMES.start(token) {
+        let again = pages::RESERVED_NAMES.start(&pages::RESERVED_NAMES.token(Some(from.clone())));
         assert_eq!(again, Ok(Some(from)));
-        assert!(convert::deleted_start(token).is_err());
+        assert!(pages::DELETED.start(token).is_err());
     }
-    if let Some(from) = convert::deleted_start(token)? {
-        let again = convert::deleted_start(&convert::deleted_token(from));
+    if let Some(from) = pages::DELETED.start(token)? {
+        let again = pages::DELETED.start(&pages::DELETED.token(Some(from)));
         assert_eq!(again, Ok(Some(from)));
     }
     Ok(())
@@ -189,8 +190,8 @@ fn lists_of_deleted(request: &ListReservedNamesRequest) -> Result<(), Status> {
 /// Checks that the page token of a change history equals the token that the server generates for the same position.
 fn history(request: &ListHistoryRequest) -> Result<(), Status> {
     convert::object_name(&request.name)?;
-    if let Some(from) = convert::history_start(&request.page_token)? {
-        let again = convert::history_start(&convert::history_token(from));
+    if let Some(from) = pages::HISTORY.start(&request.page_token)? {
+        let again = pages::HISTORY.start(&pages::HISTORY.token(Some(from)));
         assert_eq!(again, Ok(Some(from)));
     }
     Ok(())
@@ -221,8 +222,8 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
         let Ok(fits) = filter.matches(&InMemoryDirectoryState::new(), &somebody);
         assert!(!fits || filter.unique_key(Schema::builtin()).is_none());
     }
-    if let Some(after) = convert::accounts_start(&request.page_token)? {
-        assert_eq!(convert::accounts_token(after), request.page_token);
+    if let Some(after) = pages::ACCOUNTS.start(&request.page_token)? {
+        assert_eq!(pages::ACCOUNTS.token(Some(after)), request.page_token);
     }
     Ok(())
 }
@@ -277,7 +278,7 @@ fn page_of(bytes: &[u8]) {
     if let Some(id) = bytes.first_chunk::<16>() {
         let id = ObjectId::from_bytes(*id);
         assert_eq!(
-            convert::accounts_start(&convert::accounts_token(id)),
+            pages::ACCOUNTS.start(&pages::ACCOUNTS.token(Some(id))),
             Ok(Some(id))
         );
     }
@@ -343,7 +344,7 @@ fn reads_of_accounts() -> [Vec<u8>; 4] {
     let list = ListAccountsRequest {
         kinds: 1,
         page_size: 100,
-        page_token: convert::accounts_token(ID.parse().expect("an id")),
+        page_token: pages::ACCOUNTS.token(Some(ID.parse().expect("an id"))),
         filter: "department=\"a \\\"b\"\" and not (title=head* or mail=ana@example.org)".to_owned(),
         read: read(Consistency::Linearizable),
     };
@@ -428,7 +429,7 @@ fn of_groups() -> [Vec<u8>; 6] {
     let list = ListMembersRequest {
         name: format!("groups/{ID}"),
         page_size: 100,
-        page_token: convert::members_token(ObjectKind::Group, ID.parse().expect("an id")),
+        page_token: pages::MEMBERS.token(Some((ObjectKind::Group, ID.parse().expect("an id")))),
         read: read(Consistency::Linearizable),
     };
     [
@@ -449,10 +450,10 @@ fn of_groups() -> [Vec<u8>; 6] {
             17,
             &ListHistoryRequest {
                 name: format!("groups/{ID}"),
-                page_token: convert::history_token(ObjectHistoryCursor {
+                page_token: pages::HISTORY.token(Some(ObjectHistoryCursor {
                     own: Some(Revision(7)),
                     mention: None,
-                }),
+                })),
                 ..ListHistoryRequest::default()
             },
         ),

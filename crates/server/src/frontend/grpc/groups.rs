@@ -8,15 +8,9 @@ use quorid_api::proto::{
 
 use super::{
     call::{UnaryGrpcResult, grpc_service},
-    convert, schema_with,
+    convert::{self, pages}, schema_with,
 };
-use crate::{
-    frontend::SharedFrontendServices,
-    service::{
-        GroupMembersPage, GroupsPage, ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency,
-        RequestingClient,
-    },
-};
+use crate::{frontend::SharedFrontendServices, service::{ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency, RequestingClient}};
 
 grpc_service!(Groups {
     get_group(GetGroupRequest) -> proto::Group;
@@ -34,18 +28,11 @@ async fn list_groups(
     caller: &RequestingClient,
 ) -> UnaryGrpcResult<ListGroupsResponse> {
     let size = convert::page_size(request.page_size)?;
-    let after = convert::groups_start(&request.page_token)?;
+    let after = pages::GROUPS.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let service = &frontend.service;
     let page = service.groups(caller, after, size, consistency).await?;
-    Ok(page.map(|GroupsPage { groups, more }| {
-        let next = groups.last().filter(|_| more);
-        let next = next.map(|last| convert::groups_token(&last.object));
-        ListGroupsResponse {
-            groups: groups.iter().map(convert::group).collect(),
-            next_page_token: next.unwrap_or_default(),
-        }
-    }))
+    Ok(page.map(|page| ListGroupsResponse { groups: page.items.iter().map(convert::group).collect(), next_page_token: pages::GROUPS.token(page.next), }))
 }
 
 async fn list_members(
@@ -55,18 +42,11 @@ async fn list_members(
 ) -> UnaryGrpcResult<ListMembersResponse> {
     let group = convert::group_name(&request.name)?;
     let size = convert::page_size(request.page_size)?;
-    let after = convert::members_start(&request.page_token)?;
+    let after = pages::MEMBERS.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let service = &frontend.service;
     let page = service.members(caller, &group, after, size, consistency);
-    Ok(page.await?.map(|GroupMembersPage { members, more }| {
-        let next = members.last().filter(|_| more);
-        let next = next.map(|last| convert::members_token(last.kind, last.id));
-        ListMembersResponse {
-            members: members.iter().map(convert::member).collect(),
-            next_page_token: next.unwrap_or_default(),
-        }
-    }))
+    Ok(page.await?.map(|page| ListMembersResponse { members: page.items.iter().map(convert::member).collect(), next_page_token: pages::MEMBERS.token(page.next), }))
 }
 
 pub(super) async fn get_group(

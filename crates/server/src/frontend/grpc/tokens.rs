@@ -7,7 +7,7 @@ use quorid_api::proto::{
 
 use super::{
     call::{UnaryGrpcResult, grpc_service},
-    convert,
+    convert::{self, pages},
 };
 use crate::{frontend::SharedFrontendServices, service::RequestingClient};
 
@@ -51,7 +51,7 @@ async fn list_tokens(
     caller: &RequestingClient,
 ) -> UnaryGrpcResult<ListTokensResponse> {
     let size = convert::page_size(request.page_size)?;
-    let after = convert::tokens_start(&request.page_token)?;
+    let after = pages::TOKENS.start(&request.page_token)?;
     let consistency = convert::consistency(request.read)?;
     let purpose = convert::token_purpose(&request.purpose, convert::LISTED)?;
     let of = match request.account.as_str() {
@@ -61,8 +61,8 @@ async fn list_tokens(
     let service = &frontend.service;
     let page = service.tokens(caller, purpose, of.as_ref(), after, size, consistency);
     Ok(page.await?.map(|page| ListTokensResponse {
-        tokens: page.tokens.iter().map(convert::token).collect(),
-        next_page_token: page.next.map(convert::tokens_token).unwrap_or_default(),
+        tokens: page.items.iter().map(convert::token).collect(),
+        next_page_token: pages::TOKENS.token(page.next),
     }))
 }
 
