@@ -34,7 +34,7 @@ use quorid_api::{
         schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
     },
 };
-use quorid_directory::{Revision, Schema, SsoConfiguration};
+use quorid_directory::{Revision, SsoConfiguration};
 use tonic::{
     Request, Response,
     metadata::{AsciiMetadataValue, MetadataMap},
@@ -48,10 +48,7 @@ use crate::{
     frontend::{self, SharedFrontendServices},
     methods::DESCRIPTORS,
     ports::RemotePartyInfoAndLimits,
-    service::{
-        DirectoryService, Fault, ForwardOrRefusePolicy, ReadConsistency, RequestingClient,
-        ServiceError,
-    },
+    service::{Fault, ForwardOrRefusePolicy, RequestingClient, ServiceError},
 };
 
 /// Maximum size in bytes of a gRPC message from a client.
@@ -146,21 +143,6 @@ pub(super) fn caller_of(
         },
         ..frontend::caller(remote)?
     })
-}
-
-/// Returns a schema for a gRPC request that names these attributes. If this server's schema lacks one of them, a
-/// current schema is read. The caller still has to check whether the current schema has all of them.
-async fn schema_with<'a>(
-    service: &DirectoryService,
-    caller: &RequestingClient,
-    mut names: impl Iterator<Item = &'a str>,
-    consistency: ReadConsistency,
-) -> Result<Schema, ServiceError> {
-    let schema = service.schema();
-    match names.all(|name| schema.by_name(name).is_ok()) {
-        true => Ok(schema),
-        false => service.fresh_schema(caller, consistency).await,
-    }
 }
 
 /// Creates a gRPC response with the header for the revision from which the response was computed.

@@ -8,12 +8,8 @@ use quorid_directory::InvalidSearchFilter;
 
 use super::{
     InvalidGrpcRequestReason,
-    call::{UnaryGrpcResult, grpc_service},
-    convert::{self, pages}, schema_with,
-};
-use crate::{
-    frontend::SharedFrontendServices,
-    service::{ReadConsistency, RequestingClient},
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, pages},
 };
 
 grpc_service!(Accounts {
@@ -25,104 +21,95 @@ grpc_service!(Accounts {
     check_password(CheckPasswordRequest) -> proto::Account;
 });
 
-pub(super) async fn get_account(
-    request: GetAccountRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Account> {
-    let account = convert::account_name(&request.name)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let found = service
-        .get(caller, &account, request.with_groups, consistency)
-        .await?;
-    Ok(found.map(|found| proto::Account {
-        groups: found.groups,
-        ..convert::account(&found.shown)
-    }))
-}
+impl GrpcCall<'_> {
+    pub(super) async fn get_account(
+        self,
+        request: GetAccountRequest,
+    ) -> GrpcResult<proto::Account> {
+        let account = convert::account_name(&request.name)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let found = service
+            .get(self.caller, &account, request.with_groups, consistency)
+            .await?;
+        Ok(found.map(|found| proto::Account {
+            groups: found.groups,
+            ..convert::account(&found.shown)
+        }))
+    }
 
-pub(super) async fn list_accounts(
-    request: ListAccountsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListAccountsResponse> {
-    let size = convert::page_size(request.page_size)?;
-    let after = pages::ACCOUNTS.start(&request.page_token)?;
-    let consistency = convert::consistency(request.read)?;
-    let kinds = convert::kinds(request.kinds)?;
-    let service = &frontend.service;
-    let filter = match convert::filter(&service.schema(), &request.filter) {
-        Err(InvalidGrpcRequestReason::Filter(InvalidSearchFilter::Attribute(_))) => {
-            let schema = service.fresh_schema(caller, consistency).await?;
-            convert::filter(&schema, &request.filter)?
-        }
-        read => read?,
-    };
-    let page = service
-        .list(
-            caller,
-            (after, size),
-            kinds,
-            filter,
-            consistency,
-            convert::account,
-        )
-        .await?;
-    Ok(page.map(|page| ListAccountsResponse {
-        accounts: page.items,
-        next_page_token: pages::ACCOUNTS.token(page.next),
-    }))
-}
+    pub(super) async fn list_accounts(
+        self,
+        request: ListAccountsRequest,
+    ) -> GrpcResult<ListAccountsResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::ACCOUNTS.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let kinds = convert::kinds(request.kinds)?;
+        let filter = match convert::filter(&self.service.schema(), &request.filter) {
+            Err(InvalidGrpcRequestReason::Filter(InvalidSearchFilter::Attribute(_))) => {
+                let schema = self.service.fresh_schema(self.caller, consistency).await?;
+                convert::filter(&schema, &request.filter)?
+            }
+            read => read?,
+        };
+        let service = self.service;
+        let page = service
+            .list(
+                self.caller,
+                (after, size),
+                kinds,
+                filter,
+                consistency,
+                convert::account,
+            )
+            .await?;
+        Ok(page.map(|page| ListAccountsResponse {
+            accounts: page.items,
+            next_page_token: pages::ACCOUNTS.token(page.next),
+        }))
+    }
 
-pub(super) async fn create_account(
-    request: CreateAccountRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Account> {
-    let given = request.account.iter().flat_map(|it| &it.attributes);
-    let names = given.map(|it| it.name.as_str());
-    let newest = ReadConsistency::Linearizable;
-    let schema = schema_with(&frontend.service, caller, names, newest).await?;
-    let new = convert::new_account(&schema, request)?;
-    let created = frontend.service.create(caller, new).await?;
-    Ok(created.map(|shown| convert::account(&shown)))
-}
+    pub(super) async fn create_account(
+        self,
+        request: CreateAccountRequest,
+    ) -> GrpcResult<proto::Account> {
+        let given = request.account.iter().flat_map(|it| &it.attributes);
+        let names = given.map(|it| it.name.as_str());
+        let schema = self.schema_with(names).await?;
+        let new = convert::new_account(&schema, request)?;
+        let created = self.service.create(self.caller, new).await?;
+        Ok(created.map(|shown| convert::account(&shown)))
+    }
 
-pub(super) async fn update_account(
-    request: UpdateAccountRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Account> {
-    let names = request.edits.iter().map(|it| it.attribute.as_str());
-    let newest = ReadConsistency::Linearizable;
-    let schema = schema_with(&frontend.service, caller, names, newest).await?;
-    let change = convert::account_change(&schema, request)?;
-    let changed = frontend.service.modify(caller, change).await?;
-    Ok(changed.map(|shown| convert::account(&shown)))
-}
+    pub(super) async fn update_account(
+        self,
+        request: UpdateAccountRequest,
+    ) -> GrpcResult<proto::Account> {
+        let names = request.edits.iter().map(|it| it.attribute.as_str());
+        let schema = self.schema_with(names).await?;
+        let change = convert::account_change(&schema, request)?;
+        let changed = self.service.modify(self.caller, change).await?;
+        Ok(changed.map(|shown| convert::account(&shown)))
+    }
 
-pub(super) async fn delete_account(
-    request: DeleteAccountRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<()> {
-    let removal = convert::account_removal(request)?;
-    let deleted = frontend.service.delete(caller, removal).await?;
-    Ok(deleted.map(drop))
-}
+    pub(super) async fn delete_account(self, request: DeleteAccountRequest) -> GrpcResult<()> {
+        let removal = convert::account_removal(request)?;
+        let deleted = self.service.delete(self.caller, removal).await?;
+        Ok(deleted.map(drop))
+    }
 
-pub(super) async fn check_password(
-    mut request: CheckPasswordRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Account> {
-    let account = convert::account_name(&request.name)?;
-    let password = convert::needed_password(&mut request.password)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let fitted = service
-        .check_password(caller, &account, password, consistency)
-        .await?;
-    Ok(fitted.map(|shown| convert::account(&shown)))
+    pub(super) async fn check_password(
+        self,
+        mut request: CheckPasswordRequest,
+    ) -> GrpcResult<proto::Account> {
+        let account = convert::account_name(&request.name)?;
+        let password = convert::needed_password(&mut request.password)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let fitted = service
+            .check_password(self.caller, &account, password, consistency)
+            .await?;
+        Ok(fitted.map(|shown| convert::account(&shown)))
+    }
 }

@@ -1,13 +1,50 @@
 //! Unary gRPC calls, which clients send either as separate calls or on a stream of requests.
 
+use quorid_directory::Schema;
 use tonic::Status;
 
-use crate::service::ResultWithRevision;
+use crate::{
+    frontend::SharedFrontendServices,
+    service::{
+        DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+    },
+};
 
 /// Result of a unary gRPC call. The revision becomes a header of the response.
-pub(super) type UnaryGrpcResult<T> = Result<ResultWithRevision<T>, Status>;
+pub(super) type GrpcResult<T> = Result<ResultWithRevision<T>, Status>;
 
-/// Implements a gRPC service trait. Each listed unary method calls the free function of the same
+/// A unary gRPC call of one client. Each unary method of the API is a method of this type, in the file of its service.
+#[derive(Clone, Copy)]
+pub(super) struct GrpcCall<'a> {
+    pub(super) frontend: &'a SharedFrontendServices,
+    pub(super) service: &'a DirectoryService,
+    pub(super) caller: &'a RequestingClient,
+}
+
+impl<'a> GrpcCall<'a> {
+    pub(super) fn new(frontend: &'a SharedFrontendServices, caller: &'a RequestingClient) -> Self {
+        Self {
+            frontend,
+            service: &frontend.service,
+            caller,
+        }
+    }
+
+    /// Returns a schema for a request that names these attributes. If this server's schema lacks one of them, the
+    /// current schema is read. The caller still has to check whether the current schema has all of them.
+    pub(super) async fn schema_with(
+        self,
+        mut names: impl Iterator<Item = &str>,
+    ) -> Result<Schema, ServiceError> {
+        let (schema, newest) = (self.service.schema(), ReadConsistency::Linearizable);
+        match names.all(|name| schema.by_name(name).is_ok()) {
+            true => Ok(schema),
+            false => self.service.fresh_schema(self.caller, newest).await,
+        }
+    }
+}
+
+/// Implements a gRPC service trait. Each listed unary method calls the method of [`GrpcCall`] with the same
 /// name. Other methods, such as streams, are written out after the list and copied unchanged.
 macro_rules! grpc_service {
     ($Service:ident {
@@ -20,7 +57,8 @@ macro_rules! grpc_service {
                 request: tonic::Request<$Request>,
             ) -> Result<tonic::Response<$Response>, tonic::Status> {
                 let caller = $crate::frontend::grpc::caller(&request)?;
-                let done = $method(request.into_inner(), &self.0, &caller).await?;
+                let call = $crate::frontend::grpc::call::GrpcCall::new(&self.0, &caller);
+                let done = call.$method(request.into_inner()).await?;
                 Ok($crate::frontend::grpc::answer(done.value, done.revision))
             })*
             $($other)*

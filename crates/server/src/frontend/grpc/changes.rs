@@ -13,13 +13,15 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    call::{UnaryGrpcResult, grpc_service},
-    caller, convert::{self, pages}, errors,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    caller,
+    convert::{self, pages},
+    errors,
 };
 use crate::{
     frontend::SharedFrontendServices,
     ports::ShutdownPhase,
-    service::{ChangeSubscription, ChangeSubscriptionStart, RequestingClient},
+    service::{ChangeSubscription, ChangeSubscriptionStart},
 };
 
 grpc_service!(Changes {
@@ -54,61 +56,49 @@ grpc_service!(Changes {
         ))))
     });
 
-async fn list_changes(
-    request: ListChangesRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListChangesResponse> {
-    let size = convert::page_size(request.page_size)?;
-    let consistency = convert::consistency(request.read)?;
-    let since = Revision(request.since_revision);
-    let service = &frontend.service;
-    let page = service.changes(caller, since, size, consistency).await?;
-    Ok(page.map(|page| ListChangesResponse {
-        changes: page.changes.iter().map(convert::change).collect(),
-        revision: page.revision.0,
-        more: page.more,
-    }))
-}
+impl GrpcCall<'_> {
+    async fn list_changes(self, request: ListChangesRequest) -> GrpcResult<ListChangesResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let consistency = convert::consistency(request.read)?;
+        let since = Revision(request.since_revision);
+        let service = self.service;
+        let page = service
+            .changes(self.caller, since, size, consistency)
+            .await?;
+        Ok(page.map(|page| ListChangesResponse {
+            changes: page.changes.iter().map(convert::change).collect(),
+            revision: page.revision.0,
+            more: page.more,
+        }))
+    }
 
-async fn get_change(
-    request: GetChangeRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Change> {
-    let consistency = convert::consistency(request.read)?;
-    let revision = Revision(request.revision);
-    let found = frontend.service.change(caller, revision, consistency);
-    Ok(found.await?.map(|change| convert::change(&change)))
-}
+    async fn get_change(self, request: GetChangeRequest) -> GrpcResult<proto::Change> {
+        let consistency = convert::consistency(request.read)?;
+        let revision = Revision(request.revision);
+        let found = self.service.change(self.caller, revision, consistency);
+        Ok(found.await?.map(|change| convert::change(&change)))
+    }
 
-async fn list_history(
-    request: ListHistoryRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListHistoryResponse> {
-    let named = convert::object_name(&request.name)?;
-    let size = convert::page_size(request.page_size)?;
-    let from = pages::HISTORY.start(&request.page_token)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let page = service.history(caller, &named, from, size, consistency);
-    Ok(page.await?.map(|page| ListHistoryResponse {
-        changes: page.changes.iter().map(convert::change).collect(),
-        next_page_token: pages::HISTORY.token(page.next),
-        older_are_gone: page.older_are_gone,
-    }))
-}
+    async fn list_history(self, request: ListHistoryRequest) -> GrpcResult<ListHistoryResponse> {
+        let named = convert::object_name(&request.name)?;
+        let size = convert::page_size(request.page_size)?;
+        let from = pages::HISTORY.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let page = service.history(self.caller, &named, from, size, consistency);
+        Ok(page.await?.map(|page| ListHistoryResponse {
+            changes: page.changes.iter().map(convert::change).collect(),
+            next_page_token: pages::HISTORY.token(page.next),
+            older_are_gone: page.older_are_gone,
+        }))
+    }
 
-async fn revert_change(
-    request: RevertChangeRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<proto::Change> {
-    let id = convert::request_id(&request.request_id)?;
-    let revision = Revision(request.revision);
-    let made = frontend.service.revert(caller, revision, id).await?;
-    Ok(made.map(|change| convert::change(&change)))
+    async fn revert_change(self, request: RevertChangeRequest) -> GrpcResult<proto::Change> {
+        let id = convert::request_id(&request.request_id)?;
+        let revision = Revision(request.revision);
+        let made = self.service.revert(self.caller, revision, id).await?;
+        Ok(made.map(|change| convert::change(&change)))
+    }
 }
 
 /// State of a `WatchChanges` gRPC stream.

@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     InvalidGrpcRequestReason, answer,
-    call::{UnaryGrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, grpc_service},
     caller, convert, errors,
 };
 use crate::{
@@ -32,9 +32,8 @@ use crate::{
     },
     ports::ShutdownPhase,
     service::{
-        self, ClusterMember, ObservedLeaderAndMembers, RequestingClient, ResultWithRevision,
-        RevocationTimesByHolder, ServerReplacementRequest, ServerStateChecksums,
-        ServerStatusWithChecksums, ServiceError,
+        self, ClusterMember, ObservedLeaderAndMembers, ResultWithRevision, RevocationTimesByHolder,
+        ServerReplacementRequest, ServerStateChecksums, ServerStatusWithChecksums, ServiceError,
     },
 };
 
@@ -99,153 +98,121 @@ grpc_service!(Cluster {
         Ok(answer(parts, revision))
     });
 
-async fn get_server(
-    request: GetServerRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ServerStatus> {
-    let min_revision = Revision(request.min_revision);
-    let service = &frontend.service;
-    let report = service.report(caller, request.digest, min_revision).await?;
-    let value = frontend.status(report);
-    Ok(ResultWithRevision {
-        revision: Revision(value.applied_index),
-        value,
-    })
-}
+impl GrpcCall<'_> {
+    async fn get_server(self, request: GetServerRequest) -> GrpcResult<ServerStatus> {
+        let min_revision = Revision(request.min_revision);
+        let service = self.service;
+        let report = service
+            .report(self.caller, request.digest, min_revision)
+            .await?;
+        let value = self.frontend.status(report);
+        Ok(ResultWithRevision {
+            revision: Revision(value.applied_index),
+            value,
+        })
+    }
 
-/// Returns the response to a membership change, with the current revision of this server.
-fn changed(
-    cluster: Result<Arc<ObservedLeaderAndMembers>, ServiceError>,
-    frontend: &SharedFrontendServices,
-) -> UnaryGrpcResult<ClusterView> {
-    Ok(ResultWithRevision {
-        value: view(&*cluster?),
-        revision: frontend.service.revision(),
-    })
-}
+    /// Returns the response to a membership change, with the current revision of this server.
+    fn changed(
+        self,
+        cluster: Result<Arc<ObservedLeaderAndMembers>, ServiceError>,
+    ) -> GrpcResult<ClusterView> {
+        Ok(ResultWithRevision {
+            value: view(&*cluster?),
+            revision: self.service.revision(),
+        })
+    }
 
-async fn add_server(
-    request: AddServerRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ClusterView> {
-    let server = ServerNameAndAddresses {
-        name: checked_field("server_name", request.server_name, check_name)?,
-        client_address: checked_field("client_address", request.client_address, check_reachable)?,
-        peer_address: checked_field("peer_address", request.peer_address, check_reachable)?,
-    };
-    let added = frontend.service.add_server(caller, server, request.learner);
-    changed(added.await, frontend)
-}
+    async fn add_server(self, request: AddServerRequest) -> GrpcResult<ClusterView> {
+        let server = ServerNameAndAddresses {
+            name: checked_field("server_name", request.server_name, check_name)?,
+            client_address: checked_field(
+                "client_address",
+                request.client_address,
+                check_reachable,
+            )?,
+            peer_address: checked_field("peer_address", request.peer_address, check_reachable)?,
+        };
+        let service = self.service;
+        let added = service.add_server(self.caller, server, request.learner);
+        self.changed(added.await)
+    }
 
-async fn remove_server(
-    request: RemoveServerRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ClusterView> {
-    let name = needed("server_name", request.server_name)?;
-    changed(
-        frontend.service.remove_server(caller, &name).await,
-        frontend,
-    )
-}
+    async fn remove_server(self, request: RemoveServerRequest) -> GrpcResult<ClusterView> {
+        let name = needed("server_name", request.server_name)?;
+        self.changed(self.service.remove_server(self.caller, &name).await)
+    }
 
-async fn replace_server(
-    request: ReplaceServerRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ClusterView> {
-    let replacement = ServerReplacementRequest {
-        lost: needed("server_name", request.server_name)?,
-        name: optional_field("new_server_name", request.new_server_name, check_name)?,
-        client_address: optional_field("client_address", request.client_address, check_reachable)?,
-        peer_address: optional_field("peer_address", request.peer_address, check_reachable)?,
-    };
-    let replaced = frontend.service.replace_server(caller, replacement);
-    changed(replaced.await, frontend)
-}
+    async fn replace_server(self, request: ReplaceServerRequest) -> GrpcResult<ClusterView> {
+        let replacement = ServerReplacementRequest {
+            lost: needed("server_name", request.server_name)?,
+            name: optional_field("new_server_name", request.new_server_name, check_name)?,
+            client_address: optional_field(
+                "client_address",
+                request.client_address,
+                check_reachable,
+            )?,
+            peer_address: optional_field("peer_address", request.peer_address, check_reachable)?,
+        };
+        let replaced = self.service.replace_server(self.caller, replacement);
+        self.changed(replaced.await)
+    }
 
-async fn move_server(
-    request: MoveServerRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ClusterView> {
-    let name = needed("server_name", request.server_name)?;
-    let client = optional_field("client_address", request.client_address, check_reachable)?;
-    let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
-    let moved = frontend.service.move_server(caller, &name, client, peers);
-    changed(moved.await, frontend)
-}
+    async fn move_server(self, request: MoveServerRequest) -> GrpcResult<ClusterView> {
+        let name = needed("server_name", request.server_name)?;
+        let client = optional_field("client_address", request.client_address, check_reachable)?;
+        let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
+        let moved = self.service.move_server(self.caller, &name, client, peers);
+        self.changed(moved.await)
+    }
 
-async fn transfer_leadership(
-    request: TransferLeadershipRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ClusterView> {
-    let name = request.server_name;
-    let to = (!name.is_empty()).then_some(name.as_str());
-    changed(
-        frontend.service.transfer_leadership(caller, to).await,
-        frontend,
-    )
-}
+    async fn transfer_leadership(
+        self,
+        request: TransferLeadershipRequest,
+    ) -> GrpcResult<ClusterView> {
+        let name = request.server_name;
+        let to = (!name.is_empty()).then_some(name.as_str());
+        self.changed(self.service.transfer_leadership(self.caller, to).await)
+    }
 
-async fn get_settings(
-    _: GetSettingsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<Settings> {
-    let found = frontend.service.settings(caller).await?;
-    Ok(found.map(|values| settings(&values)))
-}
+    async fn get_settings(self, _: GetSettingsRequest) -> GrpcResult<Settings> {
+        let found = self.service.settings(self.caller).await?;
+        Ok(found.map(|values| settings(&values)))
+    }
 
-async fn change_settings(
-    request: ChangeSettingsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<Settings> {
-    let changes = setting_changes(&request.changes)?;
-    let id = convert::request_id(&request.request_id)?;
-    let changed = frontend.service.change_settings(caller, changes, id);
-    Ok(changed.await?.map(|values| settings(&values)))
-}
+    async fn change_settings(self, request: ChangeSettingsRequest) -> GrpcResult<Settings> {
+        let changes = setting_changes(&request.changes)?;
+        let id = convert::request_id(&request.request_id)?;
+        let changed = self.service.change_settings(self.caller, changes, id);
+        Ok(changed.await?.map(|values| settings(&values)))
+    }
 
-async fn revoke_certificates(
-    request: RevokeCertificatesRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<Revocations> {
-    let asked = request.revocation.unwrap_or_default();
-    let holder = holder(asked.holder)?;
-    let until = (asked.issued_until_ms != 0).then_some(Time(asked.issued_until_ms));
-    let id = convert::request_id(&request.request_id)?;
-    let revoked = frontend.service.revoke(caller, holder, until, id).await?;
-    Ok(revoked.map(|all| revocations(&all)))
-}
+    async fn revoke_certificates(
+        self,
+        request: RevokeCertificatesRequest,
+    ) -> GrpcResult<Revocations> {
+        let asked = request.revocation.unwrap_or_default();
+        let holder = holder(asked.holder)?;
+        let until = (asked.issued_until_ms != 0).then_some(Time(asked.issued_until_ms));
+        let id = convert::request_id(&request.request_id)?;
+        let revoked = self.service.revoke(self.caller, holder, until, id).await?;
+        Ok(revoked.map(|all| revocations(&all)))
+    }
 
-async fn list_revocations(
-    _: ListRevocationsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<Revocations> {
-    let found = frontend.service.revocations(caller).await?;
-    Ok(found.map(|all| revocations(&all)))
-}
+    async fn list_revocations(self, _: ListRevocationsRequest) -> GrpcResult<Revocations> {
+        let found = self.service.revocations(self.caller).await?;
+        Ok(found.map(|all| revocations(&all)))
+    }
 
-async fn raise_level(
-    request: RaiseLevelRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<RaiseLevelResponse> {
-    let to = (request.level != 0).then_some(FeatureLevel(request.level));
-    let raised = frontend.service.raise_level(caller, to).await?;
-    // The new level may allow another signing algorithm, whose key apps need as soon as they can choose it.
-    frontend
-        .service
-        .rotate_signing_keys_or_warn(&frontend.threads)
-        .await;
-    Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
+    async fn raise_level(self, request: RaiseLevelRequest) -> GrpcResult<RaiseLevelResponse> {
+        let to = (request.level != 0).then_some(FeatureLevel(request.level));
+        let raised = self.service.raise_level(self.caller, to).await?;
+        // The new level may allow another signing algorithm, whose key apps need as soon as they can choose it.
+        self.service
+            .rotate_signing_keys_or_warn(&self.frontend.threads)
+            .await;
+        Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
+    }
 }
 
 impl SharedFrontendServices {

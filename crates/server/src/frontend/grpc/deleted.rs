@@ -7,10 +7,9 @@ use quorid_api::proto::{
 };
 
 use super::{
-    call::{UnaryGrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, grpc_service},
     convert::{self, pages},
 };
-use crate::{frontend::SharedFrontendServices, service::{RequestingClient}};
 
 grpc_service!(Deleted {
     list_deleted(ListDeletedRequest) -> ListDeletedResponse;
@@ -20,59 +19,52 @@ grpc_service!(Deleted {
     free_name(FreeNameRequest) -> ();
 });
 
-async fn list_deleted(
-    request: ListDeletedRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListDeletedResponse> {
-    let size = convert::page_size(request.page_size)?;
-    let after = pages::DELETED.start(&request.page_token)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let page = service.deleted(caller, after, size, consistency).await?;
-    Ok(page.map(|page| ListDeletedResponse { objects: page.items.iter().map(convert::deleted_object).collect(), next_page_token: pages::DELETED.token(page.next), }))
-}
+impl GrpcCall<'_> {
+    async fn list_deleted(self, request: ListDeletedRequest) -> GrpcResult<ListDeletedResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::DELETED.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let page = service
+            .deleted(self.caller, after, size, consistency)
+            .await?;
+        Ok(page.map(|page| ListDeletedResponse {
+            objects: page.items.iter().map(convert::deleted_object).collect(),
+            next_page_token: pages::DELETED.token(page.next),
+        }))
+    }
 
-async fn restore(
-    request: RestoreRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<RestoreResponse> {
-    let target = convert::object_name(&request.name)?;
-    let id = convert::request_id(&request.request_id)?;
-    let restored = frontend.service.restore(caller, target, id).await?;
-    Ok(restored.map(|shown| convert::restored(&shown)))
-}
+    async fn restore(self, request: RestoreRequest) -> GrpcResult<RestoreResponse> {
+        let target = convert::object_name(&request.name)?;
+        let id = convert::request_id(&request.request_id)?;
+        let restored = self.service.restore(self.caller, target, id).await?;
+        Ok(restored.map(|shown| convert::restored(&shown)))
+    }
 
-async fn purge(
-    request: PurgeRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<()> {
-    let target = convert::object_name(&request.name)?;
-    let id = convert::request_id(&request.request_id)?;
-    Ok(frontend.service.purge(caller, target, id).await?.map(drop))
-}
+    async fn purge(self, request: PurgeRequest) -> GrpcResult<()> {
+        let target = convert::object_name(&request.name)?;
+        let id = convert::request_id(&request.request_id)?;
+        Ok(self.service.purge(self.caller, target, id).await?.map(drop))
+    }
 
-async fn list_reserved_names(
-    request: ListReservedNamesRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListReservedNamesResponse> {
-    let size = convert::page_size(request.page_size)?;
-    let after = pages::RESERVED_NAMES.start(&request.page_token)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let page = service.reserved_names(caller, after, size, consistency);
-    Ok(page.await?.map(|page| ListReservedNamesResponse { names: page.items.iter().map(convert::reserved_name).collect(), next_page_token: pages::RESERVED_NAMES.token(page.next), }))
-}
+    async fn list_reserved_names(
+        self,
+        request: ListReservedNamesRequest,
+    ) -> GrpcResult<ListReservedNamesResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::RESERVED_NAMES.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let page = service.reserved_names(self.caller, after, size, consistency);
+        Ok(page.await?.map(|page| ListReservedNamesResponse {
+            names: page.items.iter().map(convert::reserved_name).collect(),
+            next_page_token: pages::RESERVED_NAMES.token(page.next),
+        }))
+    }
 
-async fn free_name(
-    request: FreeNameRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<()> {
-    let name = convert::login_name(&request.login_name)?;
-    let id = convert::request_id(&request.request_id)?;
-    Ok(frontend.service.free_name(caller, name, id).await?)
+    async fn free_name(self, request: FreeNameRequest) -> GrpcResult<()> {
+        let name = convert::login_name(&request.login_name)?;
+        let id = convert::request_id(&request.request_id)?;
+        Ok(self.service.free_name(self.caller, name, id).await?)
+    }
 }

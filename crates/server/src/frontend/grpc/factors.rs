@@ -6,35 +6,34 @@ use quorid_api::proto::{
 };
 
 use super::{
-    call::{UnaryGrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, grpc_service},
     convert,
 };
-use crate::{frontend::SharedFrontendServices, service::RequestingClient};
 
 grpc_service!(Factors {
     list_factors(ListFactorsRequest) -> ListFactorsResponse;
     reset_factors(ResetFactorsRequest) -> ResetFactorsResponse;
 });
 
-async fn list_factors(
-    request: ListFactorsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListFactorsResponse> {
-    let account = convert::account_name(&request.account)?;
-    let consistency = convert::consistency(request.read)?;
-    let service = &frontend.service;
-    let listed = service.second_factors(caller, &account, consistency);
-    Ok(listed.await?.map(convert::factor_list))
-}
+impl GrpcCall<'_> {
+    async fn list_factors(self, request: ListFactorsRequest) -> GrpcResult<ListFactorsResponse> {
+        let account = convert::account_name(&request.account)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let listed = service.second_factors(self.caller, &account, consistency);
+        Ok(listed.await?.map(convert::factor_list))
+    }
 
-pub(super) async fn reset_factors(
-    request: ResetFactorsRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ResetFactorsResponse> {
-    let account = convert::account_name(&request.account)?;
-    let id = convert::request_id(&request.request_id)?;
-    let (reset, mail) = frontend.reset_factors(caller, account, id).await?;
-    Ok(reset.map(|reset| convert::factor_reset(reset, mail)))
+    pub(super) async fn reset_factors(
+        self,
+        request: ResetFactorsRequest,
+    ) -> GrpcResult<ResetFactorsResponse> {
+        let account = convert::account_name(&request.account)?;
+        let id = convert::request_id(&request.request_id)?;
+        let (reset, mail) = self
+            .frontend
+            .reset_factors(self.caller, account, id)
+            .await?;
+        Ok(reset.map(|reset| convert::factor_reset(reset, mail)))
+    }
 }

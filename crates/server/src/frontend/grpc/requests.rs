@@ -28,8 +28,10 @@ use tokio::{
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
-    InvalidGrpcRequestReason, accounts, call::grpc_service, call_middleware::DEADLINE_MAX, caller,
-    errors, groups, revision_in, validate::validate,
+    InvalidGrpcRequestReason,
+    call::{GrpcCall, grpc_service},
+    call_middleware::DEADLINE_MAX,
+    caller, errors, revision_in,
 };
 use crate::{
     access::AccessDenied,
@@ -334,12 +336,13 @@ fn start_call(
     asking: Arc<RequestStreamCallerInfo>,
 ) -> (&'static str, GrpcCallFuture) {
     macro_rules! calls {
-        ($($request:ident($call:path) => $answer:ident, $method:literal;)*) => {
+        ($($request:ident($call:ident) => $answer:ident, $method:literal;)*) => {
             match asked {
                 $(Asked::$request(request) => (
                     concat!("/quorid.v1.", $method),
                     Box::pin(async move {
-                        let answered = $call(request, &asking.frontend, &asking.caller).await?;
+                        let call = GrpcCall::new(&asking.frontend, &asking.caller);
+                        let answered = call.$call(request).await?;
                         Ok(answered.map(Answered::$answer))
                     }),
                 ),)*
@@ -347,17 +350,17 @@ fn start_call(
         };
     }
     calls! {
-        GetAccount(accounts::get_account) => Account, "Accounts/GetAccount";
-        CreateAccount(accounts::create_account) => Account, "Accounts/CreateAccount";
-        UpdateAccount(accounts::update_account) => Account, "Accounts/UpdateAccount";
-        DeleteAccount(accounts::delete_account) => Deleted, "Accounts/DeleteAccount";
-        CheckPassword(accounts::check_password) => Account, "Accounts/CheckPassword";
-        ListAccounts(accounts::list_accounts) => Accounts, "Accounts/ListAccounts";
-        GetGroup(groups::get_group) => Group, "Groups/GetGroup";
-        CreateGroup(groups::create_group) => Group, "Groups/CreateGroup";
-        UpdateGroup(groups::update_group) => Group, "Groups/UpdateGroup";
-        DeleteGroup(groups::delete_group) => Deleted, "Groups/DeleteGroup";
-        ChangeMembers(groups::change_members) => Group, "Groups/ChangeMembers";
+        GetAccount(get_account) => Account, "Accounts/GetAccount";
+        CreateAccount(create_account) => Account, "Accounts/CreateAccount";
+        UpdateAccount(update_account) => Account, "Accounts/UpdateAccount";
+        DeleteAccount(delete_account) => Deleted, "Accounts/DeleteAccount";
+        CheckPassword(check_password) => Account, "Accounts/CheckPassword";
+        ListAccounts(list_accounts) => Accounts, "Accounts/ListAccounts";
+        GetGroup(get_group) => Group, "Groups/GetGroup";
+        CreateGroup(create_group) => Group, "Groups/CreateGroup";
+        UpdateGroup(update_group) => Group, "Groups/UpdateGroup";
+        DeleteGroup(delete_group) => Deleted, "Groups/DeleteGroup";
+        ChangeMembers(change_members) => Group, "Groups/ChangeMembers";
     }
 }
 

@@ -3,33 +3,25 @@
 use quorid_api::proto::{ChangeSsoRequest, GetSsoRequest, SsoConfiguration, sso_server::Sso};
 
 use super::{
-    call::{UnaryGrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, grpc_service},
     convert,
 };
-use crate::{frontend::SharedFrontendServices, service::RequestingClient};
 
 grpc_service!(Sso {
     get_sso(GetSsoRequest) -> SsoConfiguration;
     change_sso(ChangeSsoRequest) -> SsoConfiguration;
 });
 
-async fn get_sso(
-    _: GetSsoRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<SsoConfiguration> {
-    let found = frontend.service.sso_overview(caller).await?;
-    Ok(found.map(convert::sso_configuration))
-}
+impl GrpcCall<'_> {
+    async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
+        let found = self.service.sso_overview(self.caller).await?;
+        Ok(found.map(convert::sso_configuration))
+    }
 
-async fn change_sso(
-    request: ChangeSsoRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<SsoConfiguration> {
-    let change = convert::sso_change(request)?;
-    let changed = frontend
-        .service
-        .change_sso(caller, change, &frontend.threads);
-    Ok(changed.await?.map(convert::sso_configuration))
+    async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
+        let change = convert::sso_change(request)?;
+        let service = self.service;
+        let changed = service.change_sso(self.caller, change, &self.frontend.threads);
+        Ok(changed.await?.map(convert::sso_configuration))
+    }
 }

@@ -6,10 +6,9 @@ use quorid_api::proto::{
 };
 
 use super::{
-    call::{UnaryGrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, grpc_service},
     convert::{self, pages},
 };
-use crate::{frontend::SharedFrontendServices, service::RequestingClient};
 
 grpc_service!(Tokens {
     create_token(CreateTokenRequest) -> CreateTokenResponse;
@@ -18,60 +17,49 @@ grpc_service!(Tokens {
     revoke_tokens(RevokeTokensRequest) -> ();
 });
 
-async fn create_token(
-    request: CreateTokenRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<CreateTokenResponse> {
-    let new = convert::new_token(request)?;
-    let created = frontend.service.create_token(caller, new).await?;
-    Ok(created.map(|created| CreateTokenResponse {
-        token: Some(convert::token(&created.shown)),
-        text: created.text.to_string(),
-    }))
-}
+impl GrpcCall<'_> {
+    async fn create_token(self, request: CreateTokenRequest) -> GrpcResult<CreateTokenResponse> {
+        let new = convert::new_token(request)?;
+        let created = self.service.create_token(self.caller, new).await?;
+        Ok(created.map(|created| CreateTokenResponse {
+            token: Some(convert::token(&created.shown)),
+            text: created.text.to_string(),
+        }))
+    }
 
-async fn create_password_link(
-    request: CreatePasswordLinkRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<CreatePasswordLinkResponse> {
-    let with_names = request.with_names;
-    let new = convert::new_password_link(request)?;
-    let created = frontend.service.create_token(caller, new).await?;
-    Ok(created.map(|created| {
-        let url = frontend.password_link(&created.text, with_names);
-        convert::password_link(url, &created.shown)
-    }))
-}
+    async fn create_password_link(
+        self,
+        request: CreatePasswordLinkRequest,
+    ) -> GrpcResult<CreatePasswordLinkResponse> {
+        let with_names = request.with_names;
+        let new = convert::new_password_link(request)?;
+        let created = self.service.create_token(self.caller, new).await?;
+        Ok(created.map(|created| {
+            let url = self.frontend.password_link(&created.text, with_names);
+            convert::password_link(url, &created.shown)
+        }))
+    }
 
-async fn list_tokens(
-    request: ListTokensRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<ListTokensResponse> {
-    let size = convert::page_size(request.page_size)?;
-    let after = pages::TOKENS.start(&request.page_token)?;
-    let consistency = convert::consistency(request.read)?;
-    let purpose = convert::token_purpose(&request.purpose, convert::LISTED)?;
-    let of = match request.account.as_str() {
-        "" => None,
-        name => Some(convert::account_name(name)?),
-    };
-    let service = &frontend.service;
-    let page = service.tokens(caller, purpose, of.as_ref(), after, size, consistency);
-    Ok(page.await?.map(|page| ListTokensResponse {
-        tokens: page.items.iter().map(convert::token).collect(),
-        next_page_token: pages::TOKENS.token(page.next),
-    }))
-}
+    async fn list_tokens(self, request: ListTokensRequest) -> GrpcResult<ListTokensResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::TOKENS.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let purpose = convert::token_purpose(&request.purpose, convert::LISTED)?;
+        let of = match request.account.as_str() {
+            "" => None,
+            name => Some(convert::account_name(name)?),
+        };
+        let service = self.service;
+        let page = service.tokens(self.caller, purpose, of.as_ref(), after, size, consistency);
+        Ok(page.await?.map(|page| ListTokensResponse {
+            tokens: page.items.iter().map(convert::token).collect(),
+            next_page_token: pages::TOKENS.token(page.next),
+        }))
+    }
 
-async fn revoke_tokens(
-    request: RevokeTokensRequest,
-    frontend: &SharedFrontendServices,
-    caller: &RequestingClient,
-) -> UnaryGrpcResult<()> {
-    let tokens = convert::revoked_tokens(request.tokens)?;
-    let id = convert::request_id(&request.request_id)?;
-    Ok(frontend.service.revoke_tokens(caller, tokens, id).await?)
+    async fn revoke_tokens(self, request: RevokeTokensRequest) -> GrpcResult<()> {
+        let tokens = convert::revoked_tokens(request.tokens)?;
+        let id = convert::request_id(&request.request_id)?;
+        Ok(self.service.revoke_tokens(self.caller, tokens, id).await?)
+    }
 }
