@@ -18,8 +18,8 @@ use crate::{
     access::AccessDenied,
     passwords::{PasswordHashingError, UnsupportedPasswordHashReason},
     service::{
-        ClusterMember, ClusterMembershipChangeError, InvalidLoginPageAppearance, ServerUnavailable,
-        ServiceError, SsoConfigurationChangeError,
+        ClusterMembershipChangeError, InvalidLoginPageAppearance, ServerUnavailable, ServiceError,
+        SsoConfigurationChangeError,
     },
 };
 
@@ -132,52 +132,32 @@ impl InvalidGrpcRequestReason {
 )]
 impl From<InvalidGrpcRequestReason> for Status {
     fn from(invalid: InvalidGrpcRequestReason) -> Self {
-        let metadata = match &invalid {
-            InvalidGrpcRequestReason::Value { attribute, .. } => {
-                vec![("attribute", attribute.clone())]
+        use InvalidGrpcRequestReason::{Appearance, Attribute, Issuer, Setting, Value};
+        let info = info(Code::InvalidArgument, invalid.reason());
+        let info = match &invalid {
+            Value { attribute, .. } => info.with("attribute", attribute),
+            Attribute(unknown) => info.with("attribute", &unknown.name),
+            Setting(InvalidSettingChangeReason::Unknown { name }) => info.with("setting", name),
+            Setting(InvalidSettingChangeReason::OutOfBounds { setting, value }) => {
+                info.with("setting", setting).with("value", value)
             }
-            InvalidGrpcRequestReason::Attribute(unknown) => {
-                vec![("attribute", unknown.name.clone())]
-            }
-            InvalidGrpcRequestReason::Setting(InvalidSettingChangeReason::Unknown { name }) => {
-                vec![("setting", name.clone())]
-            }
-            InvalidGrpcRequestReason::Setting(InvalidSettingChangeReason::OutOfBounds {
-                setting,
-                value,
-            }) => {
-                vec![
-                    ("setting", setting.to_string()),
-                    ("value", value.to_string()),
-                ]
-            }
-            InvalidGrpcRequestReason::Issuer(_) => {
-                vec![("setting", "issuer".to_owned())]
-            }
-            InvalidGrpcRequestReason::Appearance(invalid) => {
-                vec![("setting", invalid.setting().to_owned())]
-            }
-            _ => Vec::new(),
+            Issuer(_) => info.with("setting", "issuer"),
+            Appearance(invalid) => info.with("setting", invalid.setting()),
+            _ => info,
         };
-        build(
-            Code::InvalidArgument,
-            invalid.reason(),
-            invalid.to_string(),
-            metadata,
-        )
+        info.status(invalid.to_string())
     }
 }
 
 impl From<ServiceError> for Status {
     fn from(error: ServiceError) -> Self {
         let message = error.to_string();
-        let (code, reason, metadata) = match &error {
+        let info = match &error {
             ServiceError::Rejected {
                 rejection,
                 revision,
             } => {
-                let (code, reason) = rejections::code_and_reason(rejection);
-                let mut status = build(code, reason, message, rejections::metadata(rejection));
+                let mut status = rejections::describe(rejection).status(message);
                 note_revision(status.metadata_mut(), *revision);
                 return status;
             }
@@ -186,40 +166,32 @@ impl From<ServiceError> for Status {
             ServiceError::TooManyFailures { wait } => {
                 return retry_after(Reason::TooManyFailures, message, *wait);
             }
-            ServiceError::Denied(denied) => {
-                let (code, reason) = denied_as(denied);
-                (code, reason, Vec::new())
-            }
+            ServiceError::Denied(denied) => denied_as(denied),
             ServiceError::Password(PasswordHashingError::Weak(_)) => {
-                (Code::InvalidArgument, Reason::WeakPassword, Vec::new())
+                info(Code::InvalidArgument, Reason::WeakPassword)
             }
             ServiceError::Unavailable(unavailable) => unavailable_as(unavailable),
             ServiceError::Membership(refused) => membership(refused),
             ServiceError::ChangesGone { since, floor } => {
-                let metadata = vec![
-                    ("since_revision", since.to_string()),
-                    ("floor_revision", floor.to_string()),
-                ];
-                (Code::OutOfRange, Reason::ChangesGone, metadata)
+                info(Code::OutOfRange, Reason::ChangesGone)
+                    .with("since_revision", since)
+                    .with("floor_revision", floor)
             }
-            ServiceError::InsufficientStorage { shortage, .. } => (
-                Code::ResourceExhausted,
-                Reason::InsufficientStorage,
-                vec![("servers", shortage.servers())],
-            ),
-            ServiceError::NoChange { revision } => (
-                Code::NotFound,
-                Reason::ChangeNotFound,
-                vec![("revision", revision.to_string())],
-            ),
+            ServiceError::InsufficientStorage { shortage, .. } => {
+                info(Code::ResourceExhausted, Reason::InsufficientStorage)
+                    .with("servers", shortage.servers())
+            }
+            ServiceError::NoChange { revision } => {
+                info(Code::NotFound, Reason::ChangeNotFound).with("revision", revision)
+            }
             ServiceError::Password(PasswordHashingError::Fault(fault))
             | ServiceError::Fault(fault) => match fault.is_final() {
                 // A fatal fault stops this server, so `UNAVAILABLE` tells the client to try another one.
-                true => (Code::Unavailable, Reason::Fault, Vec::new()),
-                false => (Code::Internal, Reason::Fault, Vec::new()),
+                true => info(Code::Unavailable, Reason::Fault),
+                false => info(Code::Internal, Reason::Fault),
             },
         };
-        build(code, reason, message, metadata)
+        info.status(message)
     }
 }
 
@@ -236,12 +208,41 @@ impl From<SsoConfigurationChangeError> for Status {
             }
             SsoConfigurationChangeError::Failed(error) => return error.into(),
         };
-        let setting = ("setting", "issuer".to_owned());
-        build(code, reason, message, vec![setting])
+        info(code, reason).with("setting", "issuer").status(message)
     }
 }
 
-type GrpcErrorMetadata = Vec<(&'static str, String)>;
+/// The part of a gRPC error that programs read: its code, and the content of `google.rpc.ErrorInfo`.
+struct GrpcErrorInfo {
+    code: Code,
+    reason: Reason,
+    metadata: HashMap<String, String>,
+}
+
+fn info(code: Code, reason: Reason) -> GrpcErrorInfo {
+    GrpcErrorInfo {
+        code,
+        reason,
+        metadata: HashMap::new(),
+    }
+}
+
+impl GrpcErrorInfo {
+    fn with(self, key: &str, value: impl ToString) -> Self {
+        self.with_optional(key, Some(value))
+    }
+
+    fn with_optional(mut self, key: &str, value: Option<impl ToString>) -> Self {
+        let entry = value.map(|value| (key.to_owned(), value.to_string()));
+        self.metadata.extend(entry);
+        self
+    }
+
+    fn status(self, message: impl Into<String>) -> Status {
+        let details = ErrorDetails::with_error_info(self.reason.as_str(), DOMAIN, self.metadata);
+        Status::with_error_details(self.code, message, details)
+    }
+}
 
 /// Creates the gRPC error for clients of a server that shuts down. Clients then use another server.
 pub(crate) fn shutting_down() -> Status {
@@ -254,12 +255,7 @@ pub(crate) const STARTING: &str =
 
 /// Creates the gRPC error for calls while the server starts. Clients then use another server.
 pub(crate) fn starting() -> Status {
-    build(
-        Code::Unavailable,
-        Reason::NoQuorum,
-        STARTING.trim_end().to_owned(),
-        Vec::new(),
-    )
+    info(Code::Unavailable, Reason::NoQuorum).status(STARTING.trim_end())
 }
 
 /// Creates the gRPC error for a call that exceeded its time limit.
@@ -268,12 +264,7 @@ pub(crate) fn deadline_exceeded(deadline: Duration) -> Status {
         "no answer within {} ms; a change may still be made: repeat the request with the same request id",
         deadline.as_millis()
     );
-    build(
-        Code::DeadlineExceeded,
-        Reason::DeadlineExceeded,
-        message,
-        Vec::new(),
-    )
+    info(Code::DeadlineExceeded, Reason::DeadlineExceeded).status(message)
 }
 
 /// Converts an error of the gRPC library about an invalid message to `INVALID_ARGUMENT`. `None` for all other errors.
@@ -291,75 +282,62 @@ pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
         .then(|| InvalidGrpcRequestReason::Message(text.to_owned()).into())
 }
 
-fn denied_as(denied: &AccessDenied) -> (Code, Reason) {
+fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
     match denied {
         AccessDenied::LoginNeeded | AccessDenied::MalformedLogin => {
-            (Code::Unauthenticated, Reason::LoginNeeded)
+            info(Code::Unauthenticated, Reason::LoginNeeded)
         }
-        AccessDenied::OperatorNeeded { .. } => (Code::PermissionDenied, Reason::OperatorNeeded),
-        AccessDenied::CertificateRevoked => (Code::Unauthenticated, Reason::CertificateRevoked),
-        AccessDenied::PasswordNeeded => (Code::Unauthenticated, Reason::PasswordNeeded),
+        AccessDenied::OperatorNeeded { .. } => info(Code::PermissionDenied, Reason::OperatorNeeded),
+        AccessDenied::CertificateRevoked => info(Code::Unauthenticated, Reason::CertificateRevoked),
+        AccessDenied::PasswordNeeded => info(Code::Unauthenticated, Reason::PasswordNeeded),
         AccessDenied::WrongPassword | AccessDenied::PasswordChanged => {
-            (Code::Unauthenticated, Reason::WrongPassword)
+            info(Code::Unauthenticated, Reason::WrongPassword)
         }
-        AccessDenied::SecondFactorNeeded => (Code::PermissionDenied, Reason::SecondFactorNeeded),
-        AccessDenied::WrongToken => (Code::Unauthenticated, Reason::WrongToken),
+        AccessDenied::SecondFactorNeeded => {
+            info(Code::PermissionDenied, Reason::SecondFactorNeeded)
+        }
+        AccessDenied::WrongToken => info(Code::Unauthenticated, Reason::WrongToken),
     }
 }
 
-fn unavailable_as(unavailable: &ServerUnavailable) -> (Code, Reason, GrpcErrorMetadata) {
-    let (reason, metadata) = match unavailable {
-        ServerUnavailable::NotLeader { leader, term } => {
-            (Reason::NotLeader, hint(leader.as_ref(), *term))
+fn unavailable_as(unavailable: &ServerUnavailable) -> GrpcErrorInfo {
+    let info = |reason| info(Code::Unavailable, reason);
+    match unavailable {
+        ServerUnavailable::NotLeader { leader: None, term } => {
+            info(Reason::NotLeader).with("term", term)
         }
-        ServerUnavailable::NoQuorum => (Reason::NoQuorum, Vec::new()),
-        ServerUnavailable::OutcomeUnknown => (Reason::OutcomeUnknown, Vec::new()),
-        ServerUnavailable::Behind { wanted, applied } => (
-            Reason::Behind,
-            vec![
-                ("wanted_revision", wanted.to_string()),
-                ("applied_revision", applied.to_string()),
-            ],
-        ),
-        ServerUnavailable::ShuttingDown => (Reason::ShuttingDown, Vec::new()),
+        ServerUnavailable::NotLeader {
+            leader: Some(leader),
+            term,
+        } => info(Reason::NotLeader)
+            .with("term", term)
+            .with("leader_id", leader.id)
+            .with("leader_address", &leader.server.client_address),
+        ServerUnavailable::NoQuorum => info(Reason::NoQuorum),
+        ServerUnavailable::OutcomeUnknown => info(Reason::OutcomeUnknown),
+        ServerUnavailable::Behind { wanted, applied } => info(Reason::Behind)
+            .with("wanted_revision", wanted)
+            .with("applied_revision", applied),
+        ServerUnavailable::ShuttingDown => info(Reason::ShuttingDown),
         // This server stops after a fault, so the client must ask another server whether its change was made.
-        ServerUnavailable::Fault(_) => (Reason::Fault, Vec::new()),
-    };
-    (Code::Unavailable, reason, metadata)
-}
-
-/// Creates gRPC error metadata with the Raft term and, if known, the address of the leader.
-fn hint(leader: Option<&ClusterMember>, term: u64) -> GrpcErrorMetadata {
-    let mut metadata = vec![("term", term.to_string())];
-    if let Some(leader) = leader {
-        metadata.push(("leader_id", leader.id.to_string()));
-        metadata.push(("leader_address", leader.server.client_address.clone()));
+        ServerUnavailable::Fault(_) => info(Reason::Fault),
     }
-    metadata
 }
 
-fn membership(refused: &ClusterMembershipChangeError) -> (Code, Reason, GrpcErrorMetadata) {
-    let (code, reason) = match refused {
-        ClusterMembershipChangeError::InProgress => (Code::Aborted, Reason::ChangeInProgress),
-        ClusterMembershipChangeError::NotFound(_) => (Code::NotFound, Reason::ServerNotFound),
-        ClusterMembershipChangeError::Exists(_) => (Code::AlreadyExists, Reason::ServerExists),
+fn membership(refused: &ClusterMembershipChangeError) -> GrpcErrorInfo {
+    match refused {
+        ClusterMembershipChangeError::InProgress => info(Code::Aborted, Reason::ChangeInProgress),
+        ClusterMembershipChangeError::NotFound(_) => info(Code::NotFound, Reason::ServerNotFound),
+        ClusterMembershipChangeError::Exists(_) => info(Code::AlreadyExists, Reason::ServerExists),
         ClusterMembershipChangeError::NotReady { .. }
         | ClusterMembershipChangeError::Needed { .. } => {
-            (Code::FailedPrecondition, Reason::ServerNotReady)
+            info(Code::FailedPrecondition, Reason::ServerNotReady)
         }
         ClusterMembershipChangeError::LevelNotSupported { name, .. } => {
-            let metadata = vec![("server", name.clone())];
-            return (
-                Code::FailedPrecondition,
-                Reason::LevelNotSupported,
-                metadata,
-            );
+            info(Code::FailedPrecondition, Reason::LevelNotSupported).with("server", name)
         }
-        ClusterMembershipChangeError::Unavailable(unavailable) => {
-            return unavailable_as(unavailable);
-        }
-    };
-    (code, reason, Vec::new())
+        ClusterMembershipChangeError::Unavailable(unavailable) => unavailable_as(unavailable),
+    }
 }
 
 /// Creates the gRPC error `BUSY`, after which the client can retry after a short delay.
@@ -383,13 +361,6 @@ fn retry_after(reason: Reason, message: String, wait: Duration) -> Status {
     let mut details = ErrorDetails::with_error_info(reason.as_str(), DOMAIN, HashMap::new());
     details.set_retry_info(Some(wait));
     Status::with_error_details(Code::ResourceExhausted, message, details)
-}
-
-fn build(code: Code, reason: Reason, message: String, metadata: GrpcErrorMetadata) -> Status {
-    let pairs = metadata.into_iter();
-    let metadata: HashMap<_, _> = pairs.map(|(key, value)| (key.to_owned(), value)).collect();
-    let details = ErrorDetails::with_error_info(reason.as_str(), DOMAIN, metadata);
-    Status::with_error_details(code, message, details)
 }
 
 #[cfg(test)]

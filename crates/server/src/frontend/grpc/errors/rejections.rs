@@ -2,69 +2,15 @@
 
 use quorid_api::Reason;
 use quorid_directory::{LOGIN_NAME, ObjectKind, Rejection, UniqueValueOwnershipReason};
-use tonic::Code;
+use tonic::Code::{
+    Aborted, AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
+    Unauthenticated,
+};
 
-pub(super) fn code_and_reason(rejection: &Rejection) -> (Code, Reason) {
-    match rejection {
-        Rejection::ValueTaken { attribute, .. } if attribute.number == LOGIN_NAME => {
-            (Code::AlreadyExists, Reason::LoginNameTaken)
-        }
-        Rejection::ValueTaken { .. } => (Code::AlreadyExists, Reason::ValueTaken),
-        Rejection::SchemaViolation { .. } => (Code::InvalidArgument, Reason::SchemaViolation),
-        Rejection::ReferenceInvalid { .. } => (Code::FailedPrecondition, Reason::ReferenceInvalid),
-        Rejection::NoChange { .. } => (Code::NotFound, Reason::ChangeNotFound),
-        Rejection::ChangedSince { .. } => (Code::Aborted, Reason::ChangedSince),
-        Rejection::NotReversible { .. } => (Code::FailedPrecondition, Reason::NotReversible),
-        Rejection::AttributeExists { .. } => (Code::AlreadyExists, Reason::AttributeExists),
-        Rejection::NotPermitted { .. } | Rejection::AppNotOpen { .. } => {
-            (Code::PermissionDenied, Reason::NotPermitted)
-        }
-        Rejection::SecondFactorNeeded { .. }
-        | Rejection::FreshLoginNeeded { .. }
-        | Rejection::FactorRefused { .. }
-        | Rejection::CodesLocked { .. } => (Code::PermissionDenied, Reason::SecondFactorNeeded),
-        Rejection::NotFound { object } => match object.kind() {
-            ObjectKind::Person | ObjectKind::Service => (Code::NotFound, Reason::AccountNotFound),
-            ObjectKind::Group => (Code::NotFound, Reason::GroupNotFound),
-        },
-        Rejection::NotDeleted { .. } => (Code::NotFound, Reason::DeletedNotFound),
-        Rejection::NotReserved { .. } => (Code::FailedPrecondition, Reason::NotReserved),
-        Rejection::WrongKind { .. } => (Code::InvalidArgument, Reason::WrongKind),
-        Rejection::GroupCycle { .. } => (Code::FailedPrecondition, Reason::GroupCycle),
-        Rejection::LimitExceeded { .. } => (Code::FailedPrecondition, Reason::LimitExceeded),
-        Rejection::FeatureLevel { .. } => (Code::FailedPrecondition, Reason::FeatureLevel),
-        Rejection::LevelTooLow { .. } => (Code::FailedPrecondition, Reason::LevelTooLow),
-        Rejection::VersionMismatch { .. } => (Code::Aborted, Reason::EtagMismatch),
-        Rejection::PasswordNeeded { .. } => (Code::Unauthenticated, Reason::PasswordNeeded),
-        Rejection::PasswordChanged { .. } => (Code::Unauthenticated, Reason::WrongPassword),
-        Rejection::TokenNotFound { .. } => (Code::NotFound, Reason::TokenNotFound),
-        Rejection::TokenEnded { .. } => (Code::Unauthenticated, Reason::WrongToken),
-        Rejection::OutOfScope { .. } => (Code::PermissionDenied, Reason::OutOfScope),
-        Rejection::RequestExpired { .. } | Rejection::TimedRequestExpired { .. } => {
-            (Code::FailedPrecondition, Reason::RequestExpired)
-        }
-        Rejection::RequestReused { .. } => (Code::InvalidArgument, Reason::RequestReused),
-        Rejection::RequestFromFuture { .. } | Rejection::TimedRequestFromFuture { .. } => {
-            (Code::FailedPrecondition, Reason::RequestFromFuture)
-        }
-    }
-}
+use super::{GrpcErrorInfo, info};
 
-pub(super) fn metadata(rejection: &Rejection) -> Vec<(&'static str, String)> {
+pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
     match rejection {
-        Rejection::ValueTaken {
-            attribute,
-            value,
-            kind: _,
-            holder,
-            held,
-        } if attribute.number == LOGIN_NAME => {
-            let taken = [
-                ("login_name", value.to_string()),
-                ("account_id", holder.to_string()),
-            ];
-            taken.into_iter().chain(how(*held)).collect()
-        }
         Rejection::ValueTaken {
             attribute,
             value,
@@ -72,120 +18,130 @@ pub(super) fn metadata(rejection: &Rejection) -> Vec<(&'static str, String)> {
             holder,
             held,
         } => {
-            let taken = [
-                ("attribute", attribute.name.to_string()),
-                ("value", value.to_string()),
-                (id_of(*kind), holder.to_string()),
-            ];
-            taken.into_iter().chain(how(*held)).collect()
+            let taken = match attribute.number {
+                LOGIN_NAME => info(AlreadyExists, Reason::LoginNameTaken)
+                    .with("login_name", value)
+                    .with("account_id", holder),
+                _ => info(AlreadyExists, Reason::ValueTaken)
+                    .with("attribute", &attribute.name)
+                    .with("value", value)
+                    .with(id_of(*kind), holder),
+            };
+            match held {
+                UniqueValueOwnershipReason::Current => taken,
+                UniqueValueOwnershipReason::Deleted => taken.with("held", "deleted"),
+                UniqueValueOwnershipReason::Reserved(_) => taken.with("held", "reserved"),
+            }
         }
-        Rejection::ReferenceInvalid { attribute, value } => vec![
-            ("attribute", attribute.name.to_string()),
-            ("value", value.to_string()),
-        ],
-        Rejection::NoChange { revision } => vec![("revision", revision.to_string())],
+        Rejection::SchemaViolation { attribute, .. } => {
+            info(InvalidArgument, Reason::SchemaViolation).with("attribute", &attribute.name)
+        }
+        Rejection::ReferenceInvalid { attribute, value } => {
+            info(FailedPrecondition, Reason::ReferenceInvalid)
+                .with("attribute", &attribute.name)
+                .with("value", value)
+        }
+        Rejection::NoChange { revision } => {
+            info(NotFound, Reason::ChangeNotFound).with("revision", revision)
+        }
         Rejection::ChangedSince {
             revision,
             id,
             kind,
             attribute,
             later,
-        } => {
-            let attribute = attribute.as_ref();
-            let attribute = attribute.map(|it| ("attribute", it.name.to_string()));
-            let later = later.map(|later| ("later_revision", later.to_string()));
-            let which = [
-                ("revision", revision.to_string()),
-                (id_of(*kind), id.to_string()),
-            ];
-            which.into_iter().chain(attribute).chain(later).collect()
+        } => info(Aborted, Reason::ChangedSince)
+            .with("revision", revision)
+            .with(id_of(*kind), id)
+            .with_optional("attribute", attribute.as_ref().map(|it| &it.name))
+            .with_optional("later_revision", *later),
+        Rejection::NotReversible { revision, .. } => {
+            info(FailedPrecondition, Reason::NotReversible).with("revision", revision)
         }
-        Rejection::NotReversible { revision, .. } => vec![("revision", revision.to_string())],
-        Rejection::SchemaViolation { attribute, .. } | Rejection::AttributeExists { attribute } => {
-            vec![("attribute", attribute.name.to_string())]
+        Rejection::AttributeExists { attribute } => {
+            info(AlreadyExists, Reason::AttributeExists).with("attribute", &attribute.name)
         }
-        Rejection::NotPermitted { attribute, role } => {
-            let attribute = attribute.as_ref();
-            let attribute = attribute.map(|it| ("attribute", it.name.to_string()));
-            let role = ("role", role.as_str().to_owned());
-            attribute.into_iter().chain([role]).collect()
+        Rejection::NotPermitted { attribute, role } => info(PermissionDenied, Reason::NotPermitted)
+            .with_optional("attribute", attribute.as_ref().map(|it| &it.name))
+            .with("role", role.as_str()),
+        Rejection::AppNotOpen { app } => {
+            info(PermissionDenied, Reason::NotPermitted).with("account_id", app)
         }
-        Rejection::NotReserved { name } => vec![("login_name", name.to_string())],
-        Rejection::NotFound { object } | Rejection::NotDeleted { object } => {
-            let key = match object.kind() {
-                ObjectKind::Person | ObjectKind::Service => "account",
-                ObjectKind::Group => "group",
-            };
-            vec![(key, object.to_string())]
+        Rejection::SecondFactorNeeded { .. }
+        | Rejection::FreshLoginNeeded { .. }
+        | Rejection::FactorRefused { .. }
+        | Rejection::CodesLocked { .. } => info(PermissionDenied, Reason::SecondFactorNeeded),
+        Rejection::NotFound { object } => match object.kind().is_account() {
+            true => info(NotFound, Reason::AccountNotFound).with("account", object),
+            false => info(NotFound, Reason::GroupNotFound).with("group", object),
+        },
+        Rejection::NotDeleted { object } => match object.kind().is_account() {
+            true => info(NotFound, Reason::DeletedNotFound).with("account", object),
+            false => info(NotFound, Reason::DeletedNotFound).with("group", object),
+        },
+        Rejection::NotReserved { name } => {
+            info(FailedPrecondition, Reason::NotReserved).with("login_name", name)
         }
         Rejection::WrongKind {
             id,
             expected,
             actual,
-        } => vec![
-            ("id", id.to_string()),
-            ("expected", expected.to_string()),
-            ("actual", actual.to_string()),
-        ],
-        Rejection::GroupCycle { group, member } => vec![
-            ("group_id", group.to_string()),
-            ("member_id", member.to_string()),
-        ],
-        Rejection::LimitExceeded { limit } => vec![("most", limit.max().to_string())],
-        Rejection::FeatureLevel { needed, is } => {
-            vec![("needed", needed.to_string()), ("is", is.to_string())]
+        } => info(InvalidArgument, Reason::WrongKind)
+            .with("id", id)
+            .with("expected", expected)
+            .with("actual", actual),
+        Rejection::GroupCycle { group, member } => info(FailedPrecondition, Reason::GroupCycle)
+            .with("group_id", group)
+            .with("member_id", member),
+        Rejection::LimitExceeded { limit } => {
+            info(FailedPrecondition, Reason::LimitExceeded).with("most", limit.max())
         }
-        Rejection::LevelTooLow { to, is } => {
-            vec![("to", to.to_string()), ("is", is.to_string())]
-        }
+        Rejection::FeatureLevel { needed, is } => info(FailedPrecondition, Reason::FeatureLevel)
+            .with("needed", needed)
+            .with("is", is),
+        Rejection::LevelTooLow { to, is } => info(FailedPrecondition, Reason::LevelTooLow)
+            .with("to", to)
+            .with("is", is),
         Rejection::VersionMismatch {
             account,
             expected,
             actual,
-        } => vec![
-            ("account_id", account.to_string()),
-            ("expected_etag", expected.etag()),
-            ("actual_etag", actual.etag()),
-        ],
-        Rejection::PasswordNeeded { .. }
-        | Rejection::PasswordChanged { .. }
-        | Rejection::SecondFactorNeeded { .. }
-        | Rejection::FreshLoginNeeded { .. }
-        | Rejection::FactorRefused { .. }
-        | Rejection::CodesLocked { .. }
-        | Rejection::TokenEnded { .. } => Vec::new(),
-        Rejection::AppNotOpen { app } => vec![("account_id", app.to_string())],
-        Rejection::TokenNotFound { token } => vec![("token", token.to_string())],
-        Rejection::OutOfScope { needed } => {
-            let needed = needed.map(|scope| ("scope", scope.to_string()));
-            needed.into_iter().collect()
+        } => info(Aborted, Reason::EtagMismatch)
+            .with("account_id", account)
+            .with("expected_etag", expected.etag())
+            .with("actual_etag", actual.etag()),
+        Rejection::PasswordNeeded { .. } => info(Unauthenticated, Reason::PasswordNeeded),
+        Rejection::PasswordChanged { .. } => info(Unauthenticated, Reason::WrongPassword),
+        Rejection::TokenNotFound { token } => {
+            info(NotFound, Reason::TokenNotFound).with("token", token)
         }
-        Rejection::RequestExpired { seen, oldest } => vec![
-            ("seen_revision", seen.to_string()),
-            ("oldest_revision", oldest.to_string()),
-        ],
-        Rejection::TimedRequestExpired { time, floor } => vec![
-            ("time_ms", time.0.to_string()),
-            ("floor_ms", floor.0.to_string()),
-        ],
-        Rejection::TimedRequestFromFuture { time, now } => vec![
-            ("time_ms", time.0.to_string()),
-            ("now_ms", now.0.to_string()),
-        ],
-        Rejection::RequestReused { request } => vec![("request_id", request.to_string())],
-        Rejection::RequestFromFuture { seen, revision } => vec![
-            ("seen_revision", seen.to_string()),
-            ("revision", revision.to_string()),
-        ],
-    }
-}
-
-/// gRPC error metadata for a unique value that belongs to a deleted object or is reserved.
-fn how(held: UniqueValueOwnershipReason) -> Option<(&'static str, String)> {
-    match held {
-        UniqueValueOwnershipReason::Current => None,
-        UniqueValueOwnershipReason::Deleted => Some(("held", "deleted".to_owned())),
-        UniqueValueOwnershipReason::Reserved(_) => Some(("held", "reserved".to_owned())),
+        Rejection::TokenEnded { .. } => info(Unauthenticated, Reason::WrongToken),
+        Rejection::OutOfScope { needed } => {
+            info(PermissionDenied, Reason::OutOfScope).with_optional("scope", *needed)
+        }
+        Rejection::RequestExpired { seen, oldest } => {
+            info(FailedPrecondition, Reason::RequestExpired)
+                .with("seen_revision", seen)
+                .with("oldest_revision", oldest)
+        }
+        Rejection::TimedRequestExpired { time, floor } => {
+            info(FailedPrecondition, Reason::RequestExpired)
+                .with("time_ms", time.0)
+                .with("floor_ms", floor.0)
+        }
+        Rejection::RequestReused { request } => {
+            info(InvalidArgument, Reason::RequestReused).with("request_id", request)
+        }
+        Rejection::RequestFromFuture { seen, revision } => {
+            info(FailedPrecondition, Reason::RequestFromFuture)
+                .with("seen_revision", seen)
+                .with("revision", revision)
+        }
+        Rejection::TimedRequestFromFuture { time, now } => {
+            info(FailedPrecondition, Reason::RequestFromFuture)
+                .with("time_ms", time.0)
+                .with("now_ms", now.0)
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use quorid_directory::{
 };
 
 use super::*;
-use crate::service::{Fault, VotersShortOfDiskSpace};
+use crate::service::{ClusterMember, Fault, VotersShortOfDiskSpace};
 
 fn wire(error: impl Into<ServiceError>) -> (Code, Reason, HashMap<String, String>) {
     let status = Status::from(error.into());
