@@ -21,7 +21,10 @@ use tonic::Status;
 use tracing::{debug, error};
 
 use super::{
-    network::PeerClientFactory, peer_service::IntoGrpcStatus as _, types::RaftEngine, wire::proto,
+    network::PeerClientFactory,
+    peer_service::IntoGrpcStatus as _,
+    types::{RaftEngine, current_members},
+    wire::proto,
 };
 use crate::{named_server::ServerNameAndAddresses, state::DirectoryStateStore};
 
@@ -67,7 +70,7 @@ pub(super) async fn compare(
         let Some((index, own)) = store.last_sum() else {
             continue;
         };
-        let members = Arc::clone(&raft.server_metrics().borrow_watched().membership_config);
+        let members = current_members(&raft);
         let members = members.membership();
         let this = peers.this();
         let (mut voters, mut is_voter, mut asked) = (0, false, Vec::new());

@@ -5,7 +5,6 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use quorid_storage::ServerStorageBackend;
 use tokio::{
@@ -15,7 +14,12 @@ use tokio::{
 use tonic::Code;
 use tracing::{info, warn};
 
-use super::{ClusterNodeConfig, network::PeerClientFactory, types::RaftEngine, wire::proto};
+use super::{
+    ClusterNodeConfig,
+    network::PeerClientFactory,
+    types::{RaftEngine, current_members},
+    wire::proto,
+};
 use crate::named_server::ServerNameAndAddresses;
 
 /// Interval at which a server checks its free disk space and asks the other servers for theirs.
@@ -219,7 +223,7 @@ pub(super) async fn watch_room(
         {
             return;
         }
-        let members = Arc::clone(&raft.server_metrics().borrow_watched().membership_config);
+        let members = current_members(&raft);
         let members = members.membership();
         let voters: Vec<(u64, &ServerNameAndAddresses)> = members
             .voter_ids()

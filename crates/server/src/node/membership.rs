@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -11,7 +10,6 @@ use futures_util::future::join_all;
 
 use openraft::{
     ChangeMembers,
-    async_runtime::watch::WatchReceiver as _,
     errors::{ChangeMembershipError, ClientWriteError, RaftError},
 };
 use quorid_directory::{Command, CommandOutcome, FeatureLevel};
@@ -23,7 +21,7 @@ use super::{
     RunningRaftNode,
     bootstrap::{self, status_text},
     cluster::ClusterMember,
-    types::{RaftMember, TypeConfig},
+    types::{RaftMember, TypeConfig, current_members},
     unavailable::ServerUnavailable,
     wire::proto::HelloResponse,
 };
@@ -187,11 +185,10 @@ impl RunningRaftNode {
         }
         let id = self.add_learner(&new).await?;
         if id == old.id {
-            return Err(ClusterMembershipChangeError::NotReady {
-                name: new.name,
-                why: "it is a member that has not lost its data; there is nothing to replace"
-                    .to_owned(),
-            });
+            return Err(not_ready(
+                &new.name,
+                "it is a member that has not lost its data; there is nothing to replace",
+            ));
         }
         if old.voter {
             let mut voters: BTreeSet<u64> = self
@@ -226,10 +223,10 @@ impl RunningRaftNode {
                     || other.client_address == moved.client_address)
         });
         if let Some(other) = taken {
-            return Err(ClusterMembershipChangeError::NotReady {
-                name: moved.name,
-                why: format!("{} is reached at one of these addresses", other.server.name),
-            });
+            return Err(not_ready(
+                &moved.name,
+                format!("{} is reached at one of these addresses", other.server.name),
+            ));
         }
         if member.server == moved {
             return Ok(());
@@ -240,19 +237,17 @@ impl RunningRaftNode {
         } else {
             let hello = self.greet(&moved).await?;
             if hello.server_id != member.id || hello.cluster_id != state.cluster_id {
-                return Err(ClusterMembershipChangeError::NotReady {
-                    name: moved.name,
-                    why: format!(
+                return Err(not_ready(
+                    &moved.name,
+                    format!(
                         "the server that answers at {} does not have its data directory; if that is lost, try: quorid \
                          cluster replace {}",
                         moved.peer_address, member.server.name
                     ),
-                });
+                ));
             }
         }
-        let metrics = self.raft().server_metrics();
-        let members = Arc::clone(&metrics.borrow_watched().membership_config);
-        let level = members.membership().get_node(&member.id).map(|it| it.level);
+        let level = self.enlisted(member.id).map(|it| it.level);
         let moved = RaftMember {
             server: moved,
             level: level.unwrap_or_default(),
@@ -273,26 +268,23 @@ impl RunningRaftNode {
             Some(name) => self.member(name)?,
             None => self
                 .successor()
-                .ok_or_else(|| ClusterMembershipChangeError::NotReady {
-                    name: "another server".to_owned(),
-                    why: "no other voter follows this leader".to_owned(),
-                })?,
+                .ok_or_else(|| not_ready("another server", "no other voter follows this leader"))?,
         };
         if !target.voter {
-            return Err(ClusterMembershipChangeError::NotReady {
-                name: target.server.name,
-                why: "it is a learner, and learners do not lead".to_owned(),
-            });
+            return Err(not_ready(
+                &target.server.name,
+                "it is a learner, and learners do not lead",
+            ));
         }
         self.read_barrier().await?;
         // If the leader handed leadership to itself, the cluster would have no leader for a while.
         if target.id == self.state().this || self.hand_over(&target).await {
             Ok(())
         } else {
-            Err(ClusterMembershipChangeError::NotReady {
-                name: target.server.name,
-                why: "it did not take over in time; see its log".to_owned(),
-            })
+            Err(not_ready(
+                &target.server.name,
+                "it did not take over in time; see its log",
+            ))
         }
     }
 
@@ -394,10 +386,7 @@ impl RunningRaftNode {
         &self,
         server: &ServerNameAndAddresses,
     ) -> Result<HelloResponse, ClusterMembershipChangeError> {
-        let not_ready = |why: String| ClusterMembershipChangeError::NotReady {
-            name: server.name.clone(),
-            why,
-        };
+        let not_ready = |why: String| not_ready(&server.name, why);
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
             not_ready(format!(
@@ -436,10 +425,7 @@ impl RunningRaftNode {
         &self,
         new: &ServerNameAndAddresses,
     ) -> Result<u64, ClusterMembershipChangeError> {
-        let not_ready = |why: String| ClusterMembershipChangeError::NotReady {
-            name: new.name.clone(),
-            why,
-        };
+        let not_ready = |why: String| not_ready(&new.name, why);
         let hello = self.greet(new).await?;
         if !hello.initial_servers.is_empty() && hello.cluster_id.is_empty() {
             return Err(not_ready(
@@ -501,13 +487,8 @@ impl RunningRaftNode {
     /// The entry of a member in the Raft membership, with the feature level that it supported when
     /// it was added.
     fn enlisted(&self, id: u64) -> Option<RaftMember> {
-        let metrics = self.raft().server_metrics();
-        let metrics = metrics.borrow_watched();
-        metrics
-            .membership_config
-            .membership()
-            .get_node(&id)
-            .cloned()
+        let members = current_members(self.raft());
+        members.membership().get_node(&id).cloned()
     }
 
     /// Removes a member from the cluster. A voter first becomes a learner, because Raft cannot change voters and
@@ -550,21 +531,25 @@ impl RunningRaftNode {
                 | ChangeMembershipError::LearnerNotFound(_)
                 | ChangeMembershipError::UnsupportedMembershipTransition(_)
                 | ChangeMembershipError::NodeMetadataChanged(_) => {
-                    ClusterMembershipChangeError::NotReady {
-                        name: "the cluster".to_owned(),
-                        why: error.to_string(),
-                    }
+                    not_ready("the cluster", error.to_string())
                 }
             };
         }
         ClusterMembershipChangeError::Unavailable(self.write_refused(error))
     }
 
-    fn member(&self, name: &str) -> Result<ClusterMember, ClusterMembershipChangeError> {
+    /// The member of the cluster with this name.
+    pub fn member(&self, name: &str) -> Result<ClusterMember, ClusterMembershipChangeError> {
         let state = self.state();
         let member = state.named(name).cloned();
         member.ok_or_else(|| ClusterMembershipChangeError::NotFound(name.to_owned()))
     }
+}
+
+/// Creates the error for a server that cannot be added, moved or made the leader.
+fn not_ready(name: &str, why: impl Into<String>) -> ClusterMembershipChangeError {
+    let (name, why) = (name.to_owned(), why.into());
+    ClusterMembershipChangeError::NotReady { name, why }
 }
 
 /// Returns an error if the addresses that the operator gave are not those in the server's own
@@ -579,13 +564,13 @@ fn compare(
         ("other servers reach it", peer_address, &asked.peer_address),
     ] {
         if its != asked_for {
-            return Err(ClusterMembershipChangeError::NotReady {
-                name: asked.name.clone(),
-                why: format!(
+            return Err(not_ready(
+                &asked.name,
+                format!(
                     "by its own configuration {what} at {its}, not at {asked_for}; use that address, or change \
                      its configuration and start it again"
                 ),
-            });
+            ));
         }
     }
     Ok(())

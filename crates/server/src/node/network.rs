@@ -184,14 +184,9 @@ impl PeerClientFactory {
         RaftPeerClient {
             client: self.client(target, server),
             heartbeats: None,
-            label: self.label(target),
             server: server.clone(),
-            votes: self.votes.clone(),
-            threads: Arc::clone(&self.threads),
-            roll: Arc::clone(&self.roll),
             target,
-            patience: self.patience,
-            told: self.told.clone(),
+            peers: self.clone(),
         }
     }
 }
@@ -220,14 +215,9 @@ pub(crate) struct RaftPeerClient {
     client: PeerGrpcClient,
     /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
     heartbeats: Option<HeartbeatSender>,
-    label: ServerIdentityHeaderInterceptor,
     server: ServerNameAndAddresses,
-    votes: VoteRpcConnections,
-    threads: Arc<dyn ServerWorkExecutor>,
-    roll: Arc<ClusterMemberRegistry>,
     target: u64,
-    patience: Duration,
-    told: HighestAnnouncedCommitIndex,
+    peers: PeerClientFactory,
 }
 
 /// gRPC client for calls to another member. It adds the header that introduces this server to each
@@ -254,7 +244,7 @@ impl RaftPeerClient {
     /// Name and current addresses of the server that this client calls.
     fn server(&self) -> ServerNameAndAddresses {
         ServerNameAndAddresses {
-            peer_address: self.roll.address_of(self.target, &self.server),
+            peer_address: self.peers.roll.address_of(self.target, &self.server),
             ..self.server.clone()
         }
     }
@@ -262,7 +252,7 @@ impl RaftPeerClient {
     fn timed_out(&self, action: RPCTypes, after: Duration) -> RaftRpcError {
         RPCError::Timeout(RpcTimeout {
             action,
-            id: self.roll.id(),
+            id: self.peers.this(),
             target: self.target,
             timeout: after,
         })
@@ -279,8 +269,9 @@ impl RaftPeerClient {
             last_log_id: request.last_log_id.as_ref().map(wire::log_id_message),
             leadership_transfer: request.leadership_transfer,
         };
-        let channel = self.votes.to(&self.server());
-        let mut client = PeerClient::with_interceptor(channel, self.label.clone());
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
         let patience = option.soft_ttl();
         let answer = if before {
             self.call(RPCTypes::Vote, patience, client.pre_vote(message))
@@ -290,14 +281,15 @@ impl RaftPeerClient {
                 .await
         };
         match &answer {
-            Ok(_) => self.votes.record_answer(&self.server()),
-            Err(RPCError::Timeout(_)) => self.votes.record_time_out(&self.server()),
+            Ok(_) => self.peers.votes.record_answer(&self.server()),
+            Err(RPCError::Timeout(_)) => self.peers.votes.record_time_out(&self.server()),
             Err(_) => {}
         }
         let response = answer?;
         let vote = wire::vote_from(response.vote)?;
         if !before && response.vote_granted {
-            self.roll
+            self.peers
+                .roll
                 .note_vote(self.target, request.vote.leader_id.term);
         }
         let last = response.last_log_id.map(wire::log_id_from);
@@ -348,7 +340,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             let what = "entries are sent as a stream, over a connection of their own";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         };
-        self.told.note(&rpc);
+        self.peers.told.note(&rpc);
         // The heartbeat's time-out is that of the Raft engine, which would not wait longer for the
         // answer.
         let patience = option.hard_ttl();
@@ -384,7 +376,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             }
             let sent = Arc::new(SentAppendRequestCount::default());
             let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
-            let told = self.told.clone();
+            let told = self.peers.told.clone();
             let requests = stream::once(future::ready(first))
                 .chain(input)
                 .inspect(move |request| {
@@ -403,7 +395,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             let responses = self
                 .call(
                     RPCTypes::AppendEntries,
-                    self.patience,
+                    self.peers.patience,
                     client.append_stream(requests),
                 )
                 .await?;
@@ -411,9 +403,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 responses,
                 sent,
                 received: 0,
-                patience: self.patience,
+                patience: self.peers.patience,
             };
-            let (this, target) = (self.roll.id(), self.target);
+            let (this, target) = (self.peers.this(), self.target);
             let answers = stream::unfold(Some(step), move |step| async move {
                 let mut step = step?;
                 let answer = step.next(this, target).await?;
@@ -461,7 +453,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         let parts = snapshot_parts(
             head,
             *reader,
-            Arc::clone(&self.threads),
+            Arc::clone(&self.peers.threads),
             Arc::clone(&progress),
         );
         let mut client = self.client.clone();
@@ -478,7 +470,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             closed = cancel => Err(StreamingError::Closed(closed)),
             () = stalled(progress) => Err(StreamingError::Timeout(RpcTimeout {
                 action: RPCTypes::InstallSnapshot,
-                id: self.roll.id(),
+                id: self.peers.this(),
                 target: self.target,
                 timeout: SNAPSHOT_STEP_TIMEOUT,
             })),
@@ -495,8 +487,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             to: *request.to_node_id(),
             last_log_id: request.last_log_id().map(wire::log_id_message),
         };
-        let channel = self.votes.to(&self.server());
-        let mut client = PeerClient::with_interceptor(channel, self.label.clone());
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
         let response = self
             .call(
                 RPCTypes::TransferLeader,

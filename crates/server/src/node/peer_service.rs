@@ -34,7 +34,9 @@ use super::{
     send_snapshot::{snapshot_head, snapshot_parts, stalled},
     share_secrets,
     state_machine::position,
-    types::{RaftAppendRequest, RaftEngine, RaftSnapshotMetadata, RaftVote, TypeConfig},
+    types::{
+        RaftAppendRequest, RaftEngine, RaftSnapshotMetadata, RaftVote, TypeConfig, current_members,
+    },
     wire::{
         self,
         proto::{
@@ -173,13 +175,7 @@ impl PeerService {
     /// being added accepts any server certificate of the cluster's authority.
     fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RunningRaftNode, Status> {
         let (running, from) = self.engine(request)?;
-        let members = Arc::clone(
-            &running
-                .raft
-                .server_metrics()
-                .borrow_watched()
-                .membership_config,
-        );
+        let members = current_members(&running.raft);
         let member = members.membership().get_node(&from);
         let caller = request.extensions().get::<PeerCertificateName>();
         if member.map(|member| &member.server.name) != caller.map(|PeerCertificateName(name)| name)

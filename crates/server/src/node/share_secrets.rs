@@ -4,7 +4,6 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use openraft::async_runtime::watch::WatchReceiver as _;
 use quorid_oidc::ClusterSecret;
 use tokio::time::timeout;
 use tonic::Status;
@@ -15,7 +14,7 @@ use super::{
     network::PeerClientFactory,
     peer_service::IntoGrpcStatus as _,
     secret_store::ClusterSecretStore,
-    types::{RaftEngine, RaftMembership},
+    types::{RaftEngine, RaftMembership, current_members},
     wire::proto,
 };
 
@@ -39,13 +38,7 @@ impl RunningRaftNode {
     pub async fn share_secret(&self, secret: ClusterSecret) -> Result<(), ServerUnavailable> {
         let bytes = secret.expose().to_vec();
         self.inner.secrets.add(secret).await?;
-        let members = Arc::clone(
-            &self
-                .raft()
-                .server_metrics()
-                .borrow_watched()
-                .membership_config,
-        );
+        let members = current_members(self.raft());
         let members = members.membership();
         let (peers, patience) = (&self.inner.peers, self.config().write_timeout);
         let others = members.nodes().filter(|(id, _)| **id != peers.this());
@@ -159,7 +152,7 @@ async fn ask_others(
     peers: &PeerClientFactory,
     fingerprint: [u8; 16],
 ) -> Option<(String, ClusterSecret)> {
-    let members = Arc::clone(&raft.server_metrics().borrow_watched().membership_config);
+    let members = current_members(raft);
     let members = members.membership().nodes();
     for (id, member) in members.filter(|(id, _)| **id != peers.this()) {
         let mut client = peers.vote_connection_client(*id, &member.server);

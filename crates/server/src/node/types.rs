@@ -1,8 +1,9 @@
 //! Types of `openraft`, with the type parameters that this server uses.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::type_config::alias::{
     LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
@@ -34,6 +35,11 @@ pub(crate) type RaftSnapshotMetadata = SnapshotMetaOf<TypeConfig>;
 pub(crate) type RaftSnapshot = SnapshotOf<TypeConfig, RaftSnapshotData>;
 pub(crate) type RaftAppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
 pub(crate) type RaftStreamAppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
+
+/// The latest membership in this server's Raft log, committed or not.
+pub(super) fn current_members(raft: &RaftEngine) -> Arc<RaftMembershipWithLogId> {
+    Arc::clone(&raft.server_metrics().borrow_watched().membership_config)
+}
 
 /// A member of the cluster, as the Raft log stores it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -3,12 +3,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorid_directory::{AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, DirectoryObjectReader as _, DirectorySetting, FeatureLevel, Operation, Principal, RequestId, Revision, SettingChange, Time};
+use quorid_directory::{
+    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder,
+    DirectoryObjectReader as _, DirectorySetting, FeatureLevel, Operation, Principal, RequestId,
+    Revision, SettingChange, Time,
+};
 use quorid_storage::Fault;
 use tokio::sync::watch;
 use tracing::info;
 
-use super::{DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError};
+use super::{
+    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+};
 use crate::{
     audit::AuditLine,
     named_server::ServerNameAndAddresses,
@@ -110,7 +116,7 @@ impl DirectoryService {
             // digests from followers.
             let what = "computing the digest of the directory";
             self.authorize(caller, AuthorizationAction::Operate, what)
-            .await?;
+                .await?;
         }
         self.node.wait_applied(min_revision).await?;
         let digest = if digest {
@@ -191,7 +197,7 @@ impl DirectoryService {
     ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
         let lost = replacement.lost.clone();
         let replace = async {
-            let old = self.server_named(&lost)?;
+            let old = self.node.member(&lost)?.server;
             let new = ServerNameAndAddresses {
                 name: replacement.name.unwrap_or(old.name),
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
@@ -212,7 +218,7 @@ impl DirectoryService {
         peer_address: Option<String>,
     ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
         let change = async {
-            let old = self.server_named(name)?;
+            let old = self.node.member(name)?.server;
             let moved = ServerNameAndAddresses {
                 name: old.name,
                 client_address: client_address.unwrap_or(old.client_address),
@@ -322,7 +328,14 @@ impl DirectoryService {
     ) -> Result<ResultWithRevision<FeatureLevel>, ServiceError> {
         let principal = self.operate(caller).await?;
         let line = self.cluster_line(caller, &principal, "raise_level", "");
-        let command = |to| self.command(&caller.address, principal, None, Operation::RaiseLevel { to });
+        let command = |to| {
+            self.command(
+                &caller.address,
+                principal,
+                None,
+                Operation::RaiseLevel { to },
+            )
+        };
         let raise = async {
             let (value, outcome) = self.node.raise_level(to, command).await?;
             let revision = outcome.revision;
@@ -362,11 +375,6 @@ impl DirectoryService {
         let principal = self.operator(caller, "changing the cluster").await?;
         self.node.check_leader()?;
         Ok(principal)
-    }
-
-    fn server_named(&self, name: &str) -> Result<ServerNameAndAddresses, ClusterMembershipChangeError> {
-        let server = self.now().named(name).map(|member| member.server.clone());
-        server.ok_or_else(|| ClusterMembershipChangeError::NotFound(name.to_owned()))
     }
 
     fn now(&self) -> Arc<ObservedLeaderAndMembers> {
