@@ -9,6 +9,7 @@ use crate::definition::CustomAttributeProperties;
 use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::model::Revision;
 use crate::revocation::{CertificateHolderName, CertificateRevocationByHolder};
+use crate::sso::LoginPageAppearance;
 use crate::token::{NewTokenSpec, TokenPurpose};
 use crate::value::AttributeValue;
 
@@ -36,10 +37,9 @@ impl Command {
     pub fn fingerprint(&self) -> RequestFingerprint {
         let mut hash = RequestFieldHasher::new();
         if let Some(change) = self.operation.as_members_only() {
-            hash.tag(4);
-            hash.selector(change.group);
-            hash.version(change.expected_version);
-            hash.members(change.members);
+            hash.tag(4).selector(change.group);
+            hash.version(change.expected_version)
+                .members(change.members);
             return hash.finish();
         }
         match &self.operation {
@@ -50,12 +50,11 @@ impl Command {
                 verifier,
                 members,
             } => {
-                hash.tag(1);
-                hash.tag(kind.byte());
-                hash.edits(edits);
-                hash.tag(u8::from(verifier.is_some()));
-                if !members.is_empty() {
-                    hash.selectors(members);
+                hash.tag(1).tag(kind.byte()).edits(edits);
+                hash.flag(verifier.is_some());
+                match members.is_empty() {
+                    true => &mut hash,
+                    false => hash.selectors(members),
                 }
             }
             Operation::Change {
@@ -65,153 +64,87 @@ impl Command {
                 verifier,
                 members,
             } => {
-                hash.tag(2);
-                hash.selector(target);
-                hash.version(*expected_version);
-                hash.edits(edits);
-                hash.tag(match verifier {
+                hash.tag(2).selector(target).version(*expected_version);
+                hash.edits(edits).tag(match verifier {
                     PasswordHashChange::Keep => 0,
                     PasswordHashChange::Set(_) => 1,
                     PasswordHashChange::Remove => 2,
                     PasswordHashChange::Rehash(_) => 3,
                 });
-                if let Some(members) = members {
-                    hash.members(members);
-                }
+                hash.each(members, RequestFieldHasher::members)
             }
             Operation::Lock { account, until } => {
-                hash.tag(14);
-                hash.selector(&ObjectSelector::AccountId(*account));
-                hash.number(until.0);
+                let account = ObjectSelector::AccountId(*account);
+                hash.tag(14).selector(&account).number(until.0)
             }
             Operation::Delete {
                 target,
                 expected_version,
-            } => {
-                hash.tag(3);
-                hash.selector(target);
-                hash.version(*expected_version);
-            }
-            Operation::Configure(changes) => {
-                hash.tag(6);
-                hash.length(changes.len());
-                for change in changes {
-                    hash.text(change.setting().as_str());
-                    hash.tag(u8::from(change.value().is_some()));
-                    hash.number(change.value().unwrap_or_default());
-                }
-            }
-            Operation::Restore { target } => {
-                hash.tag(7);
-                hash.selector(target);
-            }
-            Operation::Purge { target } => {
-                hash.tag(8);
-                hash.selector(target);
-            }
-            Operation::FreeName { name } => {
-                hash.tag(9);
-                hash.text(name.as_str());
-            }
-            Operation::Revert { revision } => {
-                hash.tag(11);
-                hash.number(revision.0);
-            }
+            } => hash.tag(3).selector(target).version(*expected_version),
+            Operation::Configure(changes) => hash.tag(6).list(changes, |hash, change| {
+                hash.text(change.setting().as_str())
+                    .optional_number(change.value())
+            }),
+            Operation::Restore { target } => hash.tag(7).selector(target),
+            Operation::Purge { target } => hash.tag(8).selector(target),
+            Operation::FreeName { name } => hash.tag(9).text(name.as_str()),
+            Operation::Revert { revision } => hash.tag(11).number(revision.0),
             Operation::DefineAttribute { definition } => {
-                hash.tag(5);
-                hash.properties(&definition.properties());
+                hash.tag(5).properties(&definition.properties())
             }
             Operation::Revoke(CertificateRevocationByHolder {
                 holder,
                 issued_until,
             }) => {
-                hash.tag(13);
-                let (role, name) = match holder {
-                    CertificateHolderName::Server(name) => (0, name),
-                    CertificateHolderName::Operator(name) => (1, name),
-                };
-                hash.tag(role);
-                hash.text(name.as_str());
-                hash.number(issued_until.0);
+                hash.tag(13).tag(match holder {
+                    CertificateHolderName::Server(_) => 0,
+                    CertificateHolderName::Operator(_) => 1,
+                });
+                hash.text(holder.name().as_str()).number(issued_until.0)
             }
             Operation::CreateToken { account, token } => {
-                hash.tag(15);
-                hash.selector(account);
-                hash.token(token);
+                hash.tag(15).selector(account).token(token)
             }
-            Operation::RevokeTokens { tokens } => {
-                hash.tag(16);
-                match tokens {
-                    TokenSelector::Id(id) => {
-                        hash.tag(1);
-                        hash.0.update(id.as_bytes());
-                    }
-                    TokenSelector::AllOfAccount(account) => {
-                        hash.tag(2);
-                        hash.selector(account);
-                    }
-                }
-            }
-            Operation::NoteTokenUse { token } => {
-                hash.tag(17);
-                hash.0.update(token.as_bytes());
-            }
+            Operation::RevokeTokens { tokens } => match tokens {
+                TokenSelector::Id(id) => hash.tag(16).tag(1).bytes(id.as_bytes()),
+                TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
+            },
+            Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,
                 next,
             } => {
-                hash.tag(18);
-                hash.0.update(grant.as_bytes());
-                hash.0.update(presented.as_bytes());
-                hash.0.update(next.as_bytes());
+                hash.tag(18).bytes(grant.as_bytes());
+                hash.bytes(presented.as_bytes()).bytes(next.as_bytes())
             }
             // The fingerprint omits the signing keys, because a server generates new ones for a
             // retry.
             Operation::ConfigureSso(sso) => {
-                hash.tag(19);
-                hash.text(&sso.issuer);
-                hash.text(&sso.appearance.name);
-                hash.text(&sso.appearance.color);
-                hash.length(sso.appearance.logo.len());
-                hash.0.update(&sso.appearance.logo);
-                hash.number(sso.version.0);
+                let LoginPageAppearance { name, color, logo } = &sso.appearance;
+                hash.tag(19).text(&sso.issuer).text(name).text(color);
+                hash.length(logo.len()).bytes(logo).number(sso.version.0)
             }
             Operation::ForgetLogoutNotices(notices) => {
-                hash.tag(20);
-                for (session, app) in notices {
-                    hash.0.update(session.as_bytes());
-                    hash.0.update(app.as_bytes());
-                }
+                hash.tag(20).each(notices, |hash, (session, app)| {
+                    hash.bytes(session.as_bytes()).bytes(app.as_bytes())
+                })
             }
             // The session's digest is part of the fingerprint, so that a second login with the same code is never a retry.
             Operation::LogIn(login) => {
-                hash.tag(21);
-                hash.0.update(login.proof.token.as_bytes());
-                hash.0.update(login.session.digest.as_bytes());
+                hash.tag(21).bytes(login.proof.token.as_bytes());
+                hash.bytes(login.session.digest.as_bytes())
             }
-            Operation::CountWrongCode { factor } => {
-                hash.tag(22);
-                hash.0.update(factor.as_bytes());
-            }
-            Operation::AddFactors(factors) => {
-                hash.tag(23);
-                for factor in factors {
-                    hash.0.update(factor.digest.as_bytes());
-                }
-            }
+            Operation::CountWrongCode { factor } => hash.tag(22).bytes(factor.as_bytes()),
+            Operation::AddFactors(factors) => hash
+                .tag(23)
+                .each(factors, |hash, it| hash.bytes(it.digest.as_bytes())),
             Operation::RemoveFactors { account, factor } => {
-                hash.tag(24);
-                hash.selector(account);
-                if let Some(factor) = factor {
-                    hash.0.update(factor.as_bytes());
-                }
+                hash.tag(24).selector(account);
+                hash.each(factor, |hash, id| hash.bytes(id.as_bytes()))
             }
-            Operation::RaiseLevel { to } => {
-                hash.tag(12);
-                hash.0.update(to.0.to_be_bytes());
-            }
-        }
+            Operation::RaiseLevel { to } => hash.tag(12).bytes(to.0.to_be_bytes()),
+        };
         hash.finish()
     }
 }
@@ -225,47 +158,75 @@ impl RequestFieldHasher {
         Self(Sha256::new_with_prefix(b"quorid request 2\n"))
     }
 
-    fn tag(&mut self, tag: u8) {
-        self.0.update([tag]);
+    fn bytes(&mut self, bytes: impl AsRef<[u8]>) -> &mut Self {
+        self.0.update(bytes);
+        self
     }
 
-    fn text(&mut self, text: &str) {
-        self.length(text.len());
-        self.0.update(text);
+    fn tag(&mut self, tag: u8) -> &mut Self {
+        self.bytes([tag])
     }
 
-    fn length(&mut self, length: usize) {
-        self.number(length as u64);
+    fn flag(&mut self, flag: bool) -> &mut Self {
+        self.tag(u8::from(flag))
     }
 
-    fn number(&mut self, number: u64) {
-        self.0.update(number.to_be_bytes());
+    fn text(&mut self, text: &str) -> &mut Self {
+        self.length(text.len()).bytes(text)
+    }
+
+    fn length(&mut self, length: usize) -> &mut Self {
+        self.number(length as u64)
+    }
+
+    fn number(&mut self, number: u64) -> &mut Self {
+        self.bytes(number.to_be_bytes())
+    }
+
+    fn optional_number(&mut self, number: Option<u64>) -> &mut Self {
+        self.flag(number.is_some()).number(number.unwrap_or(0))
+    }
+
+    /// Hashes the items of a list, or an optional value, without their number.
+    fn each<T>(
+        &mut self,
+        items: impl IntoIterator<Item = T>,
+        hash: impl Fn(&mut Self, T) -> &mut Self,
+    ) -> &mut Self {
+        items.into_iter().fold(self, hash)
+    }
+
+    /// Hashes the length of a list and its items.
+    fn list<T>(
+        &mut self,
+        items: &[T],
+        hash: impl for<'h> Fn(&'h mut Self, &T) -> &'h mut Self,
+    ) -> &mut Self {
+        items.iter().fold(self.length(items.len()), hash)
     }
 
     /// Hashes attribute edits sorted by attribute, because the order of edits of different attributes has no meaning.
-    fn edits(&mut self, edits: &[AttributeValuesEdit]) {
+    fn edits(&mut self, edits: &[AttributeValuesEdit]) -> &mut Self {
         let mut sorted: Vec<_> = edits.iter().collect();
         sorted.sort_by_key(|edit| edit.attribute);
-        self.length(sorted.len());
-        for edit in sorted {
-            self.0.update(edit.attribute.0.to_be_bytes());
-            self.tag(match edit.action {
+        self.list(&sorted, |hash, edit| {
+            hash.bytes(edit.attribute.0.to_be_bytes());
+            hash.tag(match edit.action {
                 AttributeEditAction::Add(_) => 1,
                 AttributeEditAction::Remove(_) => 2,
                 AttributeEditAction::Replace(_) => 3,
                 AttributeEditAction::Clear => 4,
                 AttributeEditAction::Assign => 5,
             });
-            let values = edit.action.values();
-            self.length(values.len());
-            for value in values {
-                self.value(value);
-            }
-        }
+            hash.list(edit.action.values(), |hash, value| match value {
+                AttributeValue::Text(text) => hash.tag(1).text(text),
+                AttributeValue::Number(number) => hash.tag(2).number(*number),
+            })
+        })
     }
 
     /// Hashes a new token without its id and digest, because servers generate both anew for each retry.
-    fn token(&mut self, token: &NewTokenSpec) {
+    fn token(&mut self, token: &NewTokenSpec) -> &mut Self {
         let NewTokenSpec {
             id: _,
             digest: _,
@@ -285,19 +246,16 @@ impl RequestFieldHasher {
             TokenPurpose::SecondFactor(_) => 7,
             TokenPurpose::RememberedDevice => 8,
         });
-        self.text(scope.as_str());
-        self.text(label.as_str());
-        self.tag(u8::from(lifetime_ms.is_some()));
-        self.number(lifetime_ms.unwrap_or_default());
-        if let Some(grant) = grant {
-            self.0.update(grant.app.as_bytes());
-            self.0.update(grant.session.as_bytes());
-            self.text(&grant.scopes);
-            self.number(grant.logged_in.0);
-        }
+        self.text(scope.as_str()).text(label.as_str());
+        self.optional_number(*lifetime_ms);
+        self.each(grant, |hash, grant| {
+            hash.bytes(grant.app.as_bytes());
+            hash.bytes(grant.session.as_bytes());
+            hash.text(&grant.scopes).number(grant.logged_in.0)
+        })
     }
 
-    fn properties(&mut self, properties: &CustomAttributeProperties) {
+    fn properties(&mut self, properties: &CustomAttributeProperties) -> &mut Self {
         let CustomAttributeProperties {
             name,
             accounts,
@@ -309,66 +267,32 @@ impl RequestFieldHasher {
             changed_by,
             read_by,
         } = properties;
-        self.text(name);
-        self.text(syntax);
-        self.length(*values_max);
-        for flag in [accounts, groups, unique, indexed] {
-            self.tag(u8::from(*flag));
-        }
-        self.text(changed_by.as_str());
-        self.text(read_by.as_str());
+        self.text(name).text(syntax).length(*values_max);
+        self.each([*accounts, *groups, *unique, *indexed], Self::flag);
+        self.text(changed_by.as_str()).text(read_by.as_str())
     }
 
-    fn value(&mut self, value: &AttributeValue) {
-        match value {
-            AttributeValue::Text(text) => {
-                self.tag(1);
-                self.text(text);
-            }
-            AttributeValue::Number(number) => {
-                self.tag(2);
-                self.0.update(number.to_be_bytes());
-            }
-        }
+    fn members(&mut self, members: &GroupMemberEdits) -> &mut Self {
+        self.selectors(&members.add).selectors(&members.remove)
     }
 
-    fn members(&mut self, members: &GroupMemberEdits) {
-        self.selectors(&members.add);
-        self.selectors(&members.remove);
+    fn selectors(&mut self, selectors: &[ObjectSelector]) -> &mut Self {
+        self.list(selectors, Self::selector)
     }
 
-    fn selectors(&mut self, selectors: &[ObjectSelector]) {
-        self.length(selectors.len());
-        for selector in selectors {
-            self.selector(selector);
-        }
-    }
-
-    fn selector(&mut self, selector: &ObjectSelector) {
+    fn selector(&mut self, selector: &ObjectSelector) -> &mut Self {
         match selector {
-            ObjectSelector::AccountId(id) => {
-                self.tag(1);
-                self.0.update(id.as_bytes());
-            }
-            ObjectSelector::LoginName(name) => {
-                self.tag(2);
-                self.text(name.as_str());
-            }
-            ObjectSelector::GroupId(id) => {
-                self.tag(3);
-                self.0.update(id.as_bytes());
-            }
-            ObjectSelector::GroupName(name) => {
-                self.tag(4);
-                self.text(name.as_str());
-            }
+            ObjectSelector::AccountId(id) => self.tag(1).bytes(id.as_bytes()),
+            ObjectSelector::LoginName(name) => self.tag(2).text(name.as_str()),
+            ObjectSelector::GroupId(id) => self.tag(3).bytes(id.as_bytes()),
+            ObjectSelector::GroupName(name) => self.tag(4).text(name.as_str()),
         }
     }
 
-    fn version(&mut self, version: Option<Revision>) {
-        self.tag(u8::from(version.is_some()));
-        if let Some(Revision(version)) = version {
-            self.0.update(version.to_be_bytes());
+    fn version(&mut self, version: Option<Revision>) -> &mut Self {
+        match version {
+            Some(Revision(version)) => self.tag(1).number(version),
+            None => self.tag(0),
         }
     }
 
