@@ -21,13 +21,16 @@ use axum::{
     routing::any,
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use quorid_oidc::{OauthError, discovery, key_set};
+use quorid_oidc::{
+    OauthAccessTokenClaims, OauthAuthorizationCodeContent, OauthError, discovery, key_set,
+};
 use serde_json::{Value as Json, json};
 use tonic::Code;
 
 pub(super) use self::authorize::described as described_scope;
 use super::{
     SharedFrontendServices,
+    console::problem,
     envelope::{RequestEnvelope, RequestRefusalOrTimeout},
     route_table::{HttpRouteError, HttpRouteTable},
 };
@@ -35,8 +38,8 @@ use crate::{
     metrics,
     ports::{RemotePartyInfoAndLimits, until_taken},
     service::{
-        Fault, RequestingClient, ServerUnavailable, ServiceError, SsoAvailability,
-        SsoIssuerWithKeys,
+        DirectoryService, Fault, RequestingClient, ServerUnavailable, ServiceError,
+        SsoAvailability, SsoIssuerWithKeys,
     },
     traces,
 };
@@ -207,8 +210,32 @@ impl SsoHttpRequest {
         self.headers.get(header::AUTHORIZATION)?.to_str().ok()
     }
 
+    fn service(&self) -> &DirectoryService {
+        &self.frontend.service
+    }
+
     fn now_ms(&self) -> u64 {
-        self.frontend.service.time().0
+        self.service().time().0
+    }
+
+    /// Encrypts content that a browser or an app will send back, with the cluster secret.
+    fn seal(&self, purpose: &str, content: &[u8]) -> String {
+        let salt = self.service().random_bytes();
+        self.sso.secret.seal(purpose, salt, content)
+    }
+
+    /// Checks the signature and the lifetime of an access token, and returns its claims.
+    fn verify_access_token(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
+        OauthAccessTokenClaims::verify(text, &self.sso.issuer, &self.sso.public_keys, self.now_ms())
+    }
+
+    /// Decrypts an authorization code. Fails if it has expired.
+    fn open_code(&self, text: &str) -> Result<OauthAuthorizationCodeContent, OauthError> {
+        Ok(OauthAuthorizationCodeContent::open(
+            &self.sso.secret,
+            text,
+            self.now_ms(),
+        )?)
     }
 }
 
@@ -440,7 +467,7 @@ fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
                     .to_owned(),
                 false => error.to_string(),
             };
-            (pages::status(&error), text)
+            (problem::status(&error), text)
         }
     };
     // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is

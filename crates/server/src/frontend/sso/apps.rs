@@ -33,12 +33,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
             redirect_uri,
             verifier,
         } => {
-            let code = OauthAuthorizationCodeContent::open(
-                &request.sso.secret,
-                code.expose(),
-                request.now_ms(),
-            );
-            let code = code.map_err(OauthError::from)?;
+            let code = request.open_code(code.expose())?;
             let client_id = &app.registration.client_id;
             code.check_redemption(client_id, redirect_uri.as_deref(), verifier.as_ref())?;
             redeem(request, &app, &code).await
@@ -57,11 +52,7 @@ pub(super) async fn authenticated(
 ) -> Result<SsoApp, OauthEndpointError> {
     // The read barrier ensures that a client secret which was just revoked is refused at every
     // server.
-    request
-        .frontend
-        .service
-        .read_barrier(&request.caller)
-        .await?;
+    request.service().read_barrier(&request.caller).await?;
     authenticated_by_own_state(request, client).await
 }
 
@@ -70,7 +61,7 @@ async fn authenticated_by_own_state(
     request: &SsoHttpRequest,
     client: &OauthClientCredentials,
 ) -> Result<SsoApp, OauthEndpointError> {
-    let service = &request.frontend.service;
+    let service = request.service();
     let refused = || {
         let text = "The client_id or the client_secret is wrong, or the app was disabled.";
         OauthError::new(OauthErrorCode::InvalidClient, text)
@@ -133,7 +124,7 @@ pub(super) async fn grant(
     let damaged = || invalid("The code is not valid.");
     let (account, session, request_id) = parsed().ok_or_else(damaged)?;
     let request_id = match is_planted(PlantedBug::CodeRedeemedAgain) {
-        true => request.frontend.service.request_id_of_code(),
+        true => request.service().request_id_of_code(),
         false => request_id,
     };
     let derived = |purpose| {
@@ -157,11 +148,7 @@ pub(super) async fn grant(
         grant,
         refresh_secret: refresh_secret.clone(),
     };
-    let opened = request
-        .frontend
-        .service
-        .open_app(&request.caller, login)
-        .await?;
+    let opened = request.service().open_app(&request.caller, login).await?;
     let active = opened.ok_or_else(|| {
         invalid("The code was used before, the person has logged out, or may not open this app.")
     })?;
@@ -191,7 +178,7 @@ async fn refresh(
             .derive("next refresh token", token.digest.as_bytes());
         TokenSecret::new(*next)
     });
-    let service = &request.frontend.service;
+    let service = request.service();
     let renewed = service
         .refresh_grant(&request.caller, &token, app, next.as_ref())
         .await?;
@@ -217,7 +204,7 @@ pub(super) fn tokens(
     nonce: Option<&str>,
     refresh_token: Option<SecretFromOauthClient>,
 ) -> OauthTokenResponse {
-    let (sso, service) = (&request.sso, &request.frontend.service);
+    let (sso, service) = (&request.sso, request.service());
     let now_ms = request.now_ms();
     let random_id = || hex::encode(&service.random_bytes::<16>());
     let access = OauthAccessTokenClaims {
@@ -278,12 +265,7 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, OauthEnd
     // history (RFC 9700, section 4.3.2).
     let form = request.parameters().filter(|_| request.is_post);
     let token = bearer_token(request.authorization(), form)?;
-    let verified = OauthAccessTokenClaims::verify(
-        token.expose(),
-        &request.sso.issuer,
-        &request.sso.public_keys,
-        request.now_ms(),
-    )?;
+    let verified = request.verify_access_token(token.expose())?;
     let ended = || {
         let text = "The person has logged out, or may not open this app any more.";
         OauthError::new(OauthErrorCode::InvalidToken, text)
@@ -296,7 +278,7 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, OauthEnd
 /// Waits for the current state of the directory, for a request that only checks a token. With `sso.stale_reads`, this
 /// server's own state is enough while no leader answers.
 async fn wait_for_state(request: &SsoHttpRequest) -> Result<(), ServiceError> {
-    let (service, caller) = (&request.frontend.service, &request.caller);
+    let (service, caller) = (request.service(), &request.caller);
     match request.frontend.sso.stale_reads {
         true => service.read_barrier_if_leader_answers(caller).await,
         false => service.read_barrier(caller).await,
@@ -308,7 +290,7 @@ fn active(
     request: &SsoHttpRequest,
     token: &OauthAccessTokenClaims,
 ) -> Result<Option<ActiveOauthGrant>, OauthEndpointError> {
-    let service = &request.frontend.service;
+    let service = request.service();
     Ok(match token.grant_id.parse() {
         Ok(id) => service.grant(&id)?,
         Err(_) => None,
@@ -322,9 +304,9 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEn
     wait_for_state(request).await?;
     let app = authenticated_by_own_state(request, &asked.client).await?;
     let inactive = json!({ "active": false });
-    let (issuer, keys) = (&request.sso.issuer, &request.sso.public_keys);
+    let issuer = &request.sso.issuer;
     let text = asked.token.expose();
-    if let Ok(token) = OauthAccessTokenClaims::verify(text, issuer, keys, request.now_ms()) {
+    if let Ok(token) = request.verify_access_token(text) {
         if token.client_id != app.registration.client_id {
             return Ok(inactive);
         }
@@ -335,7 +317,7 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEn
     }
     let refresh = PresentedToken::parse(text);
     let found = match refresh {
-        Some(refresh) => request.frontend.service.grant(&refresh.id)?,
+        Some(refresh) => request.service().grant(&refresh.id)?,
         None => None,
     };
     let found = found.filter(|it| {
@@ -359,14 +341,10 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpoi
     let asked =
         IntrospectOrRevokeTokenRequest::parse(request.authorization(), request.parameters())?;
     let app = authenticated(request, &asked.client).await?;
-    let (issuer, keys) = (&request.sso.issuer, &request.sso.public_keys);
     let text = asked.token.expose();
-    let service = &request.frontend.service;
+    let service = request.service();
     let refresh = PresentedToken::parse(text);
-    let id = match (
-        refresh,
-        OauthAccessTokenClaims::verify(text, issuer, keys, request.now_ms()),
-    ) {
+    let id = match (refresh, request.verify_access_token(text)) {
         (Some(token), _) => Some(token.id),
         (None, Ok(token)) => token.grant_id.parse().ok(),
         (None, Err(_)) => None,

@@ -28,12 +28,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse
         Err(fault) => return Ok(refused(&fault)),
     };
     // The read barrier makes an app visible that was just registered at another server.
-    request
-        .frontend
-        .service
-        .read_barrier(&request.caller)
-        .await?;
-    let Some(app) = request.frontend.service.app(parsed.client_id())? else {
+    request.service().read_barrier(&request.caller).await?;
+    let Some(app) = request.service().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
         return Ok(refused(&NonRedirectableOauthError::UnknownClient {
             client_id,
@@ -57,7 +53,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse
     match request.is_post {
         // Browsers send no session cookie with a cross-site POST, so the authorization request
         // continues by GET.
-        true => Ok(SsoBrowserResponse::next(resume_path(request, &pending))),
+        true => Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
         false => proceed(request, &pending, &app).await,
     }
 }
@@ -78,7 +74,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserRespon
     };
     let visitor = match accepted_visitor(request, &pending, &app).await? {
         Ok(visitor) if visitor.has_sent_form(request) => visitor,
-        Ok(_) | Err(_) => return Ok(SsoBrowserResponse::next(resume_path(request, &pending))),
+        Ok(_) | Err(_) => return Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
     };
     let response = match request.parameter("answer").as_str() {
         "allow" => grant(request, &pending, &app, &visitor)?,
@@ -93,7 +89,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserRespon
 /// Returns the URL path that resumes an authorization request, with the encrypted request as its
 /// query.
 pub(super) fn resume_path(request: &SsoHttpRequest, pending: &OauthRequestAwaitingLogin) -> String {
-    let sealed = pending.seal(&request.sso.secret, request.frontend.service.random_bytes());
+    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
     format!("/oauth2/resume?request={sealed}")
 }
 
@@ -110,7 +106,7 @@ pub(super) fn pending(
             WebConsolePage::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
         return Ok(Err(SsoBrowserResponse::Page(page)));
     };
-    let app = request.frontend.service.app(&pending.request.client_id)?;
+    let app = request.service().app(&pending.request.client_id)?;
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let text = "The application was removed or disabled.";
         let page = WebConsolePage::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
@@ -173,7 +169,7 @@ fn unmet_requirement(
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> Result<Option<LoginRequirement>, ServiceError> {
-    let (service, user) = (&request.frontend.service, &visitor.user);
+    let (service, user) = (request.service(), &visitor.user);
     // A person who may not open the app is told so, instead of being asked for more.
     if !service.may_open(app, &user.account.id)? {
         return Ok(None);
@@ -207,7 +203,7 @@ async fn proceed(
     pending: &OauthRequestAwaitingLogin,
     app: &SsoApp,
 ) -> Result<SsoBrowserResponse, ServiceError> {
-    let service = &request.frontend.service;
+    let service = request.service();
     let asked = &pending.request;
     let is_silent = asked.prompt.contains(&OidcPromptParameter::None);
     let fails = |code, text| failure(request, pending, code, text);
@@ -249,7 +245,7 @@ fn grant(
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> Result<OauthAuthorizationResponse, ServiceError> {
-    let service = &request.frontend.service;
+    let service = request.service();
     let asked = &pending.request;
     if !service.may_open(app, &visitor.user.account.id)? {
         let error = OauthError::new(
@@ -289,7 +285,7 @@ fn consent_page(
             ("answer", answer.to_owned()),
             (
                 "request",
-                pending.seal(&request.sso.secret, request.frontend.service.random_bytes()),
+                pending.seal(&request.sso.secret, request.service().random_bytes()),
             ),
         ],
         submit,

@@ -34,7 +34,7 @@ struct OauthDeviceCodeContent {
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
     let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters())?;
     let app = apps::authenticated(request, &asked.client).await?;
-    let service = &request.frontend.service;
+    let service = request.service();
     let code = DeviceLoginUserCode::from_random(service.random_bytes());
     let scopes = asked.scopes.to_string();
     service
@@ -45,10 +45,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
         user_code: code.as_str().to_owned(),
     };
     let content = serde_json::to_vec(&content).unwrap_or_default();
-    let sealed = request
-        .sso
-        .secret
-        .seal(DEVICE_CODE, service.random_bytes(), &content);
+    let sealed = request.seal(DEVICE_CODE, &content);
     Ok(device_authorization_response(
         &request.sso.issuer,
         &SecretFromOauthClient::new(sealed),
@@ -74,11 +71,7 @@ pub(super) fn redeem(
             "The device code is not valid.",
         );
     };
-    match request
-        .frontend
-        .service
-        .device_login(&request.sso, app, &code)?
-    {
+    match request.service().device_login(&request.sso, app, &code)? {
         DeviceLoginPollStatus::Allowed(active) => {
             let refresh = device_refresh_secret(&request.sso, &code).text(active.token.id);
             let scopes = OauthScopeSet::parse(&active.grant.scopes);
@@ -121,7 +114,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
             question(&typed).error(StatusCode::UNPROCESSABLE_ENTITY, text),
         ));
     };
-    let service = &request.frontend.service;
+    let service = request.service();
     let Some(device) = service
         .waiting_device(&visitor.caller, &request.sso, &visitor.user, &code)
         .await?

@@ -7,11 +7,14 @@
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorid_directory::TokenId;
-use quorid_oidc::{AUTHORIZE_PATH, OauthAuthorizationCodeContent};
+use quorid_oidc::AUTHORIZE_PATH;
 use serde::{Deserialize, Serialize};
 
-use super::{OauthEndpointError, SsoHttpRequest, apps, pages};
-use crate::service::{ActiveOauthGrant, ServiceError, SsoApp};
+use super::{OauthEndpointError, SsoHttpRequest, apps};
+use crate::{
+    frontend::console::problem,
+    service::{ActiveOauthGrant, ServiceError, SsoApp},
+};
 
 /// Path on the protected application's host to which the browser returns after the login.
 const CALLBACK: &str = "/.quorid/callback";
@@ -52,12 +55,12 @@ struct ForwardAuthOriginalRequest {
 pub(super) async fn answer(request: &SsoHttpRequest) -> Response {
     match decide(request).await {
         Ok(response) => response,
-        Err(error) => (pages::status(&error), format!("{error}\n")).into_response(),
+        Err(error) => (problem::status(&error), format!("{error}\n")).into_response(),
     }
 }
 
 async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
-    let service = &request.frontend.service;
+    let service = request.service();
     service.read_barrier(&request.caller).await?;
     let Some(app) = service.app(&request.parameter("app"))? else {
         let text = "The proxy must name a registered app, as in /forward-auth?app=wiki\n";
@@ -94,7 +97,7 @@ fn logged_in(
     let Some(id) = opened.and_then(|id| id.as_slice().try_into().ok()) else {
         return Ok(None);
     };
-    let active = request.frontend.service.grant(&TokenId::from_bytes(id))?;
+    let active = request.service().grant(&TokenId::from_bytes(id))?;
     Ok(active.filter(|it| it.grant.app == app.id))
 }
 
@@ -137,7 +140,7 @@ fn begin(
     if asked.passes_redirects && !accepts.is_none_or(|it| it.contains("text/html") || it == "*/*") {
         return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
     }
-    let service = &request.frontend.service;
+    let service = request.service();
     let browser = crate::hex::encode(&service.random_bytes::<16>());
     let login = PendingForwardAuthLogin {
         address: format!("{}{}", asked.origin, asked.path),
@@ -145,10 +148,7 @@ fn begin(
         since_ms: request.now_ms(),
     };
     let login = serde_json::to_vec(&login).unwrap_or_default();
-    let state = request
-        .sso
-        .secret
-        .seal(STATE, service.random_bytes(), &login);
+    let state = request.seal(STATE, &login);
     let mut query = form_urlencoded::Serializer::new(String::new());
     query
         .append_pair("client_id", &app.registration.client_id)
@@ -200,11 +200,7 @@ async fn finish(
             "This login was begun in another browser, or too long ago. Open the application again.",
         ));
     };
-    let code = OauthAuthorizationCodeContent::open(
-        &request.sso.secret,
-        &parameter("code"),
-        request.now_ms(),
-    );
+    let code = request.open_code(&parameter("code"));
     let client_id = &app.registration.client_id;
     let code = code
         .ok()
@@ -220,11 +216,7 @@ async fn finish(
         Err(OauthEndpointError::Oauth(error)) => return Ok(refused(error.description())),
         Err(OauthEndpointError::Failed(error)) => return Err(error),
     };
-    let salt = request.frontend.service.random_bytes();
-    let sealed = request
-        .sso
-        .secret
-        .seal(GRANT, salt, active.token.id.as_bytes());
+    let sealed = request.seal(GRANT, active.token.id.as_bytes());
     let cookie = set_cookie(COOKIE, &sealed);
     let headers = [
         (header::LOCATION, login.address),

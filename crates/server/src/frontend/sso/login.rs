@@ -51,7 +51,7 @@ pub(super) async fn visitor(
     let Some((token, text)) = visit::session(&request.headers) else {
         return Ok(None);
     };
-    let service = &request.frontend.service;
+    let service = request.service();
     let visitor = service.visitor(&request.caller, token).await?;
     Ok(visitor.map(|(caller, user)| LoggedInBrowserUser {
         user,
@@ -62,7 +62,7 @@ pub(super) async fn visitor(
 
 /// Returns the path of the login page for a person who opens an app.
 pub(super) fn path(request: &SsoHttpRequest, pending: &OauthRequestAwaitingLogin) -> String {
-    let sealed = pending.seal(&request.sso.secret, request.frontend.service.random_bytes());
+    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
     format!("/login?request={sealed}")
 }
 

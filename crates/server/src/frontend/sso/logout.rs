@@ -37,7 +37,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
     }
     let client_id = of_hint.or(named);
     let app = match client_id {
-        Some(client_id) => request.frontend.service.app(client_id)?,
+        Some(client_id) => request.service().app(client_id)?,
         None => None,
     };
     let next = app
@@ -47,7 +47,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
         // by GET.
         let parameters = String::from_utf8_lossy(&request.parameters);
-        return Ok(SsoBrowserResponse::next(format!(
+        return Ok(SsoBrowserResponse::Next(format!(
             "{LOGOUT_PATH}?{parameters}"
         )));
     }
@@ -63,7 +63,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
             app.as_ref(),
         )));
     }
-    let service = &request.frontend.service;
+    let service = request.service();
     service
         .end_session(&visitor.caller, visitor.user.session)
         .await?;

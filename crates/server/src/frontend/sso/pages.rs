@@ -46,10 +46,6 @@ pub(super) enum SsoBrowserResponse {
 }
 
 impl SsoBrowserResponse {
-    pub(super) fn next(address: String) -> Self {
-        Self::Next(address)
-    }
-
     /// Delivers an authorization response to the app, in reply to a browser's GET request.
     pub(super) fn response(response: OauthAuthorizationResponse) -> Self {
         match response {
@@ -175,12 +171,9 @@ pub(super) fn redirect(address: &str) -> Response {
 
 /// Creates the page for a request that the server could not execute.
 pub(super) fn failed(error: &ServiceError, frontend: &Arc<SharedFrontendServices>) -> Response {
-    let page = WebConsolePage::new("This did not work").error(status(error), problem::text(error));
+    let page = WebConsolePage::new("This did not work")
+        .error(problem::status(error), problem::text(error));
     shown(page, frontend, "")
-}
-
-pub(super) fn status(error: &ServiceError) -> StatusCode {
-    problem::status(error)
 }
 
 /// Returns the HTTP response with the organisation's logo. Its content type follows from the file's first bytes.
