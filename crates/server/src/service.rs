@@ -38,10 +38,11 @@ use std::sync::{Arc, atomic::AtomicUsize};
 use parking_lot::Mutex;
 use quorid_directory::{
     AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, ClientAddress,
-    Command, CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _, LOGIN_NAME,
-    ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation,
-    OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug, Principal, Rejection, RequestId,
-    RequestIdRevisionOrTime, Revision, StoredPasswordHash, is_planted,
+    Command, CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
+    DirectoryStateReader as _, LOGIN_NAME, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary,
+    ObjectSelector, Operation, OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug,
+    Principal, Rejection, RequestId, RequestIdRevisionOrTime, Revision, StoredPasswordHash,
+    is_planted,
 };
 
 use self::{

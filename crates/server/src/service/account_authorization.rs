@@ -30,9 +30,9 @@
 //! other attempts.
 
 use quorid_directory::{
-    AttributeValuesEdit, AuthorizationAction, ClearTextPassword, DirectoryObject, ObjectChangeKind,
-    ObjectOrDirectoryChangeSummary, ObjectSelector, Operation, Principal, Rejection, RequestId,
-    Revision, StoredPasswordHash, roles_of,
+    AttributeValuesEdit, AuthorizationAction, ClearTextPassword, DirectoryObject,
+    DirectoryStateReader as _, ObjectChangeKind, ObjectOrDirectoryChangeSummary, ObjectSelector,
+    Operation, Principal, Rejection, RequestId, Revision, StoredPasswordHash, roles_of,
 };
 
 use super::{

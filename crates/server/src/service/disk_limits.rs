@@ -4,8 +4,8 @@
 //! entries of the Raft log, whether its disk has space or not.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, Operation, PlantedBug, RequestId,
-    is_planted,
+    AttributeEditAction, AttributeValue, AttributeValuesEdit, DirectoryStateReader as _, Operation,
+    PlantedBug, RequestId, is_planted,
 };
 
 use super::{DirectoryService, RequestingClient, ServiceError};

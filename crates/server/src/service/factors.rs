@@ -8,9 +8,10 @@ mod login;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectorySetting, LoginMethod,
-    LoginRequirement, MAIL, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, Rejection,
-    RequestId, Role, Time, TokenId, TokenPurpose, roles_of,
+    AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectorySetting,
+    DirectoryStateReader as _, LoginMethod, LoginRequirement, MAIL, ObjectId, ObjectKind,
+    ObjectSelector, Operation, Principal, Rejection, RequestId, Role, Time, TokenId, TokenPurpose,
+    roles_of,
 };
 use quorid_factors::PasskeyError;
 use quorid_storage::Fault;

@@ -17,8 +17,8 @@ use std::{
 use hmac::{Hmac, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, DirectoryObjectReader as _, LoginName, ObjectId,
-    ObjectSelector, Principal, Revision,
+    ClearTextPassword, ClientAddress, DirectoryObjectReader as _, DirectoryStateReader as _,
+    LoginName, ObjectId, ObjectSelector, Principal, Revision,
 };
 use sha2::Sha256;
 use tokio::time::Instant;

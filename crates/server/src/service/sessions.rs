@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use quorid_directory::{
     AccountToken, AttributeEditAction, AttributeNumber, AttributeValuesEdit,
     AttributeWriteAccessLevel, AuthorizationAction, DirectoryObject, DirectoryObjectReader as _,
-    DirectorySetting, LOGIN_NAME, LoginMethod, LoginRequirement, PasswordChangeToAuthorize,
-    PresentedToken, Principal, Rejection, Role, Time, TokenId, TokenPurpose, TokenSelector,
-    authorize, roles_of,
+    DirectorySetting, DirectoryStateReader as _, LOGIN_NAME, LoginMethod, LoginRequirement,
+    PasswordChangeToAuthorize, PresentedToken, Principal, Rejection, Role, Time, TokenId,
+    TokenPurpose, TokenSelector, authorize, roles_of,
 };
 
 use super::{DirectoryService, LoginCredentials, RequestingClient, ServiceError};

@@ -14,12 +14,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorid_directory::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice, ClientAddress,
-    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _, ID_TOKEN_LIFETIME,
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, LoginName, LoginPageAppearance,
-    LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, Operation,
-    PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId, Revision,
-    SIGNING_ALGORITHM, SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret, TokenSelector, is_app, is_grant_valid, may_open_app, token_lifetime_ms,
+    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _,
+    DirectoryStateReader as _, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+    LoginName, LoginPageAppearance, LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId,
+    ObjectSelector, Operation, PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection,
+    RequestId, Revision, SIGNING_ALGORITHM, SsoConfiguration, Time, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecret, TokenSelector, is_app, is_grant_valid, may_open_app,
+    token_lifetime_ms,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{

@@ -1,9 +1,10 @@
 //! Access tokens for programs, and client secrets: creating, listing and revoking them.
 
 use quorid_directory::{
-    AccountToken, AuthorizationAction, DirectoryObjectReader as _, LOGIN_NAME, NewTokenSpec,
-    ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation, Principal, Rejection,
-    RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
+    AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectoryStateReader as _,
+    LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector,
+    Operation, Principal, Rejection, RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecret, TokenSelector,
 };
 use quorid_storage::Fault;
 use tracing::info;

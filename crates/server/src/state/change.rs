@@ -82,26 +82,20 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         ));
     }
     let mut lacking = None;
-    view.scan(&object::TABLE, None, |_, object| {
-        let object = object::decode(object)?;
-        if object.version > floor {
-            let record = find(view, object.version)?.and_then(HistoryRecord::into_object);
-            if !record.is_some_and(|record| record.changed(&object.id)) {
-                lacking = Some(object.id);
-            }
-        }
-        Ok(lacking.is_none())
-    })?;
-    tombstone::scan(view, None, |tombstone, _| {
-        if tombstone.revision > floor {
-            let id = tombstone.object.id;
-            let record = find(view, tombstone.revision)?.and_then(HistoryRecord::into_object);
+    let mut has_record = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
+        if revision > floor {
+            let record = find(view, revision)?.and_then(HistoryRecord::into_object);
             if !record.is_some_and(|record| record.changed(&id)) {
                 lacking = Some(id);
             }
         }
         Ok(lacking.is_none())
+    };
+    view.scan(&object::TABLE, None, |_, object| {
+        let object = object::decode(object)?;
+        has_record(object.id, object.version)
     })?;
+    tombstone::scan(view, None, |it, _| has_record(it.object.id, it.revision))?;
     match lacking {
         Some(id) => inconsistent(format!("the last change of {id} is missing")),
         None => Ok(()),

@@ -3,22 +3,22 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    AccountToken, AttributeNumber, BackChannelLogoutNotice, CertificateHolderName, CommandOutcome,
+    AccountToken, AttributeNumber, BackChannelLogoutNotice, CertificateHolderName,
     DirectoryHistoryReader as _, DirectoryObject, DirectoryObjectReader as _, FeatureLevel,
     GROUP_NAME, GroupMembership, HistoryRecord, LoginNameReservation, ObjectChangeRecord,
-    ObjectChangeSummary, ObjectId, ObjectKind, ObjectSelector, Rejection, RequestId, Revision,
-    Schema, SsoConfiguration, StoredPasswordHash, Time, TokenId, Tombstone, UniqueValueKey,
-    all_groups_of, last_record_of_deleted, object_in_first_answer,
+    ObjectChangeSummary, ObjectId, ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time,
+    TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
+    object_in_first_answer,
 };
 use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
 
 use super::{
     change, expirations, member,
     object::{self, SearchPageLimits},
-    outcome, revocation,
+    revocation,
     search_source::SearchCandidateSource,
     single_values::{self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, SERVER_ID_MAX},
-    sso, token, tombstone, unique, verifier,
+    sso, token, tombstone, unique,
 };
 use crate::hex;
 
@@ -66,16 +66,6 @@ impl DirectoryReadView {
         Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
     }
 
-    /// The stored password hash of an account.
-    pub fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
-        verifier::find(&*self.rows, id)
-    }
-
-    /// The API tokens of an account, in the order of their ids.
-    pub fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
-        token::of_account(&*self.rows, account)
-    }
-
     /// One page of the API tokens for which `is_wanted` returns true, in the order of account and id, after the
     /// position `after`. The page has at most `limit` tokens, and at most `looked_at` tokens are read for the page.
     /// Also returns the position after which the next page begins, if there may be more tokens.
@@ -97,11 +87,6 @@ impl DirectoryReadView {
             Ok(!more)
         })?;
         Ok((found, last.filter(|_| more)))
-    }
-
-    /// The outcome of an executed command, if it is still stored under this request id.
-    pub fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
-        outcome::find(&*self.rows, request)
     }
 
     /// Returns an account or group as it was right after a change, for the response to a retried
@@ -362,11 +347,6 @@ impl DirectoryReadView {
     /// revoked.
     pub fn revoked(&self) -> Result<BTreeMap<CertificateHolderName, Time>, Fault> {
         revocation::all(&*self.rows)
-    }
-
-    /// The configuration of single sign-on; `None` if it was never set up.
-    pub fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
-        sso::configuration(&*self.rows)
     }
 
     /// Up to `limit` pending back-channel logout notices, which tell apps that a session has ended.

@@ -12,7 +12,9 @@ use quorid_storage::{
 use super::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
     field::object_id,
-    proto, table, token,
+    proto,
+    scan::first_rows,
+    table, token,
 };
 
 /// Configuration of single sign-on. It has one row at most. Key: `configuration`. Value: `SsoConfiguration`.
@@ -87,12 +89,7 @@ pub(super) fn notices(
     rows: &impl StateTableReader,
     limit: usize,
 ) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
-    let mut found = Vec::new();
-    rows.scan(&NOTICES, None, |key, value| {
-        found.push(notice(key, value)?);
-        Ok(found.len() < limit)
-    })?;
-    Ok(found)
+    first_rows(rows, &NOTICES, None, limit, notice)
 }
 
 fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {

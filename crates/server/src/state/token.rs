@@ -12,7 +12,9 @@ use quorid_storage::{
 use super::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
     field::{inconsistent, invalid_row, missing, object_id},
-    object, proto, table,
+    object, proto,
+    scan::rows_with_prefix,
+    table,
 };
 
 /// API tokens. Key: token id (8 bytes). Value: `Token`.
@@ -72,18 +74,15 @@ pub(super) fn of_account(
     rows: &impl StateTableReader,
     account: &ObjectId,
 ) -> Result<Vec<AccountToken>, Fault> {
-    let mut ids = Vec::new();
-    rows.scan(&OF_ACCOUNT, Some(account.as_bytes()), |key, _| {
-        let (of, id) = account_and_id(key)?;
-        if of == *account {
-            ids.push(id);
-        }
-        Ok(of == *account)
-    })?;
-    let found = ids
-        .iter()
-        .map(|id| find(rows, id)?.ok_or_else(|| missing("token")));
-    found.collect()
+    rows_with_prefix(rows, &OF_ACCOUNT, account.as_bytes(), |key, _| {
+        listed(rows, key)
+    })
+}
+
+/// The token that a row of `tokens_of` lists.
+fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+    let (_, id) = account_and_id(key)?;
+    find(rows, &id)?.ok_or_else(|| missing("token"))
 }
 
 /// Calls `row` for each API token after the position `after`, in the order of account id and token id, until `row`
@@ -95,8 +94,7 @@ pub(super) fn scan(
 ) -> Result<(), Fault> {
     let after = after.map(|(account, id)| key(&account, &id));
     rows.scan(&OF_ACCOUNT, after.as_deref(), |key, _| {
-        let (_, id) = account_and_id(key)?;
-        row(find(rows, &id)?.ok_or_else(|| missing("token"))?)
+        row(listed(rows, key)?)
     })
 }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorid_directory::DirectoryObjectReader as _;
+use quorid_directory::{DirectoryObjectReader as _, DirectoryStateReader as _};
 use quorid_storage::{
     DataDirectory, DataDirectoryError, RaftLogEntryPayload, RaftLogStorageOptions,
     ServerStorageBackend as _, StateStoreOptions,

@@ -1,9 +1,9 @@
 //! Adding second factors to the account of the person who is logged in.
 
 use quorid_directory::{
-    NewSecondFactor, ObjectOrDirectoryChangeSummary, Operation, REAL_NAME, SecondFactorCredential,
-    SecondFactorKind, TokenId, TokenLabel, TokenSecretDigest, check_factor_change,
-    has_second_factor,
+    DirectoryStateReader as _, NewSecondFactor, ObjectOrDirectoryChangeSummary, Operation,
+    REAL_NAME, SecondFactorCredential, SecondFactorKind, TokenId, TokenLabel, TokenSecretDigest,
+    check_factor_change, has_second_factor,
 };
 use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
 use zeroize::Zeroizing;

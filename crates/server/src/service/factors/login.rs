@@ -1,10 +1,11 @@
 //! Logins in a browser: by password, by password and second factor, or by a passkey alone.
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, DirectoryObjectReader as _, DirectorySetting, FeatureLevel,
-    LoginRequirement, NewTokenSpec, ObjectId, ObjectSelector, Operation, PresentedToken, Principal,
-    Rejection, SecondFactorKind, SecondFactorLogin, SecondFactorProof, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, has_second_factor,
+    AccountToken, DirectoryObject, DirectoryObjectReader as _, DirectorySetting,
+    DirectoryStateReader as _, FeatureLevel, LoginRequirement, NewTokenSpec, ObjectId,
+    ObjectSelector, Operation, PresentedToken, Principal, Rejection, SecondFactorKind,
+    SecondFactorLogin, SecondFactorProof, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    has_second_factor,
 };
 use quorid_factors::{PasskeyAssertion, PasskeyChallenge, RecoveryCode, TotpSeed, is_totp_code};
 use subtle::ConstantTimeEq as _;

@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    FeatureLevel, LoginPageAppearance, Operation, Revision, SigningKeyRotationStep,
-    SsoConfiguration, SsoSigningKey,
+    DirectoryStateReader as _, FeatureLevel, LoginPageAppearance, Operation, Revision,
+    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
 };
 use quorid_oidc::{ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, generate_key};
 use quorid_storage::{Fault, IntoStorageFault as _};
