@@ -254,14 +254,11 @@ pub(super) fn refused(action: AuthorizationAction<'_>, what: &str) -> AuditLine 
         AuthorizationAction::RevokeTokens(account) => ("revoke_tokens", about(account)),
         AuthorizationAction::ChangeFactors(account) => ("reset_factors", about(account)),
         AuthorizationAction::ReadHistory(id) => {
-            let id = id.map_or_else(String::new, |id| id.to_string());
-            (
-                "read_changes",
-                AuditLine {
-                    id,
-                    ..AuditLine::default()
-                },
-            )
+            let line = AuditLine {
+                id: id.map_or_else(String::new, |id| id.to_string()),
+                ..AuditLine::default()
+            };
+            ("read_changes", line)
         }
         AuthorizationAction::Operate => ("operate", AuditLine::default()),
     };
@@ -291,6 +288,11 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
     let named = |display_name: &str| AuditLine {
         display_name: display_name.to_owned(),
         ..AuditLine::default()
+    };
+    let adding = |added, line| AuditLine { added, ..line };
+    let removing = |name: String, line| AuditLine {
+        removed: vec![name],
+        ..line
     };
     let (action, line) = match operation {
         Operation::Create {
@@ -343,37 +345,25 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::Revert { revision } => ("revert", named(&format!("revision {revision}"))),
         Operation::Configure(changes) => {
             let settings = changes.iter().map(|change| change.setting().to_string());
-            let attributes = settings.collect();
-            (
-                "change_settings",
-                AuditLine {
-                    attributes,
-                    ..AuditLine::default()
-                },
-            )
+            let line = AuditLine {
+                attributes: settings.collect(),
+                ..AuditLine::default()
+            };
+            ("change_settings", line)
         }
         Operation::DefineAttribute { definition } => ("add_attribute", named(definition.name())),
         Operation::Revoke(revocation) => ("revoke", named(&revocation.holder.to_string())),
         Operation::CreateToken { account, token } => {
-            let mut line = selector_line(account);
-            line.added = vec![format!("token {}", token.id)];
+            let line = adding(vec![format!("token {}", token.id)], selector_line(account));
             (created_token(token.purpose), line)
         }
-        Operation::RevokeTokens { tokens } => match tokens {
-            TokenSelector::Id(id) => {
-                let removed = vec![format!("token {id}")];
-                let line = AuditLine {
-                    removed,
-                    ..AuditLine::default()
-                };
-                ("revoke_tokens", line)
-            }
-            TokenSelector::AllOfAccount(account) => {
-                let mut line = selector_line(account);
-                line.removed = vec!["all tokens".to_owned()];
-                ("revoke_tokens", line)
-            }
-        },
+        Operation::RevokeTokens { tokens } => {
+            let line = match tokens {
+                TokenSelector::Id(id) => removing(format!("token {id}"), AuditLine::default()),
+                TokenSelector::AllOfAccount(of) => removing("all tokens".into(), selector_line(of)),
+            };
+            ("revoke_tokens", line)
+        }
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
@@ -394,26 +384,15 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let added = factors
                 .iter()
                 .map(|it| format!("{} {}", it.kind.as_str(), it.id));
-            let added = named_first(added);
-            (
-                "add_factors",
-                AuditLine {
-                    added,
-                    ..AuditLine::default()
-                },
-            )
+            let line = adding(named_first(added), AuditLine::default());
+            ("add_factors", line)
         }
-        Operation::RemoveFactors {
-            account,
-            factor: None,
-        } => ("reset_factors", selector_line(account)),
-        Operation::RemoveFactors {
-            account,
-            factor: Some(factor),
-        } => {
-            let mut line = selector_line(account);
-            line.removed = vec![format!("factor {factor}")];
-            ("remove_factor", line)
+        Operation::RemoveFactors { account, factor } => {
+            let line = selector_line(account);
+            match factor {
+                None => ("reset_factors", line),
+                Some(id) => ("remove_factor", removing(format!("factor {id}"), line)),
+            }
         }
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
