@@ -103,17 +103,33 @@ pub struct DeletedObjectCreationAndChange {
 }
 
 impl ObjectChangeRecord {
+    /// Record of a change of an object, without names, values or other details.
+    fn bare(stamp: ChangeMetadata, done: ObjectChangeKind, object: &DirectoryObject) -> Self {
+        Self {
+            stamp,
+            done,
+            id: object.id,
+            kind: object.kind,
+            name: String::new(),
+            previous: None,
+            attributes: BTreeMap::new(),
+            password: PasswordChangeInHistory::Kept,
+            members: Vec::new(),
+            groups: Vec::new(),
+            tokens: Vec::new(),
+            origin: None,
+            reverts: None,
+        }
+    }
+
     /// Record of a change that turned the object `before` into `after`. `before` is `None` for a new object.
     pub(crate) fn between(before: Option<&DirectoryObject>, after: &DirectoryObject) -> Self {
         let password_before = before.and_then(|object| object.password_version);
+        let done = match before {
+            Some(_) => ObjectChangeKind::Changed,
+            None => ObjectChangeKind::Created,
+        };
         Self {
-            stamp: after.changed.clone(),
-            done: match before {
-                Some(_) => ObjectChangeKind::Changed,
-                None => ObjectChangeKind::Created,
-            },
-            id: after.id,
-            kind: after.kind,
             name: after.name().to_owned(),
             previous: before.map(|object| object.version),
             attributes: difference(before, Some(after)),
@@ -124,11 +140,7 @@ impl ObjectChangeRecord {
                 (Some(before), None) => PasswordChangeInHistory::Removed { before },
                 (_, _) => PasswordChangeInHistory::Kept,
             },
-            members: Vec::new(),
-            groups: Vec::new(),
-            tokens: Vec::new(),
-            origin: None,
-            reverts: None,
+            ..Self::bare(after.changed.clone(), done, after)
         }
     }
 
@@ -139,10 +151,6 @@ impl ObjectChangeRecord {
         groups: Vec<GroupWithChangedMembers>,
     ) -> Self {
         Self {
-            stamp,
-            done: ObjectChangeKind::Deleted,
-            id: object.id,
-            kind: object.kind,
             name: object.name().to_owned(),
             previous: Some(object.version),
             attributes: difference(Some(object), None),
@@ -150,34 +158,20 @@ impl ObjectChangeRecord {
                 Some(before) => PasswordChangeInHistory::Removed { before },
                 None => PasswordChangeInHistory::Kept,
             },
-            members: Vec::new(),
             groups,
-            tokens: Vec::new(),
             origin: Some(Box::new(DeletedObjectCreationAndChange {
                 created: object.created.clone(),
                 changed: object.changed.clone(),
             })),
-            reverts: None,
+            ..Self::bare(stamp, ObjectChangeKind::Deleted, object)
         }
     }
 
     /// Record of the purge of a deleted object. It contains no names or values.
     pub(crate) fn of_purge(stamp: ChangeMetadata, tombstone: &Tombstone) -> Self {
-        let object = &tombstone.object;
         Self {
-            stamp,
-            done: ObjectChangeKind::Purged,
-            id: object.id,
-            kind: object.kind,
-            name: String::new(),
             previous: Some(tombstone.revision),
-            attributes: BTreeMap::new(),
-            password: PasswordChangeInHistory::Kept,
-            members: Vec::new(),
-            groups: Vec::new(),
-            tokens: Vec::new(),
-            origin: None,
-            reverts: None,
+            ..Self::bare(stamp, ObjectChangeKind::Purged, &tombstone.object)
         }
     }
 

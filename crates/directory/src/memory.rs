@@ -122,12 +122,7 @@ impl InMemoryDirectoryState {
             StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
             StateChangeEvent::TombstoneRemoved { id } => {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
-                let (time, ends) = (tombstone.until, TombstoneOrReservation::Tombstone(*id));
-                assert!(
-                    self.due
-                        .remove(&TombstoneOrReservationExpiry { time, item: ends }),
-                    "it would have ended"
-                );
+                self.remove_expiry(tombstone.until, TombstoneOrReservation::Tombstone(*id));
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
                 let new = self.former.insert((*gone, *membership));
@@ -149,12 +144,7 @@ impl InMemoryDirectoryState {
             StateChangeEvent::ReservationEnded { reserved } => {
                 let until = self.reserved.remove(reserved);
                 let time = until.expect("a reservation to end");
-                let ends = TombstoneOrReservation::Reservation(reserved.clone());
-                assert!(
-                    self.due
-                        .remove(&TombstoneOrReservationExpiry { time, item: ends }),
-                    "it would have ended"
-                );
+                self.remove_expiry(time, TombstoneOrReservation::Reservation(reserved.clone()));
             }
             StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
             StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
@@ -209,6 +199,11 @@ impl InMemoryDirectoryState {
             }
             StateChangeEvent::ClockSet { now } => self.clock = *now,
         }
+    }
+
+    fn remove_expiry(&mut self, time: Time, item: TombstoneOrReservation) {
+        let expiry = TombstoneOrReservationExpiry { time, item };
+        assert!(self.due.remove(&expiry), "it would have ended");
     }
 
     fn bury(&mut self, tombstone: &Tombstone) {
