@@ -20,7 +20,7 @@ use quorid_lab::table::TextTable;
 
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, delete::deleted, errors::CommandFailure,
+    context::CliClientAndOutput, delete::deleted, errors::CommandResult,
     options::ClusterConnectionCliOptions, terminal::escape,
 };
 use add::AddAppArgs;
@@ -132,7 +132,7 @@ impl SsoAppSubcommand {
     }
 }
 
-async fn list(args: ListAppsArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn list(args: ListAppsArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let access = AllowedGroupsByApp::read(context, read).await?;
     let apps = context
@@ -166,7 +166,7 @@ fn or_dash(text: &str) -> &str {
     }
 }
 
-async fn show(args: ShowAppArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn show(args: ShowAppArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let account = find(&args.name, read, context).await?;
     let access = AllowedGroupsByApp::read(context, read).await?;
@@ -174,7 +174,7 @@ async fn show(args: ShowAppArgs, context: &CliClientAndOutput) -> Result<(), Com
     SsoAppCliOutput::new(account, &access).show(&secrets, context)
 }
 
-async fn remove(args: RemoveAppArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn remove(args: RemoveAppArgs, context: &CliClientAndOutput) -> CommandResult {
     let account = find(&args.name, Read::Linearizable, context).await?;
     let client = context.client(args.dry_run);
     let removal = DeleteAccount::of(record::account_name(&account));

@@ -21,7 +21,7 @@ use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     destination::{CliOutputDestination, not_written},
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ClusterConnectionCliOptions,
     record::time_of_ms,
     terminal::{CliOutputWriter, escape},
@@ -115,10 +115,7 @@ impl BackupDecryptionOptions {
     }
 }
 
-pub(crate) async fn run(
-    args: CreateBackupArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: CreateBackupArgs, context: &CliClientAndOutput) -> CommandResult {
     let file = args.file.filter(|file| file != Path::new("-"));
     let read = args.read.read(context)?;
     let failed = |error| not_written(file.as_deref(), error);
@@ -183,7 +180,7 @@ pub(crate) async fn run(
     ))
 }
 
-pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandResult {
     let (keys, path) = (args.keys.keys()?, args.file.display().to_string());
     let checked = if args.file == Path::new("-") {
         check(io::stdin().lock(), &keys)

@@ -18,7 +18,7 @@ use quorid_server::serve::allow_open_files;
 use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
     options::parse_duration,
 };
 
@@ -145,10 +145,7 @@ impl BenchArgs {
     }
 }
 
-pub(crate) async fn run(
-    args: BenchArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: BenchArgs, context: &CliClientAndOutput) -> CommandResult {
     allow_open_files();
     let connections = (0..args.connections())
         .map(|_| context.another_client())
@@ -167,7 +164,7 @@ async fn load(
     kind: LoadTestRequestKind,
     connections: &LoadTestConnections,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     if args.rounds.is_some() {
         return Err(CommandFailure::usage(
             "--rounds is for `member`, `groups`, `mail` and `title`, which compare two kinds of requests; \
@@ -207,7 +204,7 @@ async fn compare(
     pair: BenchmarkComparisonKind,
     connections: &LoadTestConnections,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     if args.seconds.is_some() {
         return Err(CommandFailure::usage(format!(
             "--seconds is not for `{}`, which makes as many requests of one kind as of the other; \

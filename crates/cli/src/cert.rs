@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{
     OfflineCommandArgs,
-    errors::CommandFailure,
+    errors::CommandResult,
     local,
     options::ClusterConnectionCliOptions,
     terminal::{CliOutputWriter, STRONG, escape},
@@ -145,7 +145,7 @@ impl From<SharedLeafCertificateArgs> for CertificateCreationOptions {
     }
 }
 
-fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> Result<(), CommandFailure> {
+fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {
     if out.is_json() {
         return out.json(&json!({
             "certificate": files.certificate,
@@ -156,7 +156,7 @@ fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> Result<(), Comm
     out.line(files.key.display().to_string())
 }
 
-fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> Result<(), CommandFailure> {
+fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {
     let now = (now_ms() / 1_000).cast_signed();
     for (index, facts) in certificates.iter().enumerate() {
         if out.is_json() {

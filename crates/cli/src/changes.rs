@@ -17,7 +17,7 @@ use super::{
     cluster::settings::span,
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     record::time,
     terminal::{STRONG, escape},
 };
@@ -71,19 +71,13 @@ pub(crate) struct RevertChangeArgs {
     revision: u64,
 }
 
-pub(crate) async fn revert(
-    args: RevertChangeArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn revert(args: RevertChangeArgs, context: &CliClientAndOutput) -> CommandResult {
     let made = context.client.revert_change(args.revision, None).await?;
     let json = DirectoryChangeJson::of(&made);
     context.out.result(&json, block(&made))
 }
 
-pub(crate) async fn changes(
-    args: ListChangesArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn changes(args: ListChangesArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     if args.follow {
         if read != Read::Linearizable {
@@ -107,7 +101,7 @@ pub(crate) async fn changes(
     }
 }
 
-async fn follow(since: Option<u64>, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn follow(since: Option<u64>, context: &CliClientAndOutput) -> CommandResult {
     let since = since.map_or(Since::Now, Since::Revision);
     let mut batches = pin!(context.client.watch_changes(since));
     while let Some(batch) = batches.next().await {
@@ -122,7 +116,7 @@ async fn follow(since: Option<u64>, context: &CliClientAndOutput) -> Result<(), 
 pub(crate) async fn history(
     args: ShowObjectHistoryArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let read = args.read.read(context)?;
     let mut left = args.limit.unwrap_or(usize::MAX);
     let mut of = parse_object_name(&args.of);
@@ -306,7 +300,7 @@ fn done(change: &Change) -> &'static str {
 }
 
 /// Prints a change of the directory on one line, as text or JSON.
-fn line(change: &Change, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+fn line(change: &Change, context: &CliClientAndOutput) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&DirectoryChangeJson::of(change));
     }

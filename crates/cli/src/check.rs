@@ -7,7 +7,7 @@ use quorid_server::check::{DataDirectoryCheckReport, RaftLogPosition, check};
 use serde_json::{Value, json};
 
 use super::{
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
     terminal::{CliOutputWriter, escape},
 };
 
@@ -26,10 +26,7 @@ pub(crate) struct CheckDataDirectoryArgs {
     directory: PathBuf,
 }
 
-pub(crate) fn run(
-    args: &CheckDataDirectoryArgs,
-    out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &CheckDataDirectoryArgs, out: CliOutputWriter) -> CommandResult {
     let report = check(&args.directory)
         .map_err(|error| CommandFailure::usage(error.to_string()).hint(error.hint()))?;
     out.result(&to_json(&report), to_text(&report))?;

@@ -6,7 +6,7 @@ use quorid_api::AccountName;
 use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::CommandResult,
     modify::read_current_password,
     password::{PasswordInputCliOptions, PasswordInputSource},
     record::AccountCliOutput,
@@ -28,10 +28,7 @@ pub(crate) struct CheckPasswordArgs {
     read: ReadConsistencyCliOptions,
 }
 
-pub(crate) async fn run(
-    args: CheckPasswordArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: CheckPasswordArgs, context: &CliClientAndOutput) -> CommandResult {
     let source = args.password.source().unwrap_or(PasswordInputSource::Ask);
     let password = read_current_password(source, &args.login_name, context)?;
     let account = context

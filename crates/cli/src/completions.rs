@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use clap::{Args, Command, CommandFactory as _, ValueHint};
 use clap_complete::Shell;
 
-use super::{QuoridCommandLine, errors::CommandFailure, terminal::stdout_failed};
+use super::{QuoridCommandLine, errors::CommandResult, terminal::stdout_failed};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -22,7 +22,7 @@ pub(crate) struct ShellCompletionsArgs {
     shell: String,
 }
 
-pub(crate) fn run(args: &ShellCompletionsArgs) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &ShellCompletionsArgs) -> CommandResult {
     let shell = match args.shell.as_str() {
         "zsh" => Shell::Zsh,
         "fish" => Shell::Fish,

@@ -3,7 +3,10 @@
 use clap::{Args, ValueEnum};
 use quorid_api::Read;
 
-use super::{context::CliClientAndOutput, errors::CommandFailure};
+use super::{
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+};
 
 /// Consistency options of every command that only reads the directory.
 #[derive(Args, Clone, Debug, Default)]
@@ -31,7 +34,7 @@ enum ReadConsistencyCliValue {
 impl ReadConsistencyCliOptions {
     /// Returns the consistency for the reads of a command. If they need a minimum revision, all later requests of the
     /// client need that revision too.
-    pub(crate) fn read(&self, context: &CliClientAndOutput) -> Result<Read, CommandFailure> {
+    pub(crate) fn read(&self, context: &CliClientAndOutput) -> CommandResult<Read> {
         let read = self.level(context.kept_revision())?;
         if let Read::AtLeast(revision) = read {
             context.client.raise_session_revision(revision);
@@ -39,7 +42,7 @@ impl ReadConsistencyCliOptions {
         Ok(read)
     }
 
-    fn level(&self, kept_revision: u64) -> Result<Read, CommandFailure> {
+    fn level(&self, kept_revision: u64) -> CommandResult<Read> {
         match (self.consistency, self.min_revision) {
             (None, None) | (Some(ReadConsistencyCliValue::Linearizable), None) => {
                 Ok(Read::Linearizable)

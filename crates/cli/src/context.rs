@@ -19,7 +19,7 @@ use serde_json::json;
 
 use super::{
     cluster_cache::{self, ClientClusterCacheFile},
-    errors::{CommandFailure, hints},
+    errors::{CommandFailure, CommandResult, hints},
     password,
     settings::{CliLoginPasswordSource, ResolvedCliClientSettings},
     terminal::CliOutputWriter,
@@ -47,7 +47,7 @@ struct RecordWithRevision<T> {
 impl CliClientAndOutput {
     /// Reads the certificate files, asks for a password if one is needed, and creates the client. Does not connect to
     /// the cluster yet.
-    pub(crate) fn open(settings: &ResolvedCliClientSettings) -> Result<Self, CommandFailure> {
+    pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
         if settings.servers.is_empty() {
             let why = "no server is given";
             let failure = missing(settings, why, "servers", "127.0.0.1:7400");
@@ -100,25 +100,20 @@ impl CliClientAndOutput {
     }
 
     /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the revision.
-    pub(crate) fn report(
-        &self,
-        action: &str,
-        name: &str,
-        text: String,
-    ) -> Result<(), CommandFailure> {
+    pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
         let json = json!({ action: name, "revision": self.client.session_revision() });
         self.out.result(&json, text)
     }
 
     /// Prints a record: `text`, or as JSON its fields followed by the revision.
-    pub(crate) fn show(&self, record: &impl Serialize, text: String) -> Result<(), CommandFailure> {
+    pub(crate) fn show(&self, record: &impl Serialize, text: String) -> CommandResult {
         let revision = self.client.session_revision();
         self.out
             .result(&RecordWithRevision { record, revision }, text)
     }
 
     /// Creates another client of the same cluster, with connections of its own.
-    pub(crate) fn another_client(&self) -> Result<Client, CommandFailure> {
+    pub(crate) fn another_client(&self) -> CommandResult<Client> {
         Ok(Client::new(self.config.clone())?)
     }
 
@@ -168,7 +163,7 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
     })
 }
 
-fn load_tls(settings: &ResolvedCliClientSettings) -> Result<ClientTls, CommandFailure> {
+fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
         return Err(missing(
             settings,

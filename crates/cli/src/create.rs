@@ -6,7 +6,7 @@ use quorid_api::NewAccount;
 use super::{
     assignment::{InitialAttributeCliOptions, looks_like_assignment},
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     operating_user,
     password::{self, PasswordInputCliOptions, PasswordPrompt},
     record::AccountCliOutput,
@@ -59,10 +59,7 @@ impl CreateAccountArgs {
     }
 }
 
-pub(crate) async fn run(
-    args: CreateAccountArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: CreateAccountArgs, context: &CliClientAndOutput) -> CommandResult {
     if let Some(given) = args
         .real_name
         .as_ref()

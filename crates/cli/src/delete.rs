@@ -5,7 +5,7 @@ use quorid_api::{AccountName, DeleteAccount};
 
 use super::{
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::CommandResult,
     modify::{needs_password, read_current_password},
     password::{PasswordInputCliOptions, PasswordInputSource},
     terminal::escape,
@@ -43,10 +43,7 @@ impl DeleteAccountArgs {
     }
 }
 
-pub(crate) async fn run(
-    args: DeleteAccountArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: DeleteAccountArgs, context: &CliClientAndOutput) -> CommandResult {
     let mut removal = DeleteAccount::of(AccountName::meant_by(&args.login_name));
     removal.etag = args.etag;
     removal.current_password = args
@@ -70,11 +67,7 @@ pub(crate) async fn run(
 }
 
 /// Prints that an account or a group was deleted, or would be deleted.
-pub(crate) fn deleted(
-    name: &str,
-    dry_run: bool,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) fn deleted(name: &str, dry_run: bool, context: &CliClientAndOutput) -> CommandResult {
     match dry_run {
         true => context.report(
             "would_delete",

@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::{
     changes::parse_object_name,
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     group::{self, GroupCliOutput},
     record::{AccountCliOutput, time},
     restore::RestoreTargetServerOptions,
@@ -77,7 +77,7 @@ pub(crate) struct ReleaseReservedLoginNameArgs {
 pub(crate) async fn restore(
     args: RestoreObjectOrBackupArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let restored = with_account_or_group(&args.of, &context.client, async |client, of| {
         client.restore(of, None).await
     })
@@ -98,10 +98,7 @@ pub(crate) async fn restore(
     }
 }
 
-pub(crate) async fn purge(
-    args: PurgeObjectArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn purge(args: PurgeObjectArgs, context: &CliClientAndOutput) -> CommandResult {
     if !args.yes {
         confirm(&args.of)?;
     }
@@ -113,7 +110,7 @@ pub(crate) async fn purge(
 }
 
 /// Asks the user to confirm that a deleted object is erased. Fails if the answer is no, or if there is no terminal.
-fn confirm(of: &str) -> Result<(), CommandFailure> {
+fn confirm(of: &str) -> CommandResult {
     let refused = || {
         CommandFailure::usage(
             "nothing was erased: this cannot be undone, so it needs a confirmation",
@@ -132,7 +129,7 @@ fn confirm(of: &str) -> Result<(), CommandFailure> {
 pub(crate) async fn free_name(
     args: ReleaseReservedLoginNameArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let name = &args.login_name;
     context.client.free_name(name, None).await?;
     context.report("freed", name, format!("freed {}", escape(name)))
@@ -158,16 +155,13 @@ async fn with_account_or_group<T>(
 }
 
 /// Prints the deleted accounts and groups that can be restored, one per line.
-pub(crate) async fn list(read: Read, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+pub(crate) async fn list(read: Read, context: &CliClientAndOutput) -> CommandResult {
     let objects = context.client.deleted(read).map_ok(DeletedObjectJson::from);
     context.out.list(objects, DeletedObjectJson::to_text).await
 }
 
 /// Prints the reserved login names, one per line.
-pub(crate) async fn list_reserved(
-    read: Read,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn list_reserved(read: Read, context: &CliClientAndOutput) -> CommandResult {
     let names = context.client.reserved_names(read);
     let names = names.map_ok(ReservedLoginNameJson::from);
     context

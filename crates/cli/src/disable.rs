@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    context::CliClientAndOutput, errors::CommandFailure, record::time_of_ms, terminal::escape,
+    context::CliClientAndOutput, errors::CommandResult, record::time_of_ms, terminal::escape,
 };
 use crate::record::now_ms;
 
@@ -69,7 +69,7 @@ fn longest_token_lifetime_ms(apps: &[AppLogoutStatusOutput]) -> u64 {
 pub(crate) async fn disable(
     args: DisableOrEnableAccountArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let name = AccountName::meant_by(&args.login_name);
     let apps = connected_apps(&name, context).await?;
     let account = set_disabled(name, "true", context).await?;
@@ -106,7 +106,7 @@ pub(crate) async fn disable(
 pub(crate) async fn enable(
     args: DisableOrEnableAccountArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let account = set_disabled(AccountName::meant_by(&args.login_name), "false", context).await?;
     let text = format!("{} can log in again", escape(&account.login_name));
     context.report("enabled", &account.login_name, text)
@@ -116,7 +116,7 @@ pub(crate) async fn set_disabled(
     name: AccountName,
     value: &str,
     context: &CliClientAndOutput,
-) -> Result<Account, CommandFailure> {
+) -> CommandResult<Account> {
     let mut change = UpdateAccount::of(name);
     change.edits = vec![AttributeEdit::replace("disabled", [value.to_owned()])];
     Ok(context.client.update_account(change).await?)
@@ -126,7 +126,7 @@ pub(crate) async fn set_disabled(
 async fn connected_apps(
     name: &AccountName,
     context: &CliClientAndOutput,
-) -> Result<Vec<AppLogoutStatusOutput>, CommandFailure> {
+) -> CommandResult<Vec<AppLogoutStatusOutput>> {
     let mut client_ids = BTreeSet::new();
     let mut grants = pin!(context.client.app_grants(Some(name), Read::Linearizable));
     while let Some(grant) = grants.next().await {

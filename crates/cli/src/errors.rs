@@ -38,6 +38,9 @@ pub(crate) enum CliExitCode {
     ClosedPipe = 141,
 }
 
+/// Result of a command, or of one of its steps.
+pub(crate) type CommandResult<T = ()> = Result<T, CommandFailure>;
+
 /// A failed command, as it is reported to people and to programs.
 #[derive(Debug)]
 pub(crate) struct CommandFailure {
@@ -234,7 +237,7 @@ pub(crate) trait IntoCommandFailure<T> {
         self,
         kind: impl FnOnce(String) -> CommandFailure,
         what: impl fmt::Display,
-    ) -> Result<T, CommandFailure>;
+    ) -> CommandResult<T>;
 }
 
 impl<T, E: fmt::Display> IntoCommandFailure<T> for Result<T, E> {
@@ -242,7 +245,7 @@ impl<T, E: fmt::Display> IntoCommandFailure<T> for Result<T, E> {
         self,
         kind: impl FnOnce(String) -> CommandFailure,
         what: impl fmt::Display,
-    ) -> Result<T, CommandFailure> {
+    ) -> CommandResult<T> {
         self.map_err(|error| kind(format!("{what}: {error}")))
     }
 }

@@ -14,7 +14,7 @@ use super::{
     ClusterClientCommandArgs, client,
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::CommandResult,
     options::ClusterConnectionCliOptions,
     record::{NameValueTextTable, time},
     terminal::escape,
@@ -97,7 +97,7 @@ impl FactorCliCommand {
     }
 }
 
-async fn list(args: ListFactorsArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn list(args: ListFactorsArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let account = AccountName::meant_by(&args.account);
     let listed = context.client.list_factors(&account, read).await?;
@@ -176,7 +176,7 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
     format!("{}\n\n{table}", rows.to_text())
 }
 
-async fn reset(args: ResetFactorsArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn reset(args: ResetFactorsArgs, context: &CliClientAndOutput) -> CommandResult {
     let (client, account) = (
         context.client(args.dry_run),
         AccountName::meant_by(&args.account),

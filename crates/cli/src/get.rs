@@ -7,8 +7,13 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use quorid_api::{Account, AccountKinds, Error, Read};
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, deleted,
-    errors::CommandFailure, group::GroupCliOutput, record::AccountCliOutput, terminal::escape,
+    consistency::ReadConsistencyCliOptions,
+    context::CliClientAndOutput,
+    deleted,
+    errors::{CommandFailure, CommandResult},
+    group::GroupCliOutput,
+    record::AccountCliOutput,
+    terminal::escape,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -63,10 +68,7 @@ enum ListedObjectKind {
     Reserved,
 }
 
-pub(crate) async fn run(
-    args: ListObjectsArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ListObjectsArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
     let kinds = match args.what {
@@ -104,7 +106,7 @@ async fn fields(
     context: &CliClientAndOutput,
     field: fn(Account) -> String,
     name: &str,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let fields = found.map_ok(|account| BTreeMap::from([(name, field(account))]));
     let text = |field: &BTreeMap<_, String>| escape(&field[name]).into_owned();
     context.out.list(fields, text).await
@@ -113,7 +115,7 @@ async fn fields(
 async fn records(
     found: impl Stream<Item = Result<Account, Error>>,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let out = context.out;
     let mut accounts = pin!(found);
     let mut first = true;
@@ -132,7 +134,7 @@ async fn records(
     out.flush()
 }
 
-async fn groups(read: Read, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn groups(read: Read, context: &CliClientAndOutput) -> CommandResult {
     let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
     let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
     context.out.list(groups, name).await

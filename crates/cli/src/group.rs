@@ -19,7 +19,7 @@ use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     delete::deleted,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     export::ExportFileCliOptions,
     factor::{LoginRequirementScope, LoginRequirementWarnings},
     import::{ImportGroupsArgs, import_groups},
@@ -197,13 +197,13 @@ impl GroupCliCommand {
     }
 }
 
-async fn rename(args: RenameGroupArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn rename(args: RenameGroupArgs, context: &CliClientAndOutput) -> CommandResult {
     let name = AttributeEdit::replace("group_name", [args.new_group_name]);
     let members = MemberChanges::default();
     update(args.old_group_name, vec![name], members, args.only, context).await
 }
 
-async fn modify(args: ModifyGroupArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn modify(args: ModifyGroupArgs, context: &CliClientAndOutput) -> CommandResult {
     let edits = args.attributes.edits();
     let members = MemberChanges {
         add: args.add_members,
@@ -234,7 +234,7 @@ fn member_name(text: &str) -> Result<MemberName, Infallible> {
     })
 }
 
-async fn create(args: CreateGroupArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn create(args: CreateGroupArgs, context: &CliClientAndOutput) -> CommandResult {
     let new = NewGroup {
         group_name: args.group_name,
         assign_posix_number: args.attributes.posix,
@@ -265,7 +265,7 @@ async fn update(
     members: MemberChanges,
     only: GroupEtagAndDryRunOptions,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let change = UpdateGroup {
         group: GroupName::Name(group_name),
         etag: only.etag,
@@ -285,7 +285,7 @@ async fn change(
     add: Vec<MemberName>,
     remove: Vec<MemberName>,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let change = ChangeMembers {
         group: GroupName::meant_by(&args.group_name),
         etag: args.only.etag,
@@ -297,7 +297,7 @@ async fn change(
     shown(client.change_members(change).await?, context)
 }
 
-async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> CommandResult {
     let removal = DeleteGroup {
         group: GroupName::Name(args.group_name.clone()),
         etag: args.only.etag,
@@ -310,7 +310,7 @@ async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> Result<(
 
 /// Shows a group and its members. The members are read after the group, page by page, so they may include changes that
 /// were made meanwhile.
-async fn show(args: ShowGroupArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn show(args: ShowGroupArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let name = GroupName::Name(args.group_name);
     let group = context.client.get_group(&name, read).await?;
@@ -319,7 +319,7 @@ async fn show(args: ShowGroupArgs, context: &CliClientAndOutput) -> Result<(), C
 }
 
 /// Shows a group after a change, without its members, because there may be many.
-pub(crate) fn shown(group: Group, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+pub(crate) fn shown(group: Group, context: &CliClientAndOutput) -> CommandResult {
     show_with(group, None, context)
 }
 
@@ -327,7 +327,7 @@ fn show_with(
     group: Group,
     members: Option<&[Member]>,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let record = &GroupCliOutput::from(group);
     let text = record.to_text(members);
     let members = members.map(|members| members.iter().map(GroupMemberJson::of).collect());

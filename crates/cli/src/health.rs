@@ -9,7 +9,7 @@ use quorid_server::config::{ServeArgs, ValidatedServerConfig};
 
 use self::probe::HealthCheckFailureReason;
 use super::{
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
     serve::refused,
     terminal::CliOutputWriter,
 };
@@ -40,7 +40,7 @@ pub(crate) async fn is_ready(config: &Path) -> bool {
     }
 }
 
-pub(crate) fn run(args: &HealthCheckArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &HealthCheckArgs, out: CliOutputWriter) -> CommandResult {
     let ServeArgs { check_config, .. } = args.args;
     if check_config {
         return Err(CommandFailure::usage(

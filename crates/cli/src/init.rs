@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 
 use crate::{
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     installation::{
         LocalServerInstallation, ServerInstallOptions, operator::OperatorConfigFolderOption,
     },
@@ -56,7 +56,7 @@ pub(crate) struct InitClusterArgs {
     operator: OperatorConfigFolderOption,
 }
 
-pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult {
     if let Some(base) = &args.ldap {
         LdapTreeLayout::below(base)
             .or_failure(CommandFailure::usage, "--ldap takes a distinguished name")?;

@@ -22,7 +22,7 @@ use quorid_server::{
 
 pub(crate) use self::start::InstalledServerLaunchMethod;
 use self::user::UnixUidAndGid;
-use crate::errors::{CommandFailure, IntoCommandFailure as _};
+use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const SYSTEM_DIR: &str = "/etc/quorid";
 const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
@@ -71,7 +71,7 @@ impl LocalServerInstallation {
         place: &ServerInstallOptions,
         name: &str,
         invitation: Option<&str>,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let absolute = |path: &Path| {
             std::path::absolute(path).or_failure(CommandFailure::usage, path.display())
         };
@@ -113,7 +113,7 @@ impl LocalServerInstallation {
 
     /// Marks the server's installation as complete: the server is a member of the cluster, or the user will start it
     /// later.
-    pub(crate) fn finish(&self) -> Result<(), CommandFailure> {
+    pub(crate) fn finish(&self) -> CommandResult {
         remove(&self.place.dir.join(JOINING))
     }
 
@@ -135,7 +135,7 @@ impl LocalServerInstallation {
         }
     }
 
-    fn make_dir(&self, dir: &Path, mode: u32) -> Result<(), CommandFailure> {
+    fn make_dir(&self, dir: &Path, mode: u32) -> CommandResult {
         let made = fs::create_dir_all(dir)
             .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(mode)));
         made.map_err(|error| {
@@ -150,7 +150,7 @@ impl LocalServerInstallation {
 
     /// Lets the server read a file that belongs to root, by giving the file to the group of the server's operating
     /// system user.
-    fn give_group(&self, path: &Path) -> Result<(), CommandFailure> {
+    fn give_group(&self, path: &Path) -> CommandResult {
         let Some(user) = &self.user else {
             return Ok(());
         };
@@ -199,7 +199,7 @@ impl LocalServerInstallation {
         certificate: &str,
         authorities: &str,
         config: &str,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         if self.runs && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
             let why = "the server that was started before runs with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
@@ -218,7 +218,7 @@ impl LocalServerInstallation {
     }
 
     /// Creates the server's data directory and makes the server's user the owner of the directory and its content.
-    fn prepare_data_dir(&self) -> Result<(), CommandFailure> {
+    fn prepare_data_dir(&self) -> CommandResult {
         self.make_dir(&self.place.data_dir, 0o700)?;
         match &self.user {
             Some(user) => give_all(&self.place.data_dir, user)
@@ -233,13 +233,13 @@ impl LocalServerInstallation {
     }
 
     /// Starts the server, unless it runs already. The server continues to run after this command has ended.
-    pub(crate) fn start(&self) -> Result<InstalledServerLaunchMethod, CommandFailure> {
+    pub(crate) fn start(&self) -> CommandResult<InstalledServerLaunchMethod> {
         start::start(self)
     }
 }
 
 impl ServerInstallOptions {
-    fn refuse_another(&self) -> Result<(), CommandFailure> {
+    fn refuse_another(&self) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
             let why = format!(
@@ -261,7 +261,7 @@ impl ServerInstallOptions {
     }
 
     /// Removes the private key of an earlier server, which other people may know, and then the server's configuration.
-    fn remove_old_server(&self, name: &str) -> Result<(), CommandFailure> {
+    fn remove_old_server(&self, name: &str) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if !config.exists() {
             return Ok(());
@@ -270,7 +270,7 @@ impl ServerInstallOptions {
         remove(&config)
     }
 
-    fn refuse_taken_ports(&self) -> Result<(), CommandFailure> {
+    fn refuse_taken_ports(&self) -> CommandResult {
         for (port, option) in [
             (self.client_port, "--client-port"),
             (self.peer_port, "--peer-port"),
@@ -286,7 +286,7 @@ impl ServerInstallOptions {
     }
 }
 
-fn remove(file: &Path) -> Result<(), CommandFailure> {
+fn remove(file: &Path) -> CommandResult {
     match fs::remove_file(file) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             let why = format!("cannot remove {}: {error}", file.display());

@@ -19,8 +19,12 @@ use serde_json::json;
 pub(crate) use self::inviter::host_of;
 use self::inviter::{InviterSession, refused};
 use crate::{
-    ClusterClientCommandArgs, cluster::members, context::CliClientAndOutput,
-    errors::CommandFailure, options::parse_duration, terminal::escape,
+    ClusterClientCommandArgs,
+    cluster::members,
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+    options::parse_duration,
+    terminal::escape,
 };
 
 pub(crate) const SERVER_EXAMPLES: &str = "\
@@ -90,7 +94,7 @@ enum AddOrReplaceServerMode {
 }
 
 impl AddOrReplaceServerMode {
-    fn of(args: &InviteServerArgs, view: &ClusterView) -> Result<Self, CommandFailure> {
+    fn of(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
         let is_there = |name: &str| view.servers.iter().any(|it| it.name == name);
         let name = &args.name;
         match &args.replace {
@@ -126,10 +130,7 @@ fn taken(name: &str) -> CommandFailure {
     ))
 }
 
-pub(crate) async fn server(
-    args: InviteServerArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn server(args: InviteServerArgs, context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
     let place = AddOrReplaceServerMode::of(&args, &view)?;
     // An unsuitable server name is refused before the invitation is printed.
@@ -179,7 +180,7 @@ pub(crate) async fn server(
 pub(crate) async fn operator(
     args: InviteOperatorArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     certs::check_applicant(&NewCertificateSubject::Operator(&args.name))?;
     let view = context.client.cluster().await?;
     let name = args.name.clone();

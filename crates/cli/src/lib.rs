@@ -71,7 +71,7 @@ use tracing_subscriber::prelude::*;
 
 use backup::{BackupCliCommand, OfflineBackupSubcommand};
 use context::CliClientAndOutput;
-use errors::{CliExitCode, CommandFailure, IntoCommandFailure as _};
+use errors::{CliExitCode, CommandFailure, CommandResult, IntoCommandFailure as _};
 use options::{CliOutputOptions, ClusterConnectionCliOptions};
 use settings::ResolvedCliClientSettings;
 use terminal::{CliOutputFormat, CliOutputWriter, ColorMode};
@@ -348,7 +348,7 @@ pub fn main() -> ExitCode {
 pub(crate) fn client<A: Args>(
     outer: ClusterConnectionCliOptions,
     command: ClusterClientCommandArgs<A>,
-    run: impl AsyncFnOnce(A, &CliClientAndOutput) -> Result<(), CommandFailure>,
+    run: impl AsyncFnOnce(A, &CliClientAndOutput) -> CommandResult,
 ) -> ExitCode {
     let ClusterClientCommandArgs { args, options } = command;
     let options = options.over(outer);
@@ -391,7 +391,7 @@ pub(crate) fn client<A: Args>(
 pub(crate) fn local(
     outer: &ClusterConnectionCliOptions,
     display: Option<CliOutputOptions>,
-    run: impl FnOnce(CliOutputWriter) -> Result<(), CommandFailure>,
+    run: impl FnOnce(CliOutputWriter) -> CommandResult,
 ) -> ExitCode {
     let environment = |name: &str| env::var_os(name);
     let options = ClusterConnectionCliOptions {

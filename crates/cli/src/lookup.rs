@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::AccountName;
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandFailure,
+    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
     record::AccountCliOutput,
 };
 
@@ -22,10 +22,7 @@ pub(crate) struct LookupAccountArgs {
     read: ReadConsistencyCliOptions,
 }
 
-pub(crate) async fn run(
-    args: LookupAccountArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: LookupAccountArgs, context: &CliClientAndOutput) -> CommandResult {
     show(AccountName::meant_by(&args.login_name), &args.read, context).await
 }
 
@@ -34,7 +31,7 @@ pub(crate) async fn show(
     name: AccountName,
     read: &ReadConsistencyCliOptions,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let account = context
         .client
         .get_account_with_groups(&name, read.read(context)?)

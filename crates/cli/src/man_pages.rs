@@ -10,7 +10,7 @@ use clap_mangen::{
 
 use super::{
     command,
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -25,7 +25,7 @@ pub(crate) struct GenerateManPagesArgs {
     dir: PathBuf,
 }
 
-pub(crate) fn run(args: &GenerateManPagesArgs) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &GenerateManPagesArgs) -> CommandResult {
     fs::create_dir_all(&args.dir).map_err(|error| {
         CommandFailure::write_failed(format!("{}: {error}", args.dir.display()), &error)
     })?;

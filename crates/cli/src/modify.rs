@@ -6,7 +6,7 @@ use quorid_api::{AccountName, Error, Password, PasswordChange, Reason, UpdateAcc
 use super::{
     assignment::AttributeChangeCliOptions,
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     factor::{LoginRequirementScope, LoginRequirementWarnings},
     password::{
         self, NewPasswordInputCliOptions, PasswordInputCliOptions, PasswordInputSource,
@@ -48,10 +48,7 @@ pub(crate) struct ModifyAccountArgs {
     dry_run: bool,
 }
 
-pub(crate) async fn run(
-    args: ModifyAccountArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -> CommandResult {
     if let Some(name) = args.new_login_name.as_ref().filter(|it| it.contains('=')) {
         let why = format!("`{name}` cannot be the new login name, because it contains `=`");
         return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
@@ -113,7 +110,7 @@ pub(crate) fn read_current_password(
     source: PasswordInputSource,
     login_name: &str,
     context: &CliClientAndOutput,
-) -> Result<Password, CommandFailure> {
+) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
         text: &format!("Password of {}: ", escape(login_name)),
         twice: false,
@@ -126,7 +123,7 @@ fn new(
     source: PasswordInputSource,
     login_name: &str,
     context: &CliClientAndOutput,
-) -> Result<Password, CommandFailure> {
+) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
         text: &format!("New password for {}: ", escape(login_name)),
         twice: true,

@@ -2,7 +2,7 @@
 
 use std::{env, fs, process::Command};
 
-use super::errors::CommandFailure;
+use super::errors::{CommandFailure, CommandResult};
 
 /// The operating system's user who runs `quorid`.
 #[derive(Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ struct OperatingSystemUser {
 /// Default real name for a new account: the full name of the operating system's user who runs
 /// `quorid`. If the client authenticates (`known`) and `login_name` is not that user's, the account
 /// is for somebody else, so its login name becomes the real name.
-pub(crate) fn real_name(login_name: &str, known: bool) -> Result<String, CommandFailure> {
+pub(crate) fn real_name(login_name: &str, known: bool) -> CommandResult<String> {
     let uid = rustix::process::getuid().as_raw();
     match operating_user(uid) {
         Some(user) if !known || user.login.eq_ignore_ascii_case(login_name) => Ok(user.full_name),

@@ -7,7 +7,7 @@ use quorid_api::{AccountName, NewPasswordLink};
 use serde_json::json;
 
 use super::{
-    context::CliClientAndOutput, errors::CommandFailure, record::time, terminal::escape,
+    context::CliClientAndOutput, errors::CommandResult, record::time, terminal::escape,
     token::lifetime,
 };
 
@@ -49,7 +49,7 @@ fn within_a_week(text: &str) -> Result<Duration, String> {
 pub(crate) async fn run(
     args: CreatePasswordResetLinkArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let lifetime = args.expires;
     let link = match args.account {
         Some(account) => {

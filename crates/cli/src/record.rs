@@ -13,7 +13,7 @@ pub(crate) use quorid_server::frontend::files::{
 use serde::Serialize;
 
 use super::{
-    errors::CommandFailure,
+    errors::CommandResult,
     terminal::{STRONG, escape},
 };
 use crate::context::CliClientAndOutput;
@@ -117,7 +117,7 @@ impl AccountCliOutput {
     }
 
     /// Prints the account as a block of text, or as one JSON object with the revision of the directory.
-    pub(crate) fn show(&self, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+    pub(crate) fn show(&self, context: &CliClientAndOutput) -> CommandResult {
         context.show(self, self.to_text())
     }
 

@@ -17,7 +17,7 @@ use quorid_server::{
 use serde_json::json;
 
 use super::{
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     record::time_of_ms,
     terminal::{CliOutputWriter, escape},
 };
@@ -52,7 +52,7 @@ pub(crate) struct RecoverClusterArgs {
     addresses: Vec<ServerNameAndAddresses>,
 }
 
-pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
     if !args.addresses.is_empty() {
         return tell_addresses(args, out);
     }
@@ -69,7 +69,7 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> Result<(),
     show(&recovered, args, out)
 }
 
-fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
     set_addresses(&args.directory, &args.addresses)
         .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
     if out.is_json() {
@@ -106,7 +106,7 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
 
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
 /// terminal.
-fn confirm() -> Result<(), CommandFailure> {
+fn confirm() -> CommandResult {
     let refused = || {
         CommandFailure::usage("nothing was changed: the lost servers cannot come back with their data after this, so it needs a confirmation")
             .hint("--yes does not ask")
@@ -130,7 +130,7 @@ fn show(
     recovered: &ClusterRecoverySummary,
     args: &RecoverClusterArgs,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let ClusterRecoverySummary {
         identity,
         last,

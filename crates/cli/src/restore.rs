@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{
     backup::BackupDecryptionOptions,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     terminal::{CliOutputWriter, escape},
 };
 
@@ -47,7 +47,7 @@ impl RestoreTargetServerOptions {
         self.server_config.is_some() || self.data_dir.is_some()
     }
 
-    fn server(&self) -> Result<(PathBuf, ServerNameAndAddresses), CommandFailure> {
+    fn server(&self) -> CommandResult<(PathBuf, ServerNameAndAddresses)> {
         if let Some(path) = &self.server_config {
             let args = ServeArgs {
                 config: Some(path.clone()),
@@ -80,7 +80,7 @@ pub(crate) fn run(
     file: &str,
     options: &RestoreTargetServerOptions,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let (keys, (directory, server)) = (options.keys.keys()?, options.server()?);
     let restored = restore(file.as_ref(), &keys, &directory, server)
         .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;

@@ -6,7 +6,7 @@ pub(super) use quorid_server::frontend::files::parse_uuid;
 use uuid::Uuid;
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandFailure,
+    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
     lookup,
 };
 
@@ -28,9 +28,6 @@ fn uuid(text: &str) -> Result<Uuid, String> {
     parse_uuid(text).map_err(|why| format!("{why}; a login name is for `quorid lookup`"))
 }
 
-pub(crate) async fn run(
-    args: LookupByUuidArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: LookupByUuidArgs, context: &CliClientAndOutput) -> CommandResult {
     lookup::show(AccountName::Id(args.id), &args.read, context).await
 }

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, errors::CommandFailure, options::ClusterConnectionCliOptions,
+    context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
     terminal::escape,
 };
 
@@ -90,7 +90,7 @@ impl SchemaCliCommand {
     }
 }
 
-async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> CommandResult {
     let kinds = args.of.iter().map(|of| match of {
         AttributeObjectKindOption::Accounts => "account".to_owned(),
         AttributeObjectKindOption::Groups => "group".to_owned(),
@@ -114,10 +114,7 @@ async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> Result<(),
     context.show(&SchemaAttributeJson::of(&added), text)
 }
 
-async fn list(
-    args: ListAttributesArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+async fn list(args: ListAttributesArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
     if context.out.is_json() {
@@ -195,9 +192,7 @@ impl<'a> SchemaAttributeJson<'a> {
 
 /// Requests the schema of the directory, which commands need to read and write files of accounts.
 /// The schema is leaked, so that references to its attributes are `'static`.
-pub(crate) async fn load_schema(
-    context: &CliClientAndOutput,
-) -> Result<&'static Schema, CommandFailure> {
+pub(crate) async fn load_schema(context: &CliClientAndOutput) -> CommandResult<&'static Schema> {
     let rows = context.client.list_attributes(Read::Linearizable).await?;
     let mut schema = Schema::default();
     for row in rows {

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use clap::Args;
 use quorid_server::config::{ServeArgs, ServerConfigError};
 
-use super::errors::{CommandFailure, hints};
+use super::errors::{CommandFailure, CommandResult, hints};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -32,7 +32,7 @@ pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailu
     }
 }
 
-pub(crate) fn run(command: ServeCommandArgs) -> Result<(), CommandFailure> {
+pub(crate) fn run(command: ServeCommandArgs) -> CommandResult {
     let check_config = command.args.check_config;
     let has_file = command.args.config.is_some();
     quorid_server::serve::run(command.args).map_err(|error| {

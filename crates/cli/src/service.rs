@@ -14,7 +14,7 @@ use super::{
     context::CliClientAndOutput,
     create::{self, CreateAccountArgs},
     delete::{self, DeleteAccountArgs},
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     get::{self, ListObjectsArgs},
     lookup,
     options::ClusterConnectionCliOptions,
@@ -138,7 +138,7 @@ async fn set_disabled(
     args: ServiceAccountNameArgs,
     value: &str,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     check_kind(&args, Read::Linearizable, context).await?;
     let account = disable::set_disabled(args.named(), value, context).await?;
     AccountCliOutput::from(account).show(context)
@@ -149,7 +149,7 @@ async fn check_kind(
     args: &ServiceAccountNameArgs,
     read: Read,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let account = context.client.get_account(&args.named(), read).await?;
     if account.kind == SERVICE {
         return Ok(());

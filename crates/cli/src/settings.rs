@@ -12,7 +12,7 @@ use quorid_api::{Endpoint, Password};
 use serde::Deserialize;
 
 use super::{
-    errors::{CommandFailure, IntoCommandFailure as _, hints},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
     options::{ClusterConnectionCliOptions, parse_duration},
     terminal::{CliOutputFormat, ColorMode},
 };
@@ -96,7 +96,7 @@ impl ResolvedCliClientSettings {
     pub(crate) fn resolve(
         options: ClusterConnectionCliOptions,
         environment: EnvironmentVariableLookup<'_>,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let env = EnvironmentVariables(environment);
         let (config, file) = read_config(options.config.clone(), &env)?;
         Self::over_file(options, &env, config, file)
@@ -107,7 +107,7 @@ impl ResolvedCliClientSettings {
         env: &EnvironmentVariables<'_>,
         config: Option<PathBuf>,
         file: ClientConfigFile,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let asks = CliAuthenticationPreference::of(&options, env, &file)?;
         let file_dir = config
             .as_deref()
@@ -193,7 +193,7 @@ impl CliAuthenticationPreference {
         options: &ClusterConnectionCliOptions,
         env: &EnvironmentVariables<'_>,
         file: &ClientConfigFile,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let first = |given: [bool; 3]| given.iter().position(|it| *it);
         let user = first([
             options.user.is_some(),
@@ -243,7 +243,7 @@ pub(crate) fn usual_dir(environment: EnvironmentVariableLookup<'_>) -> Option<Pa
 fn read_config(
     given: Option<PathBuf>,
     env: &EnvironmentVariables<'_>,
-) -> Result<(Option<PathBuf>, ClientConfigFile), CommandFailure> {
+) -> CommandResult<(Option<PathBuf>, ClientConfigFile)> {
     let given = given.or(env.path("QUORID_CONFIG"));
     let usual = || Some(usual_dir(env.0)?.join("client.toml"));
     let Some(path) = given.clone().or_else(usual) else {
@@ -265,7 +265,7 @@ fn read_config(
     Ok((Some(path), file))
 }
 
-pub(super) fn parse_config(path: &Path, text: &str) -> Result<ClientConfigFile, CommandFailure> {
+pub(super) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfigFile> {
     toml::from_str(text).map_err(|error| {
         CommandFailure::usage(format!(
             "the configuration file `{}` is not valid: {}",
@@ -280,7 +280,7 @@ fn servers(
     given: Vec<String>,
     of_file: Option<OneOrManyServerAddresses>,
     env: &EnvironmentVariables<'_>,
-) -> Result<Vec<String>, CommandFailure> {
+) -> CommandResult<Vec<String>> {
     let (servers, source) = if !given.is_empty() {
         (given, "--servers")
     } else if let Some(list) = env.text("QUORID_SERVERS")? {
@@ -309,7 +309,7 @@ fn servers(
     Ok(servers)
 }
 
-fn duration(text: &str, source: &str) -> Result<Duration, CommandFailure> {
+fn duration(text: &str, source: &str) -> CommandResult<Duration> {
     parse_duration(text).or_failure(CommandFailure::usage, source)
 }
 
@@ -323,7 +323,7 @@ impl EnvironmentVariables<'_> {
             .map(PathBuf::from)
     }
 
-    fn text(&self, name: &str) -> Result<Option<String>, CommandFailure> {
+    fn text(&self, name: &str) -> CommandResult<Option<String>> {
         (self.0)(name)
             .filter(|value| !value.is_empty())
             .map(OsString::into_string)
@@ -331,7 +331,7 @@ impl EnvironmentVariables<'_> {
             .map_err(|_| CommandFailure::usage(format!("{name} is not valid UTF-8")))
     }
 
-    fn switch(&self, name: &str) -> Result<Option<bool>, CommandFailure> {
+    fn switch(&self, name: &str) -> CommandResult<Option<bool>> {
         let Some(text) = self.text(name)? else {
             return Ok(None);
         };
@@ -341,7 +341,7 @@ impl EnvironmentVariables<'_> {
         })
     }
 
-    fn word<T: clap::ValueEnum>(&self, name: &str) -> Result<Option<T>, CommandFailure> {
+    fn word<T: clap::ValueEnum>(&self, name: &str) -> CommandResult<Option<T>> {
         let Some(text) = self.text(name)? else {
             return Ok(None);
         };

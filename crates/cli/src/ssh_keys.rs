@@ -6,7 +6,7 @@ use clap::Args;
 use quorid_api::{Account, AccountName};
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandFailure,
+    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -25,10 +25,7 @@ pub(crate) struct ShowSshKeysArgs {
     read: ReadConsistencyCliOptions,
 }
 
-pub(crate) async fn run(
-    args: ShowSshKeysArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ShowSshKeysArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let name = AccountName::meant_by(&args.login_name);
     let account = context.client.get_account(&name, read).await?;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{
     ClusterClientCommandArgs, client,
     context::CliClientAndOutput,
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ClusterConnectionCliOptions,
     record::{NameValueTextTable, time},
 };
@@ -107,7 +107,7 @@ impl SsoCliCommand {
 }
 
 impl LoginPageAppearanceOptions {
-    fn change(self) -> Result<ChangeSsoRequest, CommandFailure> {
+    fn change(self) -> CommandResult<ChangeSsoRequest> {
         let logo = match self.logo.as_deref() {
             None => None,
             Some("") => Some(Vec::new()),
@@ -125,10 +125,7 @@ impl LoginPageAppearanceOptions {
     }
 }
 
-async fn set(
-    args: SetLoginPageAppearanceArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+async fn set(args: SetLoginPageAppearanceArgs, context: &CliClientAndOutput) -> CommandResult {
     let change = args.appearance.change()?;
     if change == ChangeSsoRequest::default() {
         let failure = CommandFailure::usage("nothing to change is given");
@@ -137,10 +134,7 @@ async fn set(
     show(&context.client.change_sso(change).await?, context)
 }
 
-async fn rekey(
-    _: RenewSsoSigningKeysArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+async fn rekey(_: RenewSsoSigningKeysArgs, context: &CliClientAndOutput) -> CommandResult {
     let change = ChangeSsoRequest {
         renew_keys: true,
         ..ChangeSsoRequest::default()
@@ -148,7 +142,7 @@ async fn rekey(
     show(&context.client.change_sso(change).await?, context)
 }
 
-async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult {
     let change = ChangeSsoRequest {
         issuer: args.url,
         replace_issuer: args.replace,
@@ -165,7 +159,7 @@ async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> Result<(), Com
     Ok(())
 }
 
-fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&SsoConfigurationJson {
             issuer: &sso.issuer,

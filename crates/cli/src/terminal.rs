@@ -16,7 +16,7 @@ use quorid_lab::{
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::errors::CommandFailure;
+use crate::errors::{CommandFailure, CommandResult};
 
 pub(crate) use quorid_lab::terminal::{STRONG, escape, to_json};
 
@@ -79,21 +79,17 @@ impl CliOutputWriter {
     }
 
     /// Prints a line of text to standard output. Control characters in `text` must have been escaped before.
-    pub(crate) fn line(self, text: impl AsRef<str>) -> Result<(), CommandFailure> {
+    pub(crate) fn line(self, text: impl AsRef<str>) -> CommandResult {
         Ok(self.screen().line(text)?)
     }
 
     /// Prints a value as one line of JSON to standard output.
-    pub(crate) fn json(self, value: &impl Serialize) -> Result<(), CommandFailure> {
+    pub(crate) fn json(self, value: &impl Serialize) -> CommandResult {
         Ok(self.screen().write_json(value)?)
     }
 
     /// Prints a result in the chosen format: `json` as one line of JSON, or else `text`.
-    pub(crate) fn result(
-        self,
-        json: &impl Serialize,
-        text: impl AsRef<str>,
-    ) -> Result<(), CommandFailure> {
+    pub(crate) fn result(self, json: &impl Serialize, text: impl AsRef<str>) -> CommandResult {
         match self.format {
             CliOutputFormat::Json => self.json(json),
             CliOutputFormat::Text => self.line(text),
@@ -105,7 +101,7 @@ impl CliOutputWriter {
         self,
         items: impl Stream<Item = Result<T, Error>>,
         text: impl Fn(&T) -> String,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         let mut items = pin!(items);
         while let Some(item) = items.try_next().await? {
             match self.format {
@@ -117,7 +113,7 @@ impl CliOutputWriter {
     }
 
     /// Writes all buffered output to standard output.
-    pub(crate) fn flush(self) -> Result<(), CommandFailure> {
+    pub(crate) fn flush(self) -> CommandResult {
         io::stdout().flush().map_err(stdout_failed)
     }
 

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, errors::CommandFailure, options::ClusterConnectionCliOptions,
+    context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
     record::time, terminal::escape,
 };
 
@@ -105,7 +105,7 @@ impl AccessTokenSubcommand {
     }
 }
 
-async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> CommandResult {
     let scope = match args.scope {
         TokenScopeCliValue::Read => "read",
         TokenScopeCliValue::Write => "write",
@@ -129,7 +129,7 @@ async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> Result<(
     )
 }
 
-async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let account = args.account.as_deref().map(AccountName::meant_by);
     let mut tokens = pin!(context.client.tokens(account.as_ref(), read));
@@ -169,10 +169,7 @@ async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> Result<(), 
     }
 }
 
-async fn revoke(
-    args: RevokeTokensArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+async fn revoke(args: RevokeTokensArgs, context: &CliClientAndOutput) -> CommandResult {
     let named = match args.all {
         Some(account) => vec![TokenName::Of(AccountName::meant_by(&account))],
         None => args.ids.iter().map(|id| by_id(id)).collect(),

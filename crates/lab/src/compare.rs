@@ -19,7 +19,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 use self::{request::BenchmarkedRequest, test_data::ComparisonBenchmarkData};
 use crate::{
-    error::DemoOrLoadTestError,
+    error::{DemoOrLoadTestError, LabResult},
     load::{LoadTestConnections, LoadTestResult, micros},
 };
 
@@ -147,7 +147,7 @@ pub async fn run(
     options: &ComparisonBenchmarkOptions,
     connections: &LoadTestConnections,
     progress: impl Fn(String),
-) -> Result<ComparisonBenchmarkResult, DemoOrLoadTestError> {
+) -> LabResult<ComparisonBenchmarkResult> {
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
     let requester = BenchmarkedRequestSender {
@@ -194,10 +194,7 @@ struct BenchmarkedRequestSender<'c> {
 
 impl BenchmarkedRequestSender<'_> {
     /// Sends all requests, one at a time per client. Stops at the first error.
-    async fn all(
-        &self,
-        requests: Vec<BenchmarkedRequest>,
-    ) -> Result<LoadTestResult, DemoOrLoadTestError> {
+    async fn all(&self, requests: Vec<BenchmarkedRequest>) -> LabResult<LoadTestResult> {
         let began = Instant::now();
         let requests = Arc::new(requests);
         let next = Arc::new(AtomicUsize::new(0));
@@ -221,7 +218,7 @@ async fn work(
     client: Client,
     requests: Arc<Vec<BenchmarkedRequest>>,
     next: Arc<AtomicUsize>,
-) -> Result<LoadTestResult, DemoOrLoadTestError> {
+) -> LabResult<LoadTestResult> {
     let mut side = LoadTestResult::new()?;
     while let Some(request) = requests.get(next.fetch_add(1, Ordering::Relaxed)) {
         let start = Instant::now();

@@ -18,7 +18,7 @@ use clap::Args;
 use quorid_server::access::AnonymousAccessMode;
 
 use super::{
-    error::{DemoOrLoadTestError, IoErrorContextExt as _},
+    error::{IoErrorContextExt as _, LabResult},
     terminal::TextOrJsonPrinter,
     testbed::{Testbed, TestbedBuilder},
 };
@@ -82,7 +82,7 @@ pub struct DemoCommandArgs {
 }
 
 /// Runs `quorid demo` until it is complete or interrupted.
-pub fn run(args: DemoCommandArgs, out: TextOrJsonPrinter) -> Result<(), DemoOrLoadTestError> {
+pub fn run(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult {
     let runtime = tokio::runtime::Runtime::new().or_fail("cannot start")?;
     let result = runtime.block_on(demonstrate(args, out));
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
@@ -90,10 +90,7 @@ pub fn run(args: DemoCommandArgs, out: TextOrJsonPrinter) -> Result<(), DemoOrLo
     result
 }
 
-async fn demonstrate(
-    args: DemoCommandArgs,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+async fn demonstrate(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult {
     let program = env::current_exe().or_fail("cannot find the path of this program")?;
     let mut builder = Testbed::builder(&program)
         .servers(usize::from(args.servers))

@@ -4,6 +4,9 @@ use std::{fmt, io, path::PathBuf, time::Duration};
 
 use crate::testbed::TestbedError;
 
+/// Result of a step of a demonstration or a load test.
+pub type LabResult<T = ()> = Result<T, DemoOrLoadTestError>;
+
 /// Error of a demonstration or a load test.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoOrLoadTestError {
@@ -90,11 +93,11 @@ impl DemoOrLoadTestError {
 pub(crate) trait IoErrorContextExt<T> {
     /// Returns the value, or an error with `what` as the description of the operation, such as
     /// `cannot write record.json`.
-    fn or_fail(self, what: impl fmt::Display) -> Result<T, DemoOrLoadTestError>;
+    fn or_fail(self, what: impl fmt::Display) -> LabResult<T>;
 }
 
 impl<T> IoErrorContextExt<T> for io::Result<T> {
-    fn or_fail(self, what: impl fmt::Display) -> Result<T, DemoOrLoadTestError> {
+    fn or_fail(self, what: impl fmt::Display) -> LabResult<T> {
         self.map_err(|error| DemoOrLoadTestError::Io {
             what: what.to_string(),
             error,

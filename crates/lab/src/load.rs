@@ -23,7 +23,7 @@ pub use self::{
     quorid::{LoadTestConnections, LoadTestLookupOptions, QuoridLoadTestClient},
     threads::LoadTestThreads,
 };
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// Largest latency that a load test can record, in microseconds: five minutes.
 const LATENCY_MAX_US: u64 = 300_000_000;
@@ -147,7 +147,7 @@ pub struct LoadTestResult {
 
 impl LoadTestResult {
     /// Returns measurements that contain no request yet.
-    pub fn new() -> Result<Self, DemoOrLoadTestError> {
+    pub fn new() -> LabResult<Self> {
         let latency = Histogram::new_with_max(LATENCY_MAX_US, 3)
             .map_err(|error| DemoOrLoadTestError::fault(format!("no histogram: {error}")))?;
         Ok(Self {
@@ -164,7 +164,7 @@ impl LoadTestResult {
         self.first_error.get_or_insert(*error);
     }
 
-    pub(crate) fn add(&mut self, other: Self) -> Result<(), DemoOrLoadTestError> {
+    pub(crate) fn add(&mut self, other: Self) -> LabResult {
         self.elapsed += other.elapsed;
         self.latency.add(&other.latency).map_err(|error| {
             DemoOrLoadTestError::fault(format!("histograms do not add up: {error}"))
@@ -200,7 +200,7 @@ impl LoadTestResult {
     }
 
     /// Fails with the first error if no request of the load test was successful.
-    pub fn into_result(self) -> Result<(), DemoOrLoadTestError> {
+    pub fn into_result(self) -> LabResult {
         match self.first_error {
             Some(error) if self.latency.is_empty() => Err(error),
             Some(_) | None => Ok(()),
@@ -216,7 +216,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         sessions: Vec<(S, Handle)>,
         threads: LoadTestThreads,
         known: Vec<String>,
-    ) -> Result<Self, DemoOrLoadTestError> {
+    ) -> LabResult<Self> {
         if known.is_empty() && options.kind == LoadTestRequestKind::Lookup {
             return Err(DemoOrLoadTestError::NoAccounts);
         }
@@ -242,10 +242,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
 
     /// Runs the load test. Requests that are in progress at its end are completed and counted. `progress` gets a status
     /// text four times per second.
-    pub async fn run(
-        self,
-        progress: impl Fn(String),
-    ) -> Result<LoadTestResult, DemoOrLoadTestError> {
+    pub async fn run(self, progress: impl Fn(String)) -> LabResult<LoadTestResult> {
         let began = Instant::now();
         let mut tasks = JoinSet::new();
         for (session, thread) in self.sessions {
@@ -280,7 +277,7 @@ async fn work(
     session: impl LoadTestClient,
     plan: Arc<LoadTestPlan>,
     began: Instant,
-) -> Result<LoadTestResult, DemoOrLoadTestError> {
+) -> LabResult<LoadTestResult> {
     let mut measured = LoadTestResult::new()?;
     // Login names of accounts that this client has created. Mixed lookups choose from them, too.
     let mut made: Vec<String> = Vec::new();

@@ -8,7 +8,7 @@ use std::{
 use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// Bold terminal text, for emphasis.
 pub const STRONG: Style = Style::new().bold();
@@ -26,13 +26,13 @@ pub struct TextOrJsonPrinter {
 
 impl TextOrJsonPrinter {
     /// Writes a line of text to standard output. The caller must escape control characters in it.
-    pub fn line(self, text: impl AsRef<str>) -> Result<(), DemoOrLoadTestError> {
+    pub fn line(self, text: impl AsRef<str>) -> LabResult {
         let mut out = anstream::stdout().lock();
         writeln!(out, "{}", text.as_ref()).map_err(DemoOrLoadTestError::Output)
     }
 
     /// Writes a value as one line of JSON to standard output.
-    pub fn write_json(self, value: &impl Serialize) -> Result<(), DemoOrLoadTestError> {
+    pub fn write_json(self, value: &impl Serialize) -> LabResult {
         let mut out = io::stdout().lock();
         writeln!(out, "{}", to_json(value)?).map_err(DemoOrLoadTestError::Output)
     }
@@ -47,7 +47,7 @@ impl TextOrJsonPrinter {
 }
 
 /// Formats a value as one line of JSON that is safe to print on a terminal.
-pub fn to_json(value: &impl Serialize) -> Result<String, DemoOrLoadTestError> {
+pub fn to_json(value: &impl Serialize) -> LabResult<String> {
     let text = serde_json::to_string(value).map_err(|error| {
         DemoOrLoadTestError::fault(format!("cannot write the result as JSON: {error}"))
     })?;

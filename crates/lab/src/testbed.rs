@@ -7,7 +7,7 @@
 //!
 //! use quorid_lab::testbed::{Testbed, TestbedError};
 //!
-//! # async fn example() -> Result<(), TestbedError> {
+//! # async fn example() -> TestbedResult {
 //! let mut cluster = Testbed::builder("target/debug/quorid")
 //!     .servers(3)
 //!     .setting("access", "open")
@@ -54,7 +54,7 @@ use tokio::time::{Instant, sleep};
 pub use self::{
     builder::TestbedBuilder,
     clients::StateDigestsByServer,
-    error::TestbedError,
+    error::{TestbedError, TestbedResult},
     log_events::{ParsedServerLogLine, TestbedServerLogReader},
     stage::TestbedNetworkPartitionKind,
 };
@@ -130,17 +130,17 @@ impl Testbed {
 
     /// Creates a testbed from a stage file, which lists servers on other hosts or in containers.
     /// None of these servers may be running yet.
-    pub fn on_stage(file: &Path) -> Result<Self, TestbedError> {
+    pub fn on_stage(file: &Path) -> TestbedResult<Self> {
         Self::new(LocalOrRemoteTestbedServers::Stage(
             RemoteTestbedServers::open(file)?,
         ))
     }
 
-    fn on_this_machine(here: LocalTestbedServers) -> Result<Self, TestbedError> {
+    fn on_this_machine(here: LocalTestbedServers) -> TestbedResult<Self> {
         Self::new(LocalOrRemoteTestbedServers::Here(here))
     }
 
-    fn new(machines: LocalOrRemoteTestbedServers) -> Result<Self, TestbedError> {
+    fn new(machines: LocalOrRemoteTestbedServers) -> TestbedResult<Self> {
         let operator = clients::config(&machines, Some(machines.operator()))?;
         Ok(Self {
             operator: Client::new(operator)?,
@@ -273,7 +273,7 @@ impl Testbed {
     }
 
     /// Starts all servers that do not run, and waits until the cluster answers requests.
-    pub async fn start_all(&mut self) -> Result<(), TestbedError> {
+    pub async fn start_all(&mut self) -> TestbedResult {
         for _ in 1..START_TRIES {
             let first = match &self.machines {
                 LocalOrRemoteTestbedServers::Here(here) => here.holds_ports(),
@@ -287,7 +287,7 @@ impl Testbed {
         self.try_start_all().await
     }
 
-    async fn try_start_all(&mut self) -> Result<(), TestbedError> {
+    async fn try_start_all(&mut self) -> TestbedResult {
         for server in 0..self.len() {
             if !self.machines.is_running(server) {
                 self.start(server).await?;
@@ -297,7 +297,7 @@ impl Testbed {
         Ok(())
     }
 
-    fn give_other_ports(&mut self) -> Result<(), TestbedError> {
+    fn give_other_ports(&mut self) -> TestbedResult {
         if let LocalOrRemoteTestbedServers::Here(here) = &mut self.machines {
             here.give_other_ports()?;
         }
@@ -306,11 +306,7 @@ impl Testbed {
     }
 
     /// Sets the `quorid` program that a server on this machine runs from its next start on, such as another version.
-    pub fn set_program(
-        &mut self,
-        server: usize,
-        program: impl Into<PathBuf>,
-    ) -> Result<(), TestbedError> {
+    pub fn set_program(&mut self, server: usize, program: impl Into<PathBuf>) -> TestbedResult {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => {
                 here.set_program(server, program.into());
@@ -321,7 +317,7 @@ impl Testbed {
     }
 
     /// Starts a server process without waiting until the server is ready.
-    pub async fn start(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn start(&mut self, server: usize) -> TestbedResult {
         self.refuse_running(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.start(server),
@@ -330,7 +326,7 @@ impl Testbed {
     }
 
     /// Kills a server with SIGKILL and waits until its process has ended.
-    pub async fn kill9(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn kill9(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => {
@@ -342,7 +338,7 @@ impl Testbed {
     }
 
     /// Kills all running servers with SIGKILL at the same time and waits until their processes have ended.
-    pub async fn kill9_all(&mut self) -> Result<(), TestbedError> {
+    pub async fn kill9_all(&mut self) -> TestbedResult {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.kill9_all(),
             LocalOrRemoteTestbedServers::Stage(stage) => stage.kill9_all().await,
@@ -350,7 +346,7 @@ impl Testbed {
     }
 
     /// Stops a server with SIGTERM and waits until its process has ended.
-    pub async fn stop(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn stop(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => {
@@ -362,7 +358,7 @@ impl Testbed {
     }
 
     /// Stops all running servers with SIGTERM and waits until their processes have ended.
-    pub async fn stop_all(&mut self) -> Result<(), TestbedError> {
+    pub async fn stop_all(&mut self) -> TestbedResult {
         let running: Vec<_> = self.running().collect();
         if let LocalOrRemoteTestbedServers::Here(here) = &mut self.machines {
             for server in &running {
@@ -380,7 +376,7 @@ impl Testbed {
     }
 
     /// Suspends a server with SIGSTOP. The server keeps its connections but does not respond.
-    pub async fn pause(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn pause(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.signal(server, Signal::STOP),
@@ -389,7 +385,7 @@ impl Testbed {
     }
 
     /// Resumes a server that was suspended with SIGSTOP.
-    pub async fn resume(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn resume(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.signal(server, Signal::CONT),
@@ -398,7 +394,7 @@ impl Testbed {
     }
 
     /// Removes the content of a stopped server's data directory.
-    pub async fn wipe(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub async fn wipe(&mut self, server: usize) -> TestbedResult {
         self.refuse_running(server)?;
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.wipe(server),
@@ -407,27 +403,23 @@ impl Testbed {
     }
 
     /// Cuts a server off from the network. `cut` selects which traffic is dropped.
-    pub async fn cut(
-        &mut self,
-        server: usize,
-        cut: TestbedNetworkPartitionKind,
-    ) -> Result<(), TestbedError> {
+    pub async fn cut(&mut self, server: usize, cut: TestbedNetworkPartitionKind) -> TestbedResult {
         self.stage()?.cut(server, cut).await
     }
 
     /// Cuts the network connection between two servers, but no other connection.
-    pub async fn cut_link(&mut self, one: usize, other: usize) -> Result<(), TestbedError> {
+    pub async fn cut_link(&mut self, one: usize, other: usize) -> TestbedResult {
         self.stage()?.part(one, other).await
     }
 
     /// Restores all network connections that were cut.
-    pub async fn heal(&mut self) -> Result<(), TestbedError> {
+    pub async fn heal(&mut self) -> TestbedResult {
         self.stage()?.heal().await
     }
 
     /// Stops all servers, also those that this testbed has not started, removes their data, and restores all network
     /// connections.
-    pub async fn clear(&mut self) -> Result<(), TestbedError> {
+    pub async fn clear(&mut self) -> TestbedResult {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => {
                 here.kill9_all()?;
@@ -438,10 +430,7 @@ impl Testbed {
     }
 
     /// All events that the servers have logged since `since`, in the order of time.
-    pub fn events_since(
-        &self,
-        since: SystemTime,
-    ) -> Result<Vec<ParsedServerLogLine>, TestbedError> {
+    pub fn events_since(&self, since: SystemTime) -> TestbedResult<Vec<ParsedServerLogLine>> {
         let mut events = Vec::new();
         for server in 0..self.len() {
             let log = self.log(server);
@@ -458,7 +447,7 @@ impl Testbed {
         since: SystemTime,
         patience: Duration,
         wanted: impl Fn(&ParsedServerLogLine) -> bool,
-    ) -> Result<ParsedServerLogLine, TestbedError> {
+    ) -> TestbedResult<ParsedServerLogLine> {
         let deadline = Instant::now() + patience;
         loop {
             let events = self.events_since(since)?;
@@ -478,13 +467,13 @@ impl Testbed {
     }
 
     /// Returns a reader for the events that the servers log from now on.
-    pub fn follow_logs(&self) -> Result<TestbedServerLogReader, TestbedError> {
+    pub fn follow_logs(&self) -> TestbedResult<TestbedServerLogReader> {
         TestbedServerLogReader::at_end((0..self.len()).map(|server| self.log(server).to_owned()))
     }
 
     /// Returns the indices and exit statuses of servers that ended by themselves. These servers no longer count as
     /// running.
-    pub fn take_ended(&mut self) -> Result<Vec<(usize, ExitStatus)>, TestbedError> {
+    pub fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.take_ended(),
             // Servers on other hosts or in containers are not checked for an exit, because each
@@ -494,14 +483,14 @@ impl Testbed {
         }
     }
 
-    fn refuse_ended(&mut self) -> Result<(), TestbedError> {
+    fn refuse_ended(&mut self) -> TestbedResult {
         match self.take_ended()?.first() {
             None => Ok(()),
             Some((server, status)) => Err(TestbedError::ended(self.place(*server), *status)),
         }
     }
 
-    fn refuse_running(&self, server: usize) -> Result<(), TestbedError> {
+    fn refuse_running(&self, server: usize) -> TestbedResult {
         if self.machines.is_running(server) {
             return Err(TestbedError::Running {
                 server: self.name(server).to_owned(),
@@ -510,7 +499,7 @@ impl Testbed {
         Ok(())
     }
 
-    fn refuse_stopped(&self, server: usize) -> Result<(), TestbedError> {
+    fn refuse_stopped(&self, server: usize) -> TestbedResult {
         if self.machines.is_running(server) {
             return Ok(());
         }
@@ -519,7 +508,7 @@ impl Testbed {
         })
     }
 
-    fn stage(&mut self) -> Result<&mut RemoteTestbedServers, TestbedError> {
+    fn stage(&mut self) -> TestbedResult<&mut RemoteTestbedServers> {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(_) => Err(TestbedError::NoNetwork),
             LocalOrRemoteTestbedServers::Stage(stage) => Ok(stage),

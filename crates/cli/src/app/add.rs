@@ -10,7 +10,7 @@ use super::{
     settings::{self, SsoAppSettingsOutput},
     spec::AppSpec,
 };
-use crate::{context::CliClientAndOutput, errors::CommandFailure};
+use crate::{context::CliClientAndOutput, errors::CommandResult};
 
 #[derive(Args, Debug)]
 pub(crate) struct AddAppArgs {
@@ -78,10 +78,7 @@ impl AddAppArgs {
     }
 }
 
-pub(super) async fn run(
-    args: AddAppArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn run(args: AddAppArgs, context: &CliClientAndOutput) -> CommandResult {
     let dry_run = args.dry_run;
     let issuer = settings::issuer(context).await?;
     let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::escape,
 };
 
@@ -41,10 +41,7 @@ struct AppsFile {
     app: Vec<AppSpec>,
 }
 
-pub(super) async fn run(
-    args: ApplyAppsArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> CommandResult {
     let apps = parse(&read(&args.file)?)?;
     let issuer = settings::issuer(context).await?;
     let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;
@@ -88,10 +85,7 @@ pub(super) async fn run(
 }
 
 /// Prints what was done to an app, and its client secret if it got one.
-fn show(
-    settings: &SsoAppSettingsOutput,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+fn show(settings: &SsoAppSettingsOutput, context: &CliClientAndOutput) -> CommandResult {
     if context.out.is_json() {
         return settings.show(context);
     }
@@ -104,11 +98,7 @@ fn show(
     }
 }
 
-fn report(
-    name: &str,
-    failure: &CommandFailure,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+fn report(name: &str, failure: &CommandFailure, context: &CliClientAndOutput) -> CommandResult {
     if context.out.is_json() {
         let error = json!({"name": name, "outcome": "failed", "error": failure.to_json()});
         return context.out.json(&error);
@@ -119,7 +109,7 @@ fn report(
     Ok(())
 }
 
-fn read(path: &Path) -> Result<String, CommandFailure> {
+fn read(path: &Path) -> CommandResult<String> {
     let doing = format!("cannot read `{}`", path.display());
     let mut text = String::new();
     let read = match path.as_os_str() == "-" {
@@ -131,7 +121,7 @@ fn read(path: &Path) -> Result<String, CommandFailure> {
 }
 
 /// Parses a file with apps. JSON begins with a brace, TOML never does.
-fn parse(text: &str) -> Result<Vec<AppSpec>, CommandFailure> {
+fn parse(text: &str) -> CommandResult<Vec<AppSpec>> {
     let file: AppsFile = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).or_failure(CommandFailure::input, "invalid JSON")?,
         false => toml::from_str(text).or_failure(CommandFailure::input, "invalid TOML")?,

@@ -19,7 +19,11 @@ use super::{
     secret,
     spec::{AppSpec, ValidatedAppSpec},
 };
-use crate::{context::CliClientAndOutput, errors::CommandFailure, record::SERVICE};
+use crate::{
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+    record::SERVICE,
+};
 
 /// Whether a command adds to the addresses and groups of an existing app, or replaces them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +77,7 @@ impl SsoAppChangePlan {
         mode: ExistingAppUpdateMode,
         access: &AllowedGroupsByApp,
         context: &CliClientAndOutput,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let mut spec = spec.check()?;
         let name = AccountName::Login(spec.name.clone());
         let present = match context.client.get_account(&name, Read::Linearizable).await {
@@ -127,7 +131,7 @@ impl SsoAppChangePlan {
         mode: ExistingAppUpdateMode,
         access: &AllowedGroupsByApp,
         context: &CliClientAndOutput,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         let id = self
             .present
             .as_ref()
@@ -160,7 +164,7 @@ impl SsoAppChangePlan {
     pub(super) async fn execute(
         &self,
         context: &CliClientAndOutput,
-    ) -> Result<SsoAppRegistrationResult, CommandFailure> {
+    ) -> CommandResult<SsoAppRegistrationResult> {
         let account = match &self.present {
             Some(account) => account.clone(),
             None => self.create(context, false).await?,
@@ -181,7 +185,7 @@ impl SsoAppChangePlan {
         &self,
         account: Account,
         context: &CliClientAndOutput,
-    ) -> Result<SsoAppRegistrationResult, CommandFailure> {
+    ) -> CommandResult<SsoAppRegistrationResult> {
         let client = &context.client;
         let id = account.id.clone();
         let added = self.added_groups.iter().map(|group| {
@@ -236,7 +240,7 @@ impl SsoAppChangePlan {
     pub(super) async fn validate(
         &self,
         context: &CliClientAndOutput,
-    ) -> Result<SsoAppChangeOutcome, CommandFailure> {
+    ) -> CommandResult<SsoAppChangeOutcome> {
         let client = context.client(true);
         match &self.present {
             None => {
@@ -254,11 +258,7 @@ impl SsoAppChangePlan {
 
     /// Creates the app's service account, still without redirect URIs, so that nobody can log in to
     /// the app before its groups are set. In a dry run, the servers validate all attributes.
-    async fn create(
-        &self,
-        context: &CliClientAndOutput,
-        dry_run: bool,
-    ) -> Result<Account, CommandFailure> {
+    async fn create(&self, context: &CliClientAndOutput, dry_run: bool) -> CommandResult<Account> {
         let attributes = self.spec.attributes.iter();
         let attributes = attributes
             .filter(|(name, values)| !values.is_empty() && (dry_run || *name != REDIRECT_URI));

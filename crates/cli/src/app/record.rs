@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::secret::ClientSecretMetadataOutput;
 use crate::{
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     record::{NameValueTextTable, SERVICE, by_name},
 };
 
@@ -41,10 +41,7 @@ pub(super) struct AllowedGroupsByApp(BTreeMap<String, Vec<GroupGrantingAppAccess
 impl AllowedGroupsByApp {
     /// Finds the groups with access to each app. Reads all groups, because the directory cannot
     /// search groups by app.
-    pub(super) async fn read(
-        context: &CliClientAndOutput,
-        read: Read,
-    ) -> Result<Self, CommandFailure> {
+    pub(super) async fn read(context: &CliClientAndOutput, read: Read) -> CommandResult<Self> {
         let mut access = Self::default();
         let mut groups = pin!(context.client.groups(read));
         while let Some(group) = groups.next().await {
@@ -135,7 +132,7 @@ impl SsoAppCliOutput {
         &self,
         secrets: &[ClientSecretMetadataOutput],
         context: &CliClientAndOutput,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         if context.out.is_json() {
             return context.out.json(&SsoAppJsonOutput {
                 record: self,
@@ -178,7 +175,7 @@ pub(super) async fn find(
     name: &str,
     read: Read,
     context: &CliClientAndOutput,
-) -> Result<Account, CommandFailure> {
+) -> CommandResult<Account> {
     let account = context
         .client
         .get_account(&AccountName::meant_by(name), read)

@@ -11,7 +11,10 @@ use serde_json::json;
 
 use super::record::{PUBLIC_CLIENT, account_name, find, values};
 use crate::{
-    context::CliClientAndOutput, errors::CommandFailure, record::time, terminal::escape,
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+    record::time,
+    terminal::escape,
     token::lifetime,
 };
 
@@ -93,7 +96,7 @@ impl ClientSecretMetadataOutput {
 pub(super) async fn run(
     args: AppClientSecretCommandArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let app = find(&args.name, Read::Linearizable, context).await?;
     if let Some(id) = args.revoke {
         return revoke(&app, &id, context).await;
@@ -127,11 +130,7 @@ pub(super) async fn run(
     context.out.line(escape(&created.text))
 }
 
-async fn revoke(
-    app: &Account,
-    id: &str,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+async fn revoke(app: &Account, id: &str, context: &CliClientAndOutput) -> CommandResult {
     // Accept the whole client secret in place of its id, so that users can revoke a leaked secret.
     let id = PresentedToken::parse(id).map_or_else(|| id.to_owned(), |token| token.id.to_string());
     let secrets = list(app, Read::Linearizable, context).await?;
@@ -161,7 +160,7 @@ pub(super) async fn list(
     app: &Account,
     read: Read,
     context: &CliClientAndOutput,
-) -> Result<Vec<ClientSecretMetadataOutput>, CommandFailure> {
+) -> CommandResult<Vec<ClientSecretMetadataOutput>> {
     let name = account_name(app);
     let mut secrets = pin!(context.client.client_secrets(Some(&name), read));
     let mut records = Vec::new();

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     context::CliClientAndOutput,
-    errors::CommandFailure,
+    errors::{CommandFailure, CommandResult},
     record::NameValueTextTable,
     terminal::{STRONG, escape},
 };
@@ -61,7 +61,7 @@ impl SsoAppChangeOutcome {
         &self,
         plan: &SsoAppChangePlan,
         context: &CliClientAndOutput,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         let name = &plan.spec.name;
         let (outcome, text) = match self {
             Self::Created => ("created", format!("would create the app {name}")),
@@ -93,7 +93,7 @@ impl SsoAppChangeOutcome {
 }
 
 /// Reads the issuer of the directory. Fails if single sign-on is not set up.
-pub(super) async fn issuer(context: &CliClientAndOutput) -> Result<String, CommandFailure> {
+pub(super) async fn issuer(context: &CliClientAndOutput) -> CommandResult<String> {
     let SsoConfiguration { issuer, .. } = context.client.sso().await?;
     match issuer.is_empty() {
         true => Err(CommandFailure::check_failed(
@@ -148,7 +148,7 @@ impl SsoAppSettingsOutput {
     }
 
     /// Prints whether the app was created or changed, and the settings to enter in the app.
-    pub(super) fn show(&self, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+    pub(super) fn show(&self, context: &CliClientAndOutput) -> CommandResult {
         let out = context.out;
         if out.is_json() {
             return out.json(&SsoAppSettingsJsonOutput {

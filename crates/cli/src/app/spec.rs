@@ -12,7 +12,7 @@ use super::{
         PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
     },
 };
-use crate::errors::CommandFailure;
+use crate::errors::{CommandFailure, CommandResult};
 
 /// Requested properties of a single sign-on app. Omitted properties stay unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -58,7 +58,7 @@ pub(super) struct ValidatedAppSpec {
 
 impl AppSpec {
     /// Validates the requested properties of the app and adds those from its preset.
-    pub(super) fn check(self) -> Result<ValidatedAppSpec, CommandFailure> {
+    pub(super) fn check(self) -> CommandResult<ValidatedAppSpec> {
         let name = client_id(self.name)?;
         let url = self.url.as_deref().map(address).transpose()?;
         let preset = match self.preset.as_deref() {
@@ -155,7 +155,7 @@ impl ValidatedAppSpec {
 }
 
 /// Checks the name of an app. Apps send it in URLs and forms, and some accept only these characters in their settings.
-fn client_id(name: String) -> Result<String, CommandFailure> {
+fn client_id(name: String) -> CommandResult<String> {
     let is_valid = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "._-".contains(it);
     match !name.is_empty() && name.chars().all(is_valid) {
         true => Ok(name),
@@ -168,7 +168,7 @@ fn client_id(name: String) -> Result<String, CommandFailure> {
 
 /// Checks the address of an app and removes slashes at its end. The address is inserted into commands and configuration
 /// files, so it must not contain a character with a meaning there.
-fn address(text: &str) -> Result<String, CommandFailure> {
+fn address(text: &str) -> CommandResult<String> {
     let text = valid(AttributeSyntax::WebAddress, text, "address of the app")?;
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._~:/[]%".contains(it);
     match text.chars().all(is_plain) {
@@ -180,11 +180,7 @@ fn address(text: &str) -> Result<String, CommandFailure> {
     }
 }
 
-fn valid(
-    syntax: AttributeSyntax,
-    text: &str,
-    what: impl Display,
-) -> Result<String, CommandFailure> {
+fn valid(syntax: AttributeSyntax, text: &str, what: impl Display) -> CommandResult<String> {
     let value = syntax.parse(text).map_err(|why| {
         let what = what.to_string().replace('_', " ");
         CommandFailure::usage(format!("{what} `{text}`: {why}"))

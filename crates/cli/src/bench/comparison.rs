@@ -11,14 +11,14 @@ use quorid_lab::{
 use serde_json::{Value, json};
 
 use super::report::ms;
-use crate::{errors::CommandFailure, terminal::CliOutputWriter};
+use crate::{errors::CommandResult, terminal::CliOutputWriter};
 
 pub(super) fn show(
     kind: &str,
     options: &ComparisonBenchmarkOptions,
     compared: &ComparisonBenchmarkResult,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     if out.is_json() {
         let mut json = to_json(options.pair, compared);
         json["kind"] = json!(kind);

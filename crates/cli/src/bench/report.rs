@@ -9,7 +9,7 @@ use quorid_lab::load::{LoadTestResult, QUANTILES};
 
 use super::BenchArgs;
 use crate::{
-    errors::CommandFailure,
+    errors::CommandResult,
     terminal::{CliOutputWriter, escape},
 };
 
@@ -26,7 +26,7 @@ pub(super) fn show(
     args: &BenchArgs,
     measured: &LoadTestResult,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let kind = args.kind.as_str();
     if out.is_json() {
         let mut json = measured.to_json();

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::status::{ClusterMemberStatus, request_statuses};
 use crate::{
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
     terminal::escape,
 };
 
@@ -42,7 +42,7 @@ pub(super) async fn compare(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
     context: &CliClientAndOutput,
-) -> Result<DirectoryDigestsByServer, CommandFailure> {
+) -> CommandResult<DirectoryDigestsByServer> {
     let mut revision = highest(members);
     for attempt in 0..TRIES {
         if attempt > 0 {
@@ -139,7 +139,7 @@ impl DirectoryDigestsByServer {
     }
 
     /// Fails unless every server sent a digest and all digests are equal.
-    pub(super) fn check_equal(&self) -> Result<(), CommandFailure> {
+    pub(super) fn check_equal(&self) -> CommandResult {
         let names = |list: &[(String, String)]| {
             let names: Vec<_> = list.iter().map(|(name, _)| name.as_str()).collect();
             names.join(", ")

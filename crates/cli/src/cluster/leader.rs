@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::status::{explain_missing_leader, request_statuses};
 use crate::{
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
     record::{now_ms, time_of_ms},
     terminal::escape,
 };
@@ -28,10 +28,7 @@ pub(crate) struct ShowLeaderArgs {
     watch: bool,
 }
 
-pub(super) async fn run(
-    args: ShowLeaderArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn run(args: ShowLeaderArgs, context: &CliClientAndOutput) -> CommandResult {
     if args.watch {
         return watch(context).await;
     }
@@ -53,7 +50,7 @@ pub(super) async fn run(
     context.out.result(&report, text)
 }
 
-async fn watch(context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+async fn watch(context: &CliClientAndOutput) -> CommandResult {
     let mut changes = pin!(context.client.leader_changes());
     let mut told_by = None;
     while let Some(view) = changes.next().await {

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::{context::CliClientAndOutput, errors::CommandFailure};
+use crate::{context::CliClientAndOutput, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -23,7 +23,7 @@ pub(crate) struct RaiseFeatureLevelArgs {
 pub(super) async fn run(
     args: RaiseFeatureLevelArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let level = context.client.raise_level(args.level).await?;
     let line = format!("the directory is at feature level {level}");
     context.out.result(&json!({ "level": level }), line)

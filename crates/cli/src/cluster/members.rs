@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 
 use crate::{
     context::CliClientAndOutput,
-    errors::{CommandFailure, IntoCommandFailure as _, hints},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
     password::can_ask,
     table::TextTable,
     terminal::{ask_yes_no, escape},
@@ -105,10 +105,7 @@ pub(crate) struct TransferLeadershipArgs {
     to: Option<String>,
 }
 
-pub(super) async fn add(
-    args: AddServerArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn add(args: AddServerArgs, context: &CliClientAndOutput) -> CommandResult {
     let request = AddServerRequest {
         server_name: args.name,
         client_address: args.client_address,
@@ -118,10 +115,7 @@ pub(super) async fn add(
     show(&context.client.add_server(request).await?, context)
 }
 
-pub(super) async fn remove(
-    args: RemoveServerArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
     if let Some(cost) = view.cost_of_removal(&args.name) {
         context.out.warn(&format!(
@@ -144,7 +138,7 @@ pub(super) async fn remove(
 pub(super) async fn replace(
     args: ReplaceServerArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let request = ReplaceServerRequest {
         server_name: args.lost,
         new_server_name: args.name.unwrap_or_default(),
@@ -157,7 +151,7 @@ pub(super) async fn replace(
 pub(super) async fn move_server(
     args: ChangeServerAddressesArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let request = MoveServerRequest {
         server_name: args.name,
         client_address: args.client_address.unwrap_or_default(),
@@ -169,7 +163,7 @@ pub(super) async fn move_server(
 pub(super) async fn transfer(
     args: TransferLeadershipArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let view = context
         .client
         .transfer_leadership(args.to.as_deref())
@@ -177,7 +171,7 @@ pub(super) async fn transfer(
     show(&view, context)
 }
 
-pub(crate) fn show(view: &ClusterView, context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+pub(crate) fn show(view: &ClusterView, context: &CliClientAndOutput) -> CommandResult {
     context.out.result(&view_json(view), view_table(view))
 }
 

@@ -12,7 +12,10 @@ use quorid_server::tls;
 use serde_json::json;
 
 use crate::{
-    context::CliClientAndOutput, errors::CommandFailure, record::now_ms, table::TextTable,
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+    record::now_ms,
+    table::TextTable,
     terminal::escape,
 };
 
@@ -55,7 +58,7 @@ impl RevokedHolderRoleOption {
 pub(super) async fn run(
     args: RevokeCertificatesArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let revoked = match (args.role, args.name) {
         (Some(role), Some(name)) => {
             let issued_until_ms = match &args.except {
@@ -89,7 +92,7 @@ fn word(role: RevokedHolderRoleOption) -> &'static str {
 
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
 /// operator.
-fn issued_before(file: &Path, holder: &str) -> Result<u64, CommandFailure> {
+fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     let chain = pem::certificates("the certificate to except", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
     let issued = chain.first().and_then(tls::issued);
@@ -107,7 +110,7 @@ fn issued_before(file: &Path, holder: &str) -> Result<u64, CommandFailure> {
     }
 }
 
-fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> CommandResult {
     let rows = revoked.iter().filter_map(|it| {
         let (role, name) = match it.holder.as_ref()? {
             Holder::Server(name) => (word(RevokedHolderRoleOption::Server), name),

@@ -7,8 +7,11 @@ use quorid_api::{Setting, SettingChange};
 use serde_json::json;
 
 use crate::{
-    context::CliClientAndOutput, errors::CommandFailure, factor::LoginRequirementWarnings,
-    table::TextTable, terminal::escape,
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+    factor::LoginRequirementWarnings,
+    table::TextTable,
+    terminal::escape,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -34,7 +37,7 @@ pub(crate) struct ClusterSettingsCommandArgs {
 pub(super) async fn run(
     args: ClusterSettingsCommandArgs,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let mut settings = context.client.settings().await?;
     if !(args.set.is_empty() && args.reset.is_empty()) {
         let changes = changes(args, &settings)?;
@@ -69,7 +72,7 @@ pub(super) async fn run(
 fn changes(
     args: ClusterSettingsCommandArgs,
     known: &[Setting],
-) -> Result<Vec<SettingChange>, CommandFailure> {
+) -> CommandResult<Vec<SettingChange>> {
     let mut changes = Vec::new();
     for (name, text) in args.set {
         let found = known.iter().find(|setting| setting.name == name);

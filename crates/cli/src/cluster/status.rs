@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::digest::{self, DirectoryDigestsByServer};
 use crate::{
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, hints},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult, hints},
     invite::host_of,
     record::time_of_ms,
     table::{TextTable, bytes},
@@ -45,10 +45,7 @@ pub(crate) struct ClusterMemberStatus {
     pub(crate) is_untrusted: bool,
 }
 
-pub(super) async fn run(
-    args: ClusterStatusArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn run(args: ClusterStatusArgs, context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
     let digests = if args.digest {

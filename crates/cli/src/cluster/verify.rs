@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::{digest, status::request_statuses};
-use crate::{context::CliClientAndOutput, errors::CommandFailure};
+use crate::{context::CliClientAndOutput, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -18,7 +18,7 @@ meanwhile. Exit code 0 only if all servers answered and hold the same. `quorid c
 #[derive(Args, Debug)]
 pub(crate) struct ClusterVerifyArgs {}
 
-pub(super) async fn run(context: &CliClientAndOutput) -> Result<(), CommandFailure> {
+pub(super) async fn run(context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
     let digests = digest::compare(&view, &members, context).await?;

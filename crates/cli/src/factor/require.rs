@@ -15,7 +15,7 @@ use super::affected_persons::{
 };
 use crate::{
     context::CliClientAndOutput,
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     password::can_ask,
     terminal::{ask_yes_no, escape},
 };
@@ -50,10 +50,7 @@ pub(crate) struct RequireLoginArgs {
     yes: bool,
 }
 
-pub(super) async fn require(
-    args: RequireLoginArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput) -> CommandResult {
     let (client, dry_run) = (&context.client, args.requirement.dry_run);
     if client.sso().await?.issuer.is_empty() {
         return Err(
@@ -95,7 +92,7 @@ pub(super) async fn require(
 pub(super) async fn waive(
     args: LoginRequirementCliOptions,
     context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let stored = StoredLoginRequirement::read(&args, &context.client).await?;
     if stored.is_set {
         stored.change(false, &context.client(args.dry_run)).await?;
@@ -116,7 +113,7 @@ pub(super) async fn waive(
 }
 
 /// Asks the user to confirm a requirement. Fails if the answer is no, or if there is no terminal.
-async fn confirm(question: String) -> Result<(), CommandFailure> {
+async fn confirm(question: String) -> CommandResult {
     // Waiting for the user's answer blocks a thread, so it gets its own and Ctrl-C still ends the command.
     let answer = spawn_blocking(move || can_ask() && ask_yes_no(&question)).await;
     if answer.or_failure(CommandFailure::fault, "asking")? {
@@ -157,10 +154,7 @@ struct StoredLoginRequirement {
 }
 
 impl StoredLoginRequirement {
-    async fn read(
-        options: &LoginRequirementCliOptions,
-        client: &Client,
-    ) -> Result<Self, CommandFailure> {
+    async fn read(options: &LoginRequirementCliOptions, client: &Client) -> CommandResult<Self> {
         let requirement = match options.fresh_login {
             true => LoginRequirement::FreshLogin,
             false => LoginRequirement::SecondFactor,

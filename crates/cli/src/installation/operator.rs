@@ -5,7 +5,10 @@ use std::{env, path::PathBuf};
 use clap::Args;
 use quorid_server::certs::{CertificateAndKeyPaths, write_file};
 
-use crate::{errors::CommandFailure, settings};
+use crate::{
+    errors::{CommandFailure, CommandResult},
+    settings,
+};
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct OperatorConfigFolderOption {
@@ -22,7 +25,7 @@ pub(crate) struct OperatorCredentialsFolder {
 
 impl OperatorConfigFolderOption {
     /// Returns the directory for an operator's files. Fails if it already has the configuration of a client.
-    pub(crate) fn begin(&self) -> Result<OperatorCredentialsFolder, CommandFailure> {
+    pub(crate) fn begin(&self) -> CommandResult<OperatorCredentialsFolder> {
         let usual = || settings::usual_dir(&|name| env::var_os(name));
         let Some(dir) = self.client_dir.clone().or_else(usual) else {
             return Err(
@@ -50,11 +53,7 @@ impl OperatorCredentialsFolder {
 
     /// Writes `client.toml`, the configuration file that every client command reads. Paths in it are relative to its
     /// directory.
-    pub(crate) fn write_config(
-        &self,
-        name: &str,
-        servers: &[String],
-    ) -> Result<(), CommandFailure> {
+    pub(crate) fn write_config(&self, name: &str, servers: &[String]) -> CommandResult {
         let quoted = |text: &String| toml::Value::from(text.as_str()).to_string();
         let servers: Vec<_> = servers.iter().map(quoted).collect();
         let text = format!(

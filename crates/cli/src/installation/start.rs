@@ -19,7 +19,7 @@ use rustix::thread::{
 };
 
 use super::{LocalServerInstallation, SYSTEM_DIR};
-use crate::errors::{CommandFailure, IntoCommandFailure as _};
+use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const UNIT: &str = include_str!("../../../../deploy/hosts/quorid.service");
 const UNIT_FILE: &str = "/etc/systemd/system/quorid.service";
@@ -56,7 +56,7 @@ impl InstalledServerLaunchMethod {
     }
 
     /// Stops the server, if this command has started it.
-    pub(crate) fn stop(self) -> Result<(), CommandFailure> {
+    pub(crate) fn stop(self) -> CommandResult {
         match self {
             Self::Service => systemctl(["disable", "--now", "quorid"]),
             Self::Process(mut server) => server
@@ -87,7 +87,7 @@ fn log(installed: &LocalServerInstallation) -> PathBuf {
 
 pub(super) fn start(
     installed: &LocalServerInstallation,
-) -> Result<InstalledServerLaunchMethod, CommandFailure> {
+) -> CommandResult<InstalledServerLaunchMethod> {
     if installed.runs {
         return Ok(InstalledServerLaunchMethod::Before);
     }
@@ -98,7 +98,7 @@ pub(super) fn start(
     .map_err(|failure| failure.hint(log_command(installed)))
 }
 
-fn start_service() -> Result<(), CommandFailure> {
+fn start_service() -> CommandResult {
     if systemctl(["cat", "quorid"]).is_err() {
         let program =
             env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
@@ -109,7 +109,7 @@ fn start_service() -> Result<(), CommandFailure> {
     systemctl(["enable", "--now", "quorid"])
 }
 
-fn systemctl<const N: usize>(words: [&str; N]) -> Result<(), CommandFailure> {
+fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
     let what = format!("systemctl {}", words.join(" "));
     let ended = Command::new("systemctl").args(words).output();
     let ended = ended.or_failure(CommandFailure::io, &what)?;
@@ -122,7 +122,7 @@ fn systemctl<const N: usize>(words: [&str; N]) -> Result<(), CommandFailure> {
     }
 }
 
-fn start_process(installed: &LocalServerInstallation) -> Result<Child, CommandFailure> {
+fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     let log = log(installed);
     let output = File::options().create(true).append(true).open(&log);
     let output = output.or_failure(CommandFailure::io, log.display())?;

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use crate::errors::{CommandFailure, IntoCommandFailure as _};
+use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const NAME: &str = "quorid";
 
@@ -15,7 +15,7 @@ pub(super) struct UnixUidAndGid {
 
 /// Finds the user `quorid` of the operating system, or creates it. None if the system has no command to create users;
 /// the server then runs as root.
-pub(super) fn find_or_create(home: &Path) -> Result<Option<UnixUidAndGid>, CommandFailure> {
+pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUidAndGid>> {
     if let Some(user) = known()? {
         return Ok(Some(user));
     }
@@ -42,7 +42,7 @@ pub(super) fn find_or_create(home: &Path) -> Result<Option<UnixUidAndGid>, Comma
     }
 }
 
-fn known() -> Result<Option<UnixUidAndGid>, CommandFailure> {
+fn known() -> CommandResult<Option<UnixUidAndGid>> {
     let passwd = fs::read_to_string("/etc/passwd").or_failure(CommandFailure::io, "/etc/passwd")?;
     Ok(user_in(&passwd))
 }

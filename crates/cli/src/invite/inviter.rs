@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::InviteCommandOptions;
 use crate::{
     context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
 };
 
 /// Interval at which the inviting command asks the leader for requests of the invited machine.
@@ -73,7 +73,7 @@ impl<'a> InviterSession<'a> {
         args: &InviteCommandOptions,
         view: &ClusterView,
         context: &'a CliClientAndOutput,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let beside = || context.authority_dir().to_owned();
         let authority = args.authority.clone().unwrap_or_else(beside);
         certs::can_sign(&authority).map_err(unable_to_sign)?;
@@ -116,7 +116,7 @@ impl<'a> InviterSession<'a> {
         self.others.retain(|(name, _)| name != lost);
     }
 
-    fn print_token(&self) -> Result<(), CommandFailure> {
+    fn print_token(&self) -> CommandResult {
         let token = self.invitation.token();
         let seconds = i64::try_from(self.invitation.expires).unwrap_or(i64::MAX);
         let expires = Timestamp { seconds, nanos: 0 }.to_string();
@@ -138,7 +138,7 @@ impl<'a> InviterSession<'a> {
     /// Issues a certificate to the first machine that uses the invitation token, again on each
     /// retry, and refuses all other machines. Returns the machine's last request, which it sends
     /// when it has written all its files.
-    pub(super) async fn certify(&mut self) -> Result<InvitedRequest, CommandFailure> {
+    pub(super) async fn certify(&mut self) -> CommandResult<InvitedRequest> {
         loop {
             let (request, from) = self.next_request().await?;
             let is_theirs = |taken: &InviteeKeyAndAddress| taken.public_key == request.public_key;
@@ -171,7 +171,7 @@ impl<'a> InviterSession<'a> {
         &mut self,
         request: &InvitedRequest,
         from: String,
-    ) -> Result<InvitedAnswer, CommandFailure> {
+    ) -> CommandResult<InvitedAnswer> {
         let invited = &self.invited;
         if let Some(taken) = &self.taken
             && taken.public_key != request.public_key
@@ -226,7 +226,7 @@ impl<'a> InviterSession<'a> {
     }
 
     /// Waits for a new request of the invited machine. Returns it with the address from which it was sent.
-    async fn next_request(&mut self) -> Result<(InvitedRequest, String), CommandFailure> {
+    async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
             match self.exchange(false).await {
                 Ok(waiting) if waiting.request != self.answered.0 => {

@@ -6,7 +6,7 @@ use quorid_api::{
     NewAccount, NewGroup, Read, UpdateAccount,
 };
 
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// A request that a comparison measures, or that prepares its test data.
 pub(super) enum BenchmarkedRequest {
@@ -46,7 +46,7 @@ pub(super) enum BenchmarkedRequest {
 }
 
 impl BenchmarkedRequest {
-    pub(super) async fn send(&self, client: &Client) -> Result<(), DemoOrLoadTestError> {
+    pub(super) async fn send(&self, client: &Client) -> LabResult {
         match self {
             Self::Create {
                 login_name,
@@ -126,6 +126,6 @@ pub(super) fn login(name: &str) -> AccountName {
     AccountName::Login(name.to_owned())
 }
 
-fn wrong(what: String) -> Result<(), DemoOrLoadTestError> {
+fn wrong(what: String) -> LabResult {
     Err(DemoOrLoadTestError::fault(what))
 }

@@ -7,7 +7,10 @@ use super::{
     BenchmarkComparisonKind, BenchmarkedRequestSender, ComparisonBenchmarkOptions,
     request::{BenchmarkedRequest, login},
 };
-use crate::{error::DemoOrLoadTestError, load::known_names};
+use crate::{
+    error::{DemoOrLoadTestError, LabResult},
+    load::known_names,
+};
 
 /// Number of groups that the test account belongs to: the maximum that the directory allows.
 const GROUPS: usize = 1_000;
@@ -37,7 +40,7 @@ impl ComparisonBenchmarkData {
         options: &ComparisonBenchmarkOptions,
         requester: &BenchmarkedRequestSender<'_>,
         progress: &impl Fn(String),
-    ) -> Result<Self, DemoOrLoadTestError> {
+    ) -> LabResult<Self> {
         let run = format!("{}-{:08x}", options.prefix, rand::random::<u32>());
         let mut set_up = Self {
             pair: options.pair,
@@ -80,10 +83,7 @@ impl ComparisonBenchmarkData {
     }
 
     /// Removes the group members that the last round of the comparison added.
-    pub(super) async fn reset(
-        &self,
-        requester: &BenchmarkedRequestSender<'_>,
-    ) -> Result<(), DemoOrLoadTestError> {
+    pub(super) async fn reset(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
         match self.pair {
             BenchmarkComparisonKind::Member => {
                 requester.all(self.members(&self.names, false)).await?
@@ -148,7 +148,7 @@ impl ComparisonBenchmarkData {
         options: &ComparisonBenchmarkOptions,
         requester: &BenchmarkedRequestSender<'_>,
         progress: &impl Fn(String),
-    ) -> Result<(), DemoOrLoadTestError> {
+    ) -> LabResult {
         let values = match attribute {
             "mail" => "mail addresses",
             _ => "titles",
@@ -193,10 +193,7 @@ impl ComparisonBenchmarkData {
 
     /// Adds the test account to the innermost of the nested test groups, and each group to a group
     /// at the next nesting level.
-    async fn join_groups(
-        &self,
-        requester: &BenchmarkedRequestSender<'_>,
-    ) -> Result<(), DemoOrLoadTestError> {
+    async fn join_groups(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
         requester.all(self.new_accounts()).await?;
         let groups = numbered(&self.group, GROUPS);
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
@@ -223,7 +220,7 @@ impl ComparisonBenchmarkData {
 async fn existing(
     options: &ComparisonBenchmarkOptions,
     requester: &BenchmarkedRequestSender<'_>,
-) -> Result<Vec<String>, DemoOrLoadTestError> {
+) -> LabResult<Vec<String>> {
     let (lister, _) = requester
         .sessions
         .first()

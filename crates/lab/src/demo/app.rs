@@ -28,7 +28,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    error::{DemoOrLoadTestError, IoErrorContextExt as _},
+    error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult},
     testbed::Testbed,
 };
 
@@ -58,7 +58,7 @@ pub(super) struct DemoAddresses {
 
 impl DemoSsoWebApp {
     /// Starts the application, and sets up single sign-on if the cluster does not have it yet.
-    pub(super) async fn start(cluster: &Testbed) -> Result<DemoAddresses, DemoOrLoadTestError> {
+    pub(super) async fn start(cluster: &Testbed) -> LabResult<DemoAddresses> {
         let operator = cluster.operator()?;
         let known = operator.sso().await?.issuer;
         // If an earlier demonstration has set up single sign-on, listen on the port of its issuer
@@ -181,7 +181,7 @@ impl DemoSsoWebApp {
 
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
     /// person who logged in.
-    async fn finish(&self, query: &str) -> Result<String, DemoOrLoadTestError> {
+    async fn finish(&self, query: &str) -> LabResult<String> {
         let mut code = query.split('&').filter_map(|it| it.strip_prefix("code="));
         let code = code
             .next()
@@ -207,7 +207,7 @@ impl DemoSsoWebApp {
         name.ok_or_else(|| DemoOrLoadTestError::fault(format!("Quorid answered {answer}")))
     }
 
-    async fn post(&self, path: &str, form: String) -> Result<Json, DemoOrLoadTestError> {
+    async fn post(&self, path: &str, form: String) -> LabResult<Json> {
         let what = "cannot ask Quorid for the tokens";
         let failed = |error: hyper::Error| io::Error::other(error);
         let authority = self.issuer.trim_start_matches("https://");
@@ -274,7 +274,7 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
 }
 
 /// Creates a TLS client that trusts the authority of the cluster.
-fn trusting(cluster: &Testbed) -> Result<TlsConnector, DemoOrLoadTestError> {
+fn trusting(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
     let roots = roots.map_err(|error| DemoOrLoadTestError::fault(error.to_string()))?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());

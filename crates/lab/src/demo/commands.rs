@@ -11,7 +11,7 @@ use std::{
 use crate::testbed::Testbed;
 use tokio::process::Command;
 
-use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _};
+use crate::error::{IoErrorContextExt as _, LabResult};
 
 /// Runs `quorid` client commands against the cluster of the demonstration.
 pub(super) struct DemoCliRunner {
@@ -49,10 +49,7 @@ impl DemoCliRunner {
     }
 
     /// Runs `quorid` with these arguments, as an operator of the cluster.
-    pub(super) async fn run(
-        &self,
-        arguments: &[&str],
-    ) -> Result<DemoCliOutputAndExitCode, DemoOrLoadTestError> {
+    pub(super) async fn run(&self, arguments: &[&str]) -> LabResult<DemoCliOutputAndExitCode> {
         self.run_with(arguments, Stdio::null()).await
     }
 
@@ -61,7 +58,7 @@ impl DemoCliRunner {
         &self,
         arguments: &[&str],
         file: &Path,
-    ) -> Result<DemoCliOutputAndExitCode, DemoOrLoadTestError> {
+    ) -> LabResult<DemoCliOutputAndExitCode> {
         let input = File::open(file).or_fail(format_args!("cannot read {}", file.display()))?;
         let mut said = self.run_with(arguments, input.into()).await?;
         said.line
@@ -73,7 +70,7 @@ impl DemoCliRunner {
         &self,
         arguments: &[&str],
         input: Stdio,
-    ) -> Result<DemoCliOutputAndExitCode, DemoOrLoadTestError> {
+    ) -> LabResult<DemoCliOutputAndExitCode> {
         let (program, first) = self.command.split_first().expect("a command has a program");
         let mut command = Command::new(program);
         for (name, _) in env::vars_os() {

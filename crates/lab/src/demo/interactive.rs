@@ -17,7 +17,7 @@ use super::{
     commands::{quoted, variables},
 };
 use crate::{
-    error::DemoOrLoadTestError,
+    error::{DemoOrLoadTestError, LabResult},
     interrupted,
     terminal::{STRONG, TextOrJsonPrinter, escape},
 };
@@ -41,7 +41,7 @@ pub(super) async fn run(
     program: &Path,
     kept: bool,
     out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+) -> LabResult {
     // One signal listener is used for the whole demonstration, because a signal between two listeners would be lost.
     let mut interrupted = pin!(interrupted());
     let mut cluster = tokio::select! {
@@ -91,7 +91,7 @@ fn print_usage(
     leader: usize,
     program: &Path,
     out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+) -> LabResult {
     if out.json {
         let servers = (0..cluster.len()).map(|server| {
             json!({
@@ -169,22 +169,14 @@ fn print_usage(
     Ok(())
 }
 
-fn print_address(
-    text: &str,
-    address: &str,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+fn print_address(text: &str, address: &str, out: TextOrJsonPrinter) -> LabResult {
     out.line(format!("{STRONG}{text}{STRONG:#}"))?;
     out.line("")?;
     out.line(format!("  {}", escape(address)))?;
     out.line("")
 }
 
-fn print_exit_notice(
-    cluster: &Testbed,
-    kept: bool,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+fn print_exit_notice(cluster: &Testbed, kept: bool, out: TextOrJsonPrinter) -> LabResult {
     if out.json {
         return Ok(());
     }
@@ -210,11 +202,7 @@ fn dir_to_add(program: &Path) -> Option<PathBuf> {
 }
 
 /// Prints the log events of the servers, one per line, until the caller drops the future.
-async fn follow(
-    cluster: &mut Testbed,
-    program: &Path,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+async fn follow(cluster: &mut Testbed, program: &Path, out: TextOrJsonPrinter) -> LabResult {
     let mut told = cluster.follow_logs()?;
     let mut looks = interval(LOG_POLL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -241,11 +229,7 @@ async fn follow(
     }
 }
 
-fn tell(
-    cluster: &Testbed,
-    event: &ParsedServerLogLine,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+fn tell(cluster: &Testbed, event: &ParsedServerLogLine, out: TextOrJsonPrinter) -> LabResult {
     let at = Timestamp::from(event.at).to_string();
     let name = cluster.name(event.server);
     if out.json {

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::commands::DemoCliRunner;
 use crate::{
-    error::DemoOrLoadTestError,
+    error::{DemoOrLoadTestError, LabResult},
     table::{TextTable, bytes},
     terminal::TextOrJsonPrinter,
 };
@@ -108,7 +108,7 @@ pub(super) async fn run(
     program: &Path,
     accounts: u64,
     out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+) -> LabResult {
     let mut cluster = builder.start().await?;
     let commands = DemoCliRunner::new(program, &cluster);
     let bench = DemoBenchmarkRunner { commands, out };
@@ -157,17 +157,13 @@ impl DemoBenchmarkRunner {
         &self,
         row: &DemoBenchmarkParameters,
         more: &[&str],
-    ) -> Result<DemoBenchmarkResult, DemoOrLoadTestError> {
+    ) -> LabResult<DemoBenchmarkResult> {
         let clients = ["--clients", row.clients, "--connections", row.connections];
         let args = [row.args, more, &clients].concat();
         self.run(row.what, &args).await
     }
 
-    async fn run(
-        &self,
-        what: &'static str,
-        args: &[&str],
-    ) -> Result<DemoBenchmarkResult, DemoOrLoadTestError> {
+    async fn run(&self, what: &'static str, args: &[&str]) -> LabResult<DemoBenchmarkResult> {
         let args = [&["bench"], args, &["--output", "json"]].concat();
         let said = self.commands.run(&args).await?;
         match serde_json::from_str(&said.text) {
@@ -181,7 +177,7 @@ impl DemoBenchmarkRunner {
 
     /// Kills the leader several times while clients create accounts. Returns the longest time
     /// without an acknowledged create for each kill, in ms.
-    async fn failovers(&self, cluster: &mut Testbed) -> Result<Vec<f64>, DemoOrLoadTestError> {
+    async fn failovers(&self, cluster: &mut Testbed) -> LabResult<Vec<f64>> {
         let mut gaps = Vec::new();
         for kill in 1..=KILLS {
             let leader = cluster.wait_ready(PATIENCE).await?;
@@ -208,7 +204,7 @@ impl DemoBenchmarkRunner {
     }
 }
 
-fn kill9(process: Option<u32>) -> Result<(), DemoOrLoadTestError> {
+fn kill9(process: Option<u32>) -> LabResult {
     let process = process
         .and_then(|id| i32::try_from(id).ok())
         .and_then(rustix::process::Pid::from_raw)
@@ -218,7 +214,7 @@ fn kill9(process: Option<u32>) -> Result<(), DemoOrLoadTestError> {
 }
 
 /// Starts all servers and returns the time until the cluster answers a linearizable read.
-async fn restart(cluster: &mut Testbed) -> Result<Duration, DemoOrLoadTestError> {
+async fn restart(cluster: &mut Testbed) -> LabResult<Duration> {
     let began = Instant::now();
     cluster.start_all().await?;
     Ok(began.elapsed())
@@ -233,9 +229,7 @@ struct ServerMemoryAndDiskUsage {
     accounts: u64,
 }
 
-async fn footprint(
-    cluster: &Testbed,
-) -> Result<Vec<ServerMemoryAndDiskUsage>, DemoOrLoadTestError> {
+async fn footprint(cluster: &Testbed) -> LabResult<Vec<ServerMemoryAndDiskUsage>> {
     let mut all = Vec::new();
     for server in 0..cluster.len() {
         let status = cluster.status(server).await?;
@@ -285,10 +279,7 @@ struct DemoBenchmarkReport<'f> {
     comparisons: &'f [DemoBenchmarkResult],
 }
 
-fn report(
-    figures: &DemoBenchmarkReport<'_>,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+fn report(figures: &DemoBenchmarkReport<'_>, out: TextOrJsonPrinter) -> LabResult {
     let DemoBenchmarkReport {
         runs,
         servers,

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::record::{DemoChapterResults, DemoCheckResult};
 use crate::{
-    error::DemoOrLoadTestError,
+    error::{DemoOrLoadTestError, LabResult},
     terminal::{BAD, GOOD, STRONG, TextOrJsonPrinter, escape},
 };
 
@@ -54,17 +54,13 @@ impl DemoTourPrinter {
         }
     }
 
-    pub(super) fn title(&mut self, title: &str) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn title(&mut self, title: &str) -> LabResult {
         self.line(&format!("{STRONG}{title}{STRONG:#}"))
     }
 
     /// Begins a chapter in the tour of `quorid demo`. `name` identifies the chapter in the JSON
     /// results, even if the title changes.
-    pub(super) fn chapter(
-        &mut self,
-        name: &'static str,
-        title: &str,
-    ) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn chapter(&mut self, name: &'static str, title: &str) -> LabResult {
         self.chapters.push(DemoChapterResults::new(name, title));
         let number = self.chapters.len();
         self.line("")?;
@@ -73,7 +69,7 @@ impl DemoTourPrinter {
     }
 
     /// Prints a paragraph of text, wrapped to the line length.
-    pub(super) fn say(&mut self, text: &str) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn say(&mut self, text: &str) -> LabResult {
         self.line("")?;
         for line in wrap(text, WIDTH - INDENT.len()) {
             self.line(&format!("{INDENT}{line}"))?;
@@ -82,7 +78,7 @@ impl DemoTourPrinter {
     }
 
     /// Prints names and values in two aligned columns.
-    pub(super) fn facts(&mut self, facts: &[(&str, String)]) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn facts(&mut self, facts: &[(&str, String)]) -> LabResult {
         let width = facts.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         self.line("")?;
         for (name, value) in facts {
@@ -92,10 +88,7 @@ impl DemoTourPrinter {
     }
 
     /// Prints the events of a time line, sorted by time.
-    pub(super) fn timeline(
-        &mut self,
-        mut moments: Vec<DemoTimelineEvent>,
-    ) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn timeline(&mut self, mut moments: Vec<DemoTimelineEvent>) -> LabResult {
         moments.sort_by_key(|moment| moment.ms);
         let width = moments.iter().map(|moment| moment.who.len()).max();
         let width = width.unwrap_or(0);
@@ -109,7 +102,7 @@ impl DemoTourPrinter {
     }
 
     /// Prints a command line and its output.
-    pub(super) fn command(&mut self, line: &str, said: &str) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn command(&mut self, line: &str, said: &str) -> LabResult {
         self.line("")?;
         for line in fitting(&format!("$ {line}")) {
             self.line(&format!("{STRONG}{line}{STRONG:#}"))?;
@@ -127,7 +120,7 @@ impl DemoTourPrinter {
         held: bool,
         claim: impl Into<String>,
         figure: impl Into<String>,
-    ) -> Result<(), DemoOrLoadTestError> {
+    ) -> LabResult {
         let check = DemoCheckResult {
             claim: claim.into(),
             held,
@@ -157,7 +150,7 @@ impl DemoTourPrinter {
     }
 
     /// Prints the results of all checks again. Fails unless every check held.
-    pub(super) fn finish(&mut self, took: Duration) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn finish(&mut self, took: Duration) -> LabResult {
         let checks = || self.chapters.iter().flat_map(|chapter| &chapter.checks);
         let count = checks().count();
         let failed: Vec<_> = checks().filter(|check| !check.held).collect();
@@ -177,14 +170,14 @@ impl DemoTourPrinter {
         Err(DemoOrLoadTestError::ChecksFailed { claims, count })
     }
 
-    fn summary(&mut self, took: Duration) -> Result<(), DemoOrLoadTestError> {
+    fn summary(&mut self, took: Duration) -> LabResult {
         self.line("")?;
         self.title(&format!("Summary, after {:.1} s", took.as_secs_f64()))?;
         self.lines(&summary(&self.chapters))?;
         self.line("")
     }
 
-    fn lines(&mut self, lines: &[String]) -> Result<(), DemoOrLoadTestError> {
+    fn lines(&mut self, lines: &[String]) -> LabResult {
         lines.iter().try_for_each(|line| self.line(line))
     }
 
@@ -194,7 +187,7 @@ impl DemoTourPrinter {
         chapter.expect("a tour begins a chapter before it tells anything in it")
     }
 
-    fn line(&mut self, text: &str) -> Result<(), DemoOrLoadTestError> {
+    fn line(&mut self, text: &str) -> LabResult {
         if self.out.json || (text.is_empty() && self.parted) {
             return Ok(());
         }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::narrator::DemoTimelineEvent;
-use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _};
+use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult};
 
 /// Results of the tour of `quorid demo`, which may be incomplete after an error.
 #[derive(Debug, Serialize)]
@@ -115,7 +115,7 @@ impl DemoTourResults {
         }
     }
 
-    pub(super) fn save(&self, file: &Path) -> Result<(), DemoOrLoadTestError> {
+    pub(super) fn save(&self, file: &Path) -> LabResult {
         let text = serde_json::to_string_pretty(self);
         let text = text.map_err(|error| {
             DemoOrLoadTestError::fault(format!("no JSON of the record: {error}"))
@@ -125,7 +125,7 @@ impl DemoTourResults {
 }
 
 /// Writes text to a file, or to standard output if the path is `-`.
-pub(super) fn write(file: &Path, text: &str) -> Result<(), DemoOrLoadTestError> {
+pub(super) fn write(file: &Path, text: &str) -> LabResult {
     if file == Path::new("-") {
         return writeln!(io::stdout().lock(), "{text}").map_err(DemoOrLoadTestError::Output);
     }

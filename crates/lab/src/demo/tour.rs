@@ -31,7 +31,11 @@ use super::{
     watcher::{DemoLeaderChangeRecorder, TimestampedClusterView},
     writers::{DemoAccountCreationResults, DemoAccountCreationTasks},
 };
-use crate::{error::DemoOrLoadTestError, interrupted, terminal::TextOrJsonPrinter};
+use crate::{
+    error::{DemoOrLoadTestError, LabResult},
+    interrupted,
+    terminal::TextOrJsonPrinter,
+};
 
 /// Time limit for any event that the tour of `quorid demo` waits for.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -72,7 +76,7 @@ pub(super) async fn run(
     samples: Option<PathBuf>,
     record: Option<PathBuf>,
     out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+) -> LabResult {
     let began = Instant::now();
     let mut narrator = DemoTourPrinter::new(out);
     if cluster.existed() {
@@ -118,7 +122,7 @@ async fn run_chapters(
     narrator: &mut DemoTourPrinter,
     program: &Path,
     samples: Option<PathBuf>,
-) -> Result<(), DemoOrLoadTestError> {
+) -> LabResult {
     narrator.title("Quorid: one directory of accounts, kept by three servers")?;
     let began = election::start(cluster, narrator).await?;
     let mut tour = DemoTourState {
@@ -144,10 +148,7 @@ async fn run_chapters(
 
 impl DemoTourState<'_> {
     /// Runs a `quorid` command and prints it with its output.
-    async fn show(
-        &mut self,
-        arguments: &[&str],
-    ) -> Result<DemoCliOutputAndExitCode, DemoOrLoadTestError> {
+    async fn show(&mut self, arguments: &[&str]) -> LabResult<DemoCliOutputAndExitCode> {
         let said = self.commands.run(arguments).await?;
         self.narrator.command(&said.line, &said.text)?;
         Ok(said)
@@ -158,18 +159,14 @@ impl DemoTourState<'_> {
         &mut self,
         arguments: &[&str],
         file: &Path,
-    ) -> Result<DemoCliOutputAndExitCode, DemoOrLoadTestError> {
+    ) -> LabResult<DemoCliOutputAndExitCode> {
         let said = self.commands.run_on(arguments, file).await?;
         self.narrator.command(&said.line, &said.text)?;
         Ok(said)
     }
 
     /// Starts test clients that create accounts, each with its own connection.
-    fn writers(
-        &self,
-        prefix: &str,
-        pace: Duration,
-    ) -> Result<DemoAccountCreationTasks, DemoOrLoadTestError> {
+    fn writers(&self, prefix: &str, pace: Duration) -> LabResult<DemoAccountCreationTasks> {
         let clients: Result<Vec<Client>, _> =
             (0..WRITERS).map(|_| self.cluster.operator()).collect();
         Ok(DemoAccountCreationTasks::start(clients?, prefix, pace))
@@ -180,7 +177,7 @@ impl DemoTourState<'_> {
         &mut self,
         written: &DemoAccountCreationResults,
         since: Instant,
-    ) -> Result<(), DemoOrLoadTestError> {
+    ) -> LabResult {
         let pause = written.longest_pause(since);
         self.narrator.figures(json!({
             "pause_ms": pause.map(whole_ms),
@@ -204,7 +201,7 @@ impl DemoTourState<'_> {
         &self,
         since: WallAndMonotonicTime,
         kinds: &[&str],
-    ) -> Result<Vec<ParsedServerLogLine>, DemoOrLoadTestError> {
+    ) -> LabResult<Vec<ParsedServerLogLine>> {
         let mut events = self.cluster.events_since(since.wall)?;
         events.retain(|event| kinds.contains(&event.event.as_str()));
         Ok(events)

@@ -19,7 +19,7 @@ use super::{
     writers::{AcknowledgedAccountCreation, DemoAccountCreationResults, DemoAccountCreationTasks},
 };
 use crate::{
-    error::DemoOrLoadTestError,
+    error::{DemoOrLoadTestError, LabResult},
     terminal::TextOrJsonPrinter,
     testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
 };
@@ -58,11 +58,7 @@ impl DemoAccountCreationTimes {
     }
 }
 
-pub(super) async fn run(
-    builder: TestbedBuilder,
-    file: &Path,
-    out: TextOrJsonPrinter,
-) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: TextOrJsonPrinter) -> LabResult {
     let mut cluster = builder.log_filter(LOG_FILTER).start().await?;
     out.note("creating accounts, one after the other");
     let write = write(&mut cluster).await?;
@@ -81,7 +77,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-async fn write(cluster: &mut Testbed) -> Result<Value, DemoOrLoadTestError> {
+async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     let leader = cluster.wait_ready(PATIENCE).await?;
     let client = cluster.operator()?;
     for number in 0..WARM_UP {
@@ -186,10 +182,7 @@ fn micros(duration: Duration) -> f64 {
     duration.as_nanos() as f64 / 1e3
 }
 
-async fn create(
-    client: &Client,
-    login_name: &str,
-) -> Result<DemoAccountCreationTimes, DemoOrLoadTestError> {
+async fn create(client: &Client, login_name: &str) -> LabResult<DemoAccountCreationTimes> {
     let new = NewAccount {
         login_name: login_name.to_owned(),
         real_name: "A Trace".to_owned(),
@@ -206,7 +199,7 @@ async fn create(
     })
 }
 
-async fn failover(cluster: &mut Testbed) -> Result<Value, DemoOrLoadTestError> {
+async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let old = cluster.wait_ready(PATIENCE).await?;
     let began = Instant::now();
     let mut watcher = DemoLeaderChangeRecorder::start(cluster.client()?);
@@ -276,10 +269,7 @@ async fn failover(cluster: &mut Testbed) -> Result<Value, DemoOrLoadTestError> {
 }
 
 /// Largest number of acknowledged accounts that are missing on any one server.
-async fn lost(
-    cluster: &mut Testbed,
-    written: &DemoAccountCreationResults,
-) -> Result<usize, DemoOrLoadTestError> {
+async fn lost(cluster: &mut Testbed, written: &DemoAccountCreationResults) -> LabResult<usize> {
     let leader = cluster.wait_ready(PATIENCE).await?;
     let revision = cluster.status(leader).await?.applied_index;
     let mut worst = 0;

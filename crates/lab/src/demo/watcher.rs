@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// A server's view of the cluster that the client received, with the time of receipt.
 #[derive(Debug, Clone)]
@@ -70,7 +70,7 @@ impl DemoLeaderChangeRecorder {
         &mut self,
         since: Instant,
         patience: Duration,
-    ) -> Result<TimestampedClusterView, DemoOrLoadTestError> {
+    ) -> LabResult<TimestampedClusterView> {
         self.told(since, patience, |_| true).await
     }
 
@@ -80,7 +80,7 @@ impl DemoLeaderChangeRecorder {
         since: Instant,
         old: &str,
         patience: Duration,
-    ) -> Result<TimestampedClusterView, DemoOrLoadTestError> {
+    ) -> LabResult<TimestampedClusterView> {
         self.told(since, patience, |heard| heard.leader() != old)
             .await
     }
@@ -90,7 +90,7 @@ impl DemoLeaderChangeRecorder {
         since: Instant,
         patience: Duration,
         wanted: impl Fn(&TimestampedClusterView) -> bool,
-    ) -> Result<TimestampedClusterView, DemoOrLoadTestError> {
+    ) -> LabResult<TimestampedClusterView> {
         let told = |heard: &TimestampedClusterView| {
             heard.at >= since && heard.view.leader_id != 0 && wanted(heard)
         };

@@ -12,7 +12,7 @@ use tokio::{
     time::{Instant, interval, timeout},
 };
 
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// An account whose creation was acknowledged.
 #[derive(Debug, Clone)]
@@ -108,11 +108,7 @@ impl DemoAccountCreationTasks {
     }
 
     /// Waits until the creation of `wanted` more accounts is acknowledged.
-    pub(super) async fn more(
-        &mut self,
-        wanted: usize,
-        patience: Duration,
-    ) -> Result<(), DemoOrLoadTestError> {
+    pub(super) async fn more(&mut self, wanted: usize, patience: Duration) -> LabResult {
         let until = self.count() + wanted;
         let reached = self.count.wait_for(|count| *count >= until);
         if let Ok(Ok(_)) = timeout(patience, reached).await {
@@ -131,7 +127,7 @@ impl DemoAccountCreationTasks {
     pub(super) async fn finish(
         mut self,
         patience: Duration,
-    ) -> Result<DemoAccountCreationResults, DemoOrLoadTestError> {
+    ) -> LabResult<DemoAccountCreationResults> {
         self.stop.send_replace(true);
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(patience, all_ended).await.is_err() {

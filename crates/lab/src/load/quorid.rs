@@ -8,7 +8,7 @@ use super::{
     FailedLoadTestRequest, LoadTestClient, LoadTestOptions, LoadTestRequestKind, LoadTestThreads,
     PreparedLoadTest,
 };
-use crate::error::DemoOrLoadTestError;
+use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// Parameters of the lookups in a load test.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +34,7 @@ pub struct LoadTestConnections {
 impl LoadTestConnections {
     /// Assigns the connection of each client to a thread. The clients must not share connections or have made a request
     /// before.
-    pub fn new(clients: Vec<Client>) -> Result<Self, DemoOrLoadTestError> {
+    pub fn new(clients: Vec<Client>) -> LabResult<Self> {
         let threads = LoadTestThreads::start(clients.len())?;
         let clients = clients.into_iter().map(|client| (client, threads.next()));
         Ok(Self {
@@ -44,7 +44,7 @@ impl LoadTestConnections {
     }
 
     /// Opens the connections to the cluster and finds the leader before the measurement begins.
-    pub(crate) async fn open(&self) -> Result<(), DemoOrLoadTestError> {
+    pub(crate) async fn open(&self) -> LabResult {
         let opening = self.clients.iter().map(|(client, thread)| {
             let client = client.clone();
             Ok(thread.spawn(async move { client.cluster().await }))
@@ -81,7 +81,7 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
         reading: LoadTestLookupOptions,
         lister: &Client,
         connections: &LoadTestConnections,
-    ) -> Result<Self, DemoOrLoadTestError> {
+    ) -> LabResult<Self> {
         connections.open().await?;
         let sessions = connections.sessions(options.clients).into_iter();
         let sessions = sessions.map(|(client, thread)| {
@@ -133,10 +133,7 @@ impl QuoridLoadTestClient {
 }
 
 /// Lists the login names of existing accounts, in the order of their ids.
-pub(crate) async fn known_names(
-    client: &Client,
-    names_max: usize,
-) -> Result<Vec<String>, DemoOrLoadTestError> {
+pub(crate) async fn known_names(client: &Client, names_max: usize) -> LabResult<Vec<String>> {
     let accounts = client.accounts(Read::Stale).take(names_max);
     Ok(accounts.map_ok(|it| it.login_name).try_collect().await?)
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::{
-    IntoTestbedIoError as _, Testbed, TestbedError,
+    IntoTestbedIoError as _, Testbed, TestbedResult,
     layout::{PORTS, TestbedFolderLayout},
     ports::ReservedLoopbackPorts,
     this_machine::LocalTestbedServers,
@@ -72,7 +72,7 @@ impl TestbedBuilder {
     }
 
     /// Creates the cluster's certificates and directories without starting the servers.
-    pub fn create(self) -> Result<Testbed, TestbedError> {
+    pub fn create(self) -> TestbedResult<Testbed> {
         assert!(self.servers > 0, "a cluster has at least one server");
         let mut layout = TestbedFolderLayout::open(self.directory, self.servers, self.settings)?;
         let mut ports = None;
@@ -91,7 +91,7 @@ impl TestbedBuilder {
     }
 
     /// Creates and starts a cluster, and waits until it answers requests.
-    pub async fn start(self) -> Result<Testbed, TestbedError> {
+    pub async fn start(self) -> TestbedResult<Testbed> {
         let mut cluster = self.create()?;
         cluster.start_all().await?;
         Ok(cluster)

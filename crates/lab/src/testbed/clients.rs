@@ -10,7 +10,8 @@ use quorid_api::{
 use tokio::time::{Instant, sleep};
 
 use super::{
-    LocalOrRemoteTestbedServers, POLL, Testbed, TestbedError, server::TestbedServerDescription,
+    LocalOrRemoteTestbedServers, POLL, Testbed, TestbedError, TestbedResult,
+    server::TestbedServerDescription,
 };
 use quorid_server::certs::CertificateAndKeyPaths;
 
@@ -45,9 +46,7 @@ struct TestbedClientConnector {
 }
 
 impl TestbedClientConnector {
-    fn new<'a>(
-        places: impl Iterator<Item = &'a TestbedServerDescription>,
-    ) -> Result<Self, TestbedError> {
+    fn new<'a>(places: impl Iterator<Item = &'a TestbedServerDescription>) -> TestbedResult<Self> {
         let pair = |place: &TestbedServerDescription| {
             let reach = place.reach.as_ref().unwrap_or(&place.server.client_address);
             Ok::<_, TestbedError>((
@@ -80,7 +79,7 @@ impl Connector for TestbedClientConnector {
 pub(super) fn config(
     machines: &LocalOrRemoteTestbedServers,
     certificate: Option<CertificateAndKeyPaths>,
-) -> Result<ClientConfig, TestbedError> {
+) -> TestbedResult<ClientConfig> {
     let (cert, key) = match certificate {
         Some(files) => (Some(files.certificate), Some(files.key)),
         None => (None, None),
@@ -99,28 +98,28 @@ pub(super) fn config(
 impl Testbed {
     /// Configuration for unauthenticated clients, with the addresses of all servers and the
     /// certificate of the cluster's authority.
-    pub fn client_config(&self) -> Result<ClientConfig, TestbedError> {
+    pub fn client_config(&self) -> TestbedResult<ClientConfig> {
         config(&self.machines, None)
     }
 
     /// Configuration for clients with an operator's certificate.
-    pub fn operator_config(&self) -> Result<ClientConfig, TestbedError> {
+    pub fn operator_config(&self) -> TestbedResult<ClientConfig> {
         config(&self.machines, Some(self.operator_files()))
     }
 
     /// Creates an unauthenticated client of the cluster.
-    pub fn client(&self) -> Result<Client, TestbedError> {
+    pub fn client(&self) -> TestbedResult<Client> {
         Ok(Client::new(self.client_config()?)?)
     }
 
     /// Creates a client of the cluster that authenticates with an operator's certificate.
-    pub fn operator(&self) -> Result<Client, TestbedError> {
+    pub fn operator(&self) -> TestbedResult<Client> {
         Ok(Client::new(self.operator_config()?)?)
     }
 
     /// Turns off the retention of deleted accounts and of released login names, so that clients can
     /// use the same names again at once.
-    pub async fn disable_retention(&self, patience: Duration) -> Result<(), TestbedError> {
+    pub async fn disable_retention(&self, patience: Duration) -> TestbedResult {
         let at_once = ["tombstones", "reserved_names"].map(|name| SettingChange {
             name: name.to_owned(),
             value: Some(0),
@@ -132,7 +131,7 @@ impl Testbed {
 
     /// Creates a client that authenticates with an operator's certificate and connects only to this
     /// server.
-    pub fn operator_at(&self, server: usize) -> Result<Client, TestbedError> {
+    pub fn operator_at(&self, server: usize) -> TestbedResult<Client> {
         let config = self.reaching_only(server, self.operator_config()?)?;
         Ok(Client::new(config)?)
     }
@@ -142,7 +141,7 @@ impl Testbed {
         &self,
         server: usize,
         mut config: ClientConfig,
-    ) -> Result<ClientConfig, TestbedError> {
+    ) -> TestbedResult<ClientConfig> {
         config.servers = vec![self.client_address(server).to_owned()];
         config.connector = Some(Arc::new(TestbedClientConnector {
             alone: true,
@@ -152,7 +151,7 @@ impl Testbed {
     }
 
     /// Returns the status of a server.
-    pub async fn status(&self, server: usize) -> Result<ServerStatus, TestbedError> {
+    pub async fn status(&self, server: usize) -> TestbedResult<ServerStatus> {
         self.ask(server, false, 0, QUESTION).await
     }
 
@@ -178,7 +177,7 @@ impl Testbed {
         server: usize,
         revision: u64,
         patience: Duration,
-    ) -> Result<ServerStatus, TestbedError> {
+    ) -> TestbedResult<ServerStatus> {
         let deadline = Instant::now() + patience;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
@@ -201,7 +200,7 @@ impl Testbed {
 
     /// Returns the digests of all reachable servers at the same revision. The requests are repeated
     /// until the servers answer for the same revision, which takes longer while clients write.
-    pub async fn digests(&self, patience: Duration) -> Result<StateDigestsByServer, TestbedError> {
+    pub async fn digests(&self, patience: Duration) -> TestbedResult<StateDigestsByServer> {
         let deadline = Instant::now() + patience;
         let mut revision = 0;
         loop {
@@ -239,16 +238,12 @@ impl Testbed {
     }
 
     /// Whether all reachable servers have the same copy of the directory.
-    pub async fn digests_equal(&self, patience: Duration) -> Result<bool, TestbedError> {
+    pub async fn digests_equal(&self, patience: Duration) -> TestbedResult<bool> {
         Ok(self.digests(patience).await?.equal())
     }
 
     /// Reads all accounts from one server, which must have applied this revision of the directory.
-    pub async fn accounts_of(
-        &self,
-        server: usize,
-        revision: u64,
-    ) -> Result<Vec<Account>, TestbedError> {
+    pub async fn accounts_of(&self, server: usize, revision: u64) -> TestbedResult<Vec<Account>> {
         let client = self.operator_at(server)?;
         Ok(client
             .accounts(Read::AtLeast(revision))
@@ -262,7 +257,7 @@ impl Testbed {
         digest: bool,
         revision: u64,
         patience: Duration,
-    ) -> Result<ServerStatus, TestbedError> {
+    ) -> TestbedResult<ServerStatus> {
         let client = self.operator.with_deadline(patience);
         let address = self.client_address(server);
         Ok(client.server_status(address, digest, revision).await?)

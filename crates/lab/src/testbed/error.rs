@@ -5,6 +5,9 @@ use std::{io, path::PathBuf, process::ExitStatus, time::Duration};
 use super::{log_events, server::TestbedServerDescription};
 use quorid_server::certs::CertificateFileError;
 
+/// Result of an operation of a testbed.
+pub type TestbedResult<T = ()> = Result<T, TestbedError>;
+
 /// Error of a testbed, which runs real servers for tests.
 #[derive(Debug, thiserror::Error)]
 pub enum TestbedError {
@@ -112,11 +115,11 @@ impl TestbedError {
 /// Adds the failed operation and the file's path to an I/O error.
 pub(super) trait IntoTestbedIoError<T> {
     /// Returns the value, or an error with the message `cannot {what} {path}`.
-    fn or_cannot(self, what: &'static str, path: impl Into<PathBuf>) -> Result<T, TestbedError>;
+    fn or_cannot(self, what: &'static str, path: impl Into<PathBuf>) -> TestbedResult<T>;
 }
 
 impl<T> IntoTestbedIoError<T> for io::Result<T> {
-    fn or_cannot(self, what: &'static str, path: impl Into<PathBuf>) -> Result<T, TestbedError> {
+    fn or_cannot(self, what: &'static str, path: impl Into<PathBuf>) -> TestbedResult<T> {
         self.map_err(|error| TestbedError::Io {
             what,
             path: path.into(),

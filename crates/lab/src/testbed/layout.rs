@@ -15,7 +15,7 @@ use std::{
 use tempfile::TempDir;
 
 use super::{
-    IntoTestbedIoError as _, TestbedError, ports::ReservedLoopbackPorts,
+    IntoTestbedIoError as _, TestbedError, TestbedResult, ports::ReservedLoopbackPorts,
     server::TestbedServerDescription,
 };
 use quorid_server::{
@@ -50,7 +50,7 @@ impl TestbedFolderLayout {
         directory: Option<PathBuf>,
         servers: usize,
         settings: toml::Table,
-    ) -> Result<Self, TestbedError> {
+    ) -> TestbedResult<Self> {
         let (temporary, path) = match directory {
             Some(path) => {
                 let made = fs::create_dir_all(&path).and_then(|()| fs::canonicalize(&path));
@@ -102,10 +102,7 @@ impl TestbedFolderLayout {
     }
 
     /// Assigns new addresses to all servers, and removes their data and logs.
-    pub(super) fn give_addresses(
-        &mut self,
-        ports: &ReservedLoopbackPorts,
-    ) -> Result<(), TestbedError> {
+    pub(super) fn give_addresses(&mut self, ports: &ReservedLoopbackPorts) -> TestbedResult {
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
         for (place, own) in self.places.iter_mut().zip(numbers.chunks(PORTS)) {
@@ -141,7 +138,7 @@ impl TestbedFolderLayout {
         self.path.join("certs")
     }
 
-    fn refuse_foreign_files(&self) -> Result<(), TestbedError> {
+    fn refuse_foreign_files(&self) -> TestbedResult {
         let mut entries = fs::read_dir(&self.path).or_cannot("read", &self.path)?;
         if entries.next().is_none() {
             return Ok(());
@@ -152,7 +149,7 @@ impl TestbedFolderLayout {
         })
     }
 
-    fn make_certificates(&self) -> Result<(), TestbedError> {
+    fn make_certificates(&self) -> TestbedResult {
         let certs = self.certs();
         make_ca(&certs, AUTHORITY_DAYS)?;
         let options = CertificateCreationOptions::in_dir(&certs);
@@ -166,7 +163,7 @@ impl TestbedFolderLayout {
 
     /// Reads the servers' addresses from the configuration of an earlier run, because the members
     /// of that cluster know each other by them.
-    fn find_addresses(&mut self) -> Result<(), TestbedError> {
+    fn find_addresses(&mut self) -> TestbedResult {
         let config = self.path.join("s1.toml");
         let text = fs::read_to_string(&config).or_cannot("read", &config)?;
         let unusable = |reason: String| TestbedError::Directory {
@@ -196,7 +193,7 @@ impl TestbedFolderLayout {
         Ok(())
     }
 
-    fn write_configs(&self) -> Result<(), TestbedError> {
+    fn write_configs(&self) -> TestbedResult {
         for place in &self.places {
             let text = self.settings_of(place).to_string();
             let config = self.config(&place.server.name);
@@ -249,7 +246,7 @@ impl TestbedFolderLayout {
 
 /// Removes the content of a server's data directory. The directory itself remains, because it may
 /// be a mount point.
-pub(super) fn wipe(data_dir: &Path) -> Result<(), TestbedError> {
+pub(super) fn wipe(data_dir: &Path) -> TestbedResult {
     if !data_dir.exists() {
         return Ok(());
     }
@@ -298,7 +295,7 @@ mod tests {
     use super::*;
     use quorid_server::config::{ServeArgs, ValidatedServerConfig};
 
-    fn open(directory: &Path, servers: usize) -> Result<TestbedFolderLayout, TestbedError> {
+    fn open(directory: &Path, servers: usize) -> TestbedResult<TestbedFolderLayout> {
         let ldap = toml::Table::from_iter([("base".to_owned(), "dc=example,dc=org".into())]);
         let settings = [
             ("access".to_owned(), "open".into()),

@@ -5,24 +5,24 @@ use std::time::Duration;
 use quorid_api::{Read, ServerRole};
 use tokio::time::{Instant, sleep};
 
-use super::{POLL, Testbed, TestbedError};
+use super::{POLL, Testbed, TestbedError, TestbedResult};
 
 impl Testbed {
     /// Waits until all reachable servers follow one leader and the leader answers linearizable reads. Returns the
     /// leader's index.
-    pub async fn wait_ready(&mut self, patience: Duration) -> Result<usize, TestbedError> {
+    pub async fn wait_ready(&mut self, patience: Duration) -> TestbedResult<usize> {
         let all = self.reachable().count();
         self.wait_led(all, patience).await
     }
 
     /// Waits until a majority of all servers follows one leader and the leader answers linearizable reads. Returns the
     /// leader's index.
-    pub async fn leader(&mut self, patience: Duration) -> Result<usize, TestbedError> {
+    pub async fn leader(&mut self, patience: Duration) -> TestbedResult<usize> {
         let majority = self.len() / 2 + 1;
         self.wait_led(majority, patience).await
     }
 
-    async fn wait_led(&mut self, needed: usize, patience: Duration) -> Result<usize, TestbedError> {
+    async fn wait_led(&mut self, needed: usize, patience: Duration) -> TestbedResult<usize> {
         let deadline = Instant::now() + patience;
         loop {
             self.refuse_ended()?;

@@ -10,7 +10,7 @@ use std::{
 use prost_types::Timestamp;
 use serde_json::{Map, Value};
 
-use super::{IntoTestbedIoError as _, TestbedError};
+use super::{IntoTestbedIoError as _, TestbedResult};
 
 /// An event from the log of a server.
 #[derive(Debug, Clone, PartialEq)]
@@ -82,7 +82,7 @@ pub struct TestbedServerLogReader {
 }
 
 impl TestbedServerLogReader {
-    pub(super) fn at_end(logs: impl Iterator<Item = PathBuf>) -> Result<Self, TestbedError> {
+    pub(super) fn at_end(logs: impl Iterator<Item = PathBuf>) -> TestbedResult<Self> {
         let mut tail = Self {
             logs: logs.map(|log| (log, 0)).collect(),
         };
@@ -91,7 +91,7 @@ impl TestbedServerLogReader {
     }
 
     /// Returns the events that the servers have logged since the last call, in the order of time.
-    pub fn new_events(&mut self) -> Result<Vec<ParsedServerLogLine>, TestbedError> {
+    pub fn new_events(&mut self) -> TestbedResult<Vec<ParsedServerLogLine>> {
         let mut events = Vec::new();
         for (server, (log, read)) in self.logs.iter_mut().enumerate() {
             let (told, end) = read_from(server, log, *read).or_cannot("read", &*log)?;

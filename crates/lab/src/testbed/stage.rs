@@ -17,7 +17,9 @@ use tokio::{
     time::timeout,
 };
 
-use super::{IntoTestbedIoError as _, TestbedError, server::TestbedServerDescription};
+use super::{
+    IntoTestbedIoError as _, TestbedError, TestbedResult, server::TestbedServerDescription,
+};
 use quorid_server::{certs::CertificateAndKeyPaths, named_server::ServerNameAndAddresses};
 
 /// Time limit for a command of the driver program, which controls the hosts or containers of the
@@ -94,7 +96,7 @@ pub(super) struct RemoteTestbedServers {
 impl RemoteTestbedServers {
     /// Reads a stage file, which describes servers on hosts or in containers. No server on the
     /// stage may run yet.
-    pub(super) fn open(file: &Path) -> Result<Self, TestbedError> {
+    pub(super) fn open(file: &Path) -> TestbedResult<Self> {
         let unusable = |reason: String| TestbedError::Stage {
             path: file.to_owned(),
             reason,
@@ -163,7 +165,7 @@ impl RemoteTestbedServers {
         self.running[server]
     }
 
-    pub(super) async fn start(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub(super) async fn start(&mut self, server: usize) -> TestbedResult {
         self.drive("start", server).await?;
         self.running[server] = true;
         self.follow_log(server)
@@ -171,13 +173,13 @@ impl RemoteTestbedServers {
 
     /// Ends a server by the driver program, which controls the server's host or container. `verb`
     /// is the program's command `kill` or `stop`.
-    pub(super) async fn end(&mut self, verb: &str, server: usize) -> Result<(), TestbedError> {
+    pub(super) async fn end(&mut self, verb: &str, server: usize) -> TestbedResult {
         self.drive(verb, server).await?;
         self.running[server] = false;
         Ok(())
     }
 
-    pub(super) async fn kill9_all(&mut self) -> Result<(), TestbedError> {
+    pub(super) async fn kill9_all(&mut self) -> TestbedResult {
         let running: Vec<_> = (0..self.places.len())
             .filter(|server| self.running[*server])
             .collect();
@@ -189,7 +191,7 @@ impl RemoteTestbedServers {
 
     /// Runs a command of the program that controls the servers on hosts or in containers. The
     /// command's only argument is the name of a server.
-    pub(super) async fn drive(&self, verb: &str, server: usize) -> Result<(), TestbedError> {
+    pub(super) async fn drive(&self, verb: &str, server: usize) -> TestbedResult {
         self.call(&[verb, &self.places[server].server.name])
             .await
             .map(drop)
@@ -203,25 +205,25 @@ impl RemoteTestbedServers {
         &mut self,
         server: usize,
         cut: TestbedNetworkPartitionKind,
-    ) -> Result<(), TestbedError> {
+    ) -> TestbedResult {
         self.unreachable[server] |= cut == TestbedNetworkPartitionKind::All;
         self.call(&["cut", &self.places[server].server.name, cut.as_str()])
             .await
             .map(drop)
     }
 
-    pub(super) async fn part(&self, one: usize, other: usize) -> Result<(), TestbedError> {
+    pub(super) async fn part(&self, one: usize, other: usize) -> TestbedResult {
         let name = |server: usize| self.places[server].server.name.as_str();
         self.call(&["part", name(one), name(other)]).await.map(drop)
     }
 
-    pub(super) async fn heal(&mut self) -> Result<(), TestbedError> {
+    pub(super) async fn heal(&mut self) -> TestbedResult {
         self.call(&["heal"]).await?;
         self.unreachable.fill(false);
         Ok(())
     }
 
-    pub(super) async fn clear(&mut self) -> Result<(), TestbedError> {
+    pub(super) async fn clear(&mut self) -> TestbedResult {
         self.heal().await?;
         for server in 0..self.places.len() {
             if self
@@ -239,7 +241,7 @@ impl RemoteTestbedServers {
 
     /// Runs the driver program, which controls the hosts or containers of the servers, and returns
     /// its output.
-    async fn call(&self, arguments: &[&str]) -> Result<String, TestbedError> {
+    async fn call(&self, arguments: &[&str]) -> TestbedResult<String> {
         let line = || format!("{} {}", self.driver[0], arguments.join(" "));
         let mut command = self.command_line(arguments);
         let ended = timeout(DRIVER_TIMEOUT, command.output()).await;
@@ -267,7 +269,7 @@ impl RemoteTestbedServers {
 
     /// Starts to copy a server's log to this machine, from its beginning. The copying ends when
     /// this value is dropped.
-    fn follow_log(&mut self, server: usize) -> Result<(), TestbedError> {
+    fn follow_log(&mut self, server: usize) -> TestbedResult {
         if self.logs[server].is_some() {
             return Ok(());
         }

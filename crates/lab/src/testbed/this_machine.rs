@@ -9,7 +9,7 @@ use std::{
 use rustix::process::Signal;
 
 use super::{
-    IntoTestbedIoError as _, TestbedError,
+    IntoTestbedIoError as _, TestbedError, TestbedResult,
     layout::{self, PORTS, TestbedFolderLayout},
     log_events,
     ports::ReservedLoopbackPorts,
@@ -70,7 +70,7 @@ impl LocalTestbedServers {
         self.ports = None;
     }
 
-    pub(super) fn give_other_ports(&mut self) -> Result<(), TestbedError> {
+    pub(super) fn give_other_ports(&mut self) -> TestbedResult {
         self.kill9_all()?;
         let ports = ReservedLoopbackPorts::reserve(PORTS * self.processes.len())
             .or_cannot("find free ports for", self.layout.path())?;
@@ -79,7 +79,7 @@ impl LocalTestbedServers {
         Ok(())
     }
 
-    pub(super) fn start(&mut self, server: usize) -> Result<(), TestbedError> {
+    pub(super) fn start(&mut self, server: usize) -> TestbedResult {
         self.release_ports();
         let place = self.place(server);
         let config = self.layout.config(&place.server.name);
@@ -95,7 +95,7 @@ impl LocalTestbedServers {
         self.processes[server] = None;
     }
 
-    pub(super) fn kill9_all(&mut self) -> Result<(), TestbedError> {
+    pub(super) fn kill9_all(&mut self) -> TestbedResult {
         for (process, program) in self.processes.iter_mut().zip(&self.programs) {
             if let Some(process) = process {
                 process.kill().or_cannot("kill", program)?;
@@ -105,7 +105,7 @@ impl LocalTestbedServers {
         Ok(())
     }
 
-    pub(super) fn signal(&mut self, server: usize, signal: Signal) -> Result<(), TestbedError> {
+    pub(super) fn signal(&mut self, server: usize, signal: Signal) -> TestbedResult {
         let program = self.programs[server].clone();
         self.process(server)?
             .signal(signal)
@@ -117,7 +117,7 @@ impl LocalTestbedServers {
         &mut self,
         server: usize,
         patience: Duration,
-    ) -> Result<(), TestbedError> {
+    ) -> TestbedResult {
         let program = self.programs[server].clone();
         let process = self.process(server)?;
         let ended = process
@@ -140,7 +140,7 @@ impl LocalTestbedServers {
         }
     }
 
-    pub(super) fn wipe(&self, server: usize) -> Result<(), TestbedError> {
+    pub(super) fn wipe(&self, server: usize) -> TestbedResult {
         layout::wipe(&self.data_dir(server))
     }
 
@@ -148,7 +148,7 @@ impl LocalTestbedServers {
         self.layout.data_dir(&self.place(server).server.name)
     }
 
-    pub(super) fn take_ended(&mut self) -> Result<Vec<(usize, ExitStatus)>, TestbedError> {
+    pub(super) fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
         let mut all = Vec::new();
         for (server, process) in self.processes.iter_mut().enumerate() {
             let Some(running) = process else { continue };
@@ -165,7 +165,7 @@ impl LocalTestbedServers {
         self.layout.path()
     }
 
-    fn process(&mut self, server: usize) -> Result<&mut TestbedServerProcess, TestbedError> {
+    fn process(&mut self, server: usize) -> TestbedResult<&mut TestbedServerProcess> {
         let name = &self.layout.places[server].server.name;
         self.processes[server]
             .as_mut()

@@ -8,7 +8,7 @@ use quorid_api::{Account, AccountName, Read};
 use serde_json::json;
 
 use super::{DemoTourState, ledger::DemoAcknowledgedAccounts};
-use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _};
+use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult};
 
 /// Sample accounts, built into the program so that it needs no files.
 const SAMPLES: &str = include_str!("../../../../../samples/accounts.csv");
@@ -17,10 +17,7 @@ const NOT_FOUND: i32 = 3;
 /// Login name of the account that the tour of `quorid demo` looks up, if it exists.
 const PREFERRED: &str = "joão.brandão";
 
-pub(super) async fn tell(
-    tour: &mut DemoTourState<'_>,
-    samples: Option<PathBuf>,
-) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
     tour.narrator
         .chapter("accounts", "Accounts come in, and are looked up")?;
     tour.narrator.say(
@@ -36,10 +33,7 @@ pub(super) async fn tell(
     rename_and_delete(tour, &account).await
 }
 
-async fn import(
-    tour: &mut DemoTourState<'_>,
-    samples: Option<PathBuf>,
-) -> Result<(), DemoOrLoadTestError> {
+async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
     let file = match samples {
         Some(file) => file,
         None => {
@@ -70,7 +64,7 @@ async fn import(
 }
 
 /// Selects the account that the tour of `quorid demo` looks up.
-async fn pick(tour: &DemoTourState<'_>) -> Result<Account, DemoOrLoadTestError> {
+async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
     let client = tour.cluster.operator()?;
     let preferred = AccountName::Login(PREFERRED.to_owned());
     if let Ok(account) = client.get_account(&preferred, Read::Linearizable).await {
@@ -83,10 +77,7 @@ async fn pick(tour: &DemoTourState<'_>) -> Result<Account, DemoOrLoadTestError> 
         .ok_or(DemoOrLoadTestError::NoSample)
 }
 
-async fn lookup(
-    tour: &mut DemoTourState<'_>,
-    account: &Account,
-) -> Result<(), DemoOrLoadTestError> {
+async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
     tour.narrator
         .say("An account is found by its login name and by its UUID, which never changes.")?;
     let by_name = tour.show(&["lookup", &account.login_name]).await?;
@@ -99,10 +90,7 @@ async fn lookup(
     )
 }
 
-async fn rename_and_delete(
-    tour: &mut DemoTourState<'_>,
-    account: &Account,
-) -> Result<(), DemoOrLoadTestError> {
+async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
     let new_name = format!("{}.renamed", account.login_name);
     let client = tour.cluster.operator()?;
     let id = account.id.parse().map_err(|_| {

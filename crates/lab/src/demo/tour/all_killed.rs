@@ -5,13 +5,13 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
-use crate::{demo::narrator::ms, error::DemoOrLoadTestError};
+use crate::{demo::narrator::ms, error::LabResult};
 
 const KINDS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
 const PACE: Duration = Duration::from_millis(10);
 const CREATES: usize = 200;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("all_killed", "All servers are killed at once")?;
     tour.narrator.say(

@@ -4,7 +4,7 @@ use crate::testbed::Testbed;
 use serde_json::json;
 
 use super::{DemoTourState, PATIENCE, WallAndMonotonicTime};
-use crate::{demo::narrator::DemoTourPrinter, error::DemoOrLoadTestError};
+use crate::{demo::narrator::DemoTourPrinter, error::LabResult};
 
 const KINDS: [&str; 6] = [
     "listening",
@@ -19,7 +19,7 @@ const KINDS: [&str; 6] = [
 pub(super) async fn start(
     cluster: &mut Testbed,
     narrator: &mut DemoTourPrinter,
-) -> Result<WallAndMonotonicTime, DemoOrLoadTestError> {
+) -> LabResult<WallAndMonotonicTime> {
     narrator.chapter("election", "Three servers start, and elect a leader")?;
     narrator.say(&format!(
         "Each server is a {} of its own, with its own certificate, log and disk. Changes need a \
@@ -33,10 +33,7 @@ pub(super) async fn start(
     Ok(began)
 }
 
-pub(super) async fn tell(
-    tour: &mut DemoTourState<'_>,
-    began: WallAndMonotonicTime,
-) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>, began: WallAndMonotonicTime) -> LabResult {
     let heard = tour.watcher.leader_since(began.process, PATIENCE).await?;
     let leader = tour.cluster.wait_ready(PATIENCE).await?;
     let events = tour.logged_events(began, &KINDS)?;

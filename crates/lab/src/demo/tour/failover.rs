@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{DemoTourState, PAUSE_MAX, WallAndMonotonicTime, heard_moment, moment, whole_ms};
 use crate::{
     demo::{narrator::ms, watcher::TimestampedClusterView, writers::DemoAccountCreationResults},
-    error::DemoOrLoadTestError,
+    error::LabResult,
 };
 
 /// Data about the replacement of a failed leader by another server.
@@ -31,7 +31,7 @@ impl DemoFailoverMeasurement {
         &self,
         tour: &mut DemoTourState<'_>,
         written: &DemoAccountCreationResults,
-    ) -> Result<(), DemoOrLoadTestError> {
+    ) -> LabResult {
         let mut moments = tour.moments(&self.events, self.began);
         let harm = format!("{} {}, the leader", tour.name(self.old), self.harmed);
         moments.insert(0, moment(0, "tour", self.harm, harm));
@@ -55,7 +55,7 @@ impl DemoFailoverMeasurement {
         &self,
         tour: &mut DemoTourState<'_>,
         written: &DemoAccountCreationResults,
-    ) -> Result<(), DemoOrLoadTestError> {
+    ) -> LabResult {
         let others = |event: &&ParsedServerLogLine| event.server != self.old;
         let elected = self.events.iter().filter(others);
         let elected = elected.rev().find(|event| event.is("elected"));

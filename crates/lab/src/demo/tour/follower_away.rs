@@ -7,7 +7,10 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
-use crate::{demo::narrator::ms, error::DemoOrLoadTestError};
+use crate::{
+    demo::narrator::ms,
+    error::{DemoOrLoadTestError, LabResult},
+};
 
 const KINDS: [&str; 5] = [
     "opened",
@@ -20,7 +23,7 @@ const PACE: Duration = Duration::from_millis(4);
 const CREATES: usize = 200;
 const POLL: Duration = Duration::from_millis(20);
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("follower_away", "A follower is away for too long")?;
     tour.narrator.say(
@@ -111,11 +114,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadT
 
 /// Waits until the leader has removed log entries after `reach`, the last entry of a follower, which then needs a
 /// snapshot. Returns the index of the last removed entry.
-async fn wait_purged(
-    tour: &DemoTourState<'_>,
-    leader: usize,
-    reach: u64,
-) -> Result<u64, DemoOrLoadTestError> {
+async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, reach: u64) -> LabResult<u64> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let purged = tour.cluster.status(leader).await?.purged_index;

@@ -8,14 +8,14 @@ use serde_json::json;
 use super::{
     DemoTourState, NETWORK_EVENTS, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms,
 };
-use crate::{demo::narrator::ms, error::DemoOrLoadTestError};
+use crate::{demo::narrator::ms, error::LabResult};
 
 const PACE: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for in each phase: before the follower is cut off, while it
 /// is cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator.chapter(
         "follower_cut_off",
         "A follower loses its network for a while",

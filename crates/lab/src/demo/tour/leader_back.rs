@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
-use crate::error::DemoOrLoadTestError;
+use crate::error::LabResult;
 
 const KINDS: [&str; 5] = [
     "listening",
@@ -13,10 +13,7 @@ const KINDS: [&str; 5] = [
     "snapshot_installed",
 ];
 
-pub(super) async fn tell(
-    tour: &mut DemoTourState<'_>,
-    old: usize,
-) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     let name = tour.name(old);
     tour.narrator
         .chapter("leader_back", "The old leader comes back")?;

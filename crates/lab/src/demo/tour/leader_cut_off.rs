@@ -9,7 +9,7 @@ use super::{
     DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS, WallAndMonotonicTime,
     failover::DemoFailoverMeasurement, ledger, moment, whole_ms,
 };
-use crate::error::DemoOrLoadTestError;
+use crate::error::LabResult;
 
 const PACE: Duration = Duration::from_millis(10);
 /// Time limit for the old leader to stop serving. It is several times the leader lease, to allow for a busy machine.
@@ -18,7 +18,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(2);
 /// cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("leader_cut_off", "The leader's network is cut")?;
     tour.narrator.say(&format!(

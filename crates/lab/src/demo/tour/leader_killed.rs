@@ -6,7 +6,7 @@ use super::{
     DemoTourState, PATIENCE, WRITERS, WallAndMonotonicTime, failover::DemoFailoverMeasurement,
     ledger,
 };
-use crate::error::DemoOrLoadTestError;
+use crate::error::LabResult;
 
 const KINDS: [&str; 5] = [
     "leader_gone",
@@ -21,7 +21,7 @@ const CREATES: usize = 300;
 
 /// Kills the leader while clients write, and shows the election. Returns the index of the killed server, which is not
 /// restarted.
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> Result<usize, DemoOrLoadTestError> {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     tour.narrator
         .chapter("leader_killed", "The leader is killed")?;
     tour.narrator.say(&format!(

@@ -6,7 +6,7 @@ use quorid_api::Account;
 use serde_json::json;
 
 use super::{DemoTourState, PATIENCE};
-use crate::{demo::writers::DemoAccountCreationResults, error::DemoOrLoadTestError};
+use crate::{demo::writers::DemoAccountCreationResults, error::LabResult};
 
 /// Accounts whose creation the cluster has acknowledged, by id.
 #[derive(Debug, Default)]
@@ -74,7 +74,7 @@ impl DemoAcknowledgedAccounts {
 
 /// Checks that every running server has exactly the acknowledged accounts, and that the states of
 /// the servers are equal.
-pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> Result<(), DemoOrLoadTestError> {
+pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
     let leader = tour.cluster.leader(PATIENCE).await?;
     // The leader's last applied revision includes all changes that were acknowledged before.
     let revision = tour.cluster.status(leader).await?.applied_index;
