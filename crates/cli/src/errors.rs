@@ -38,6 +38,22 @@ pub(crate) enum CliExitCode {
     ClosedPipe = 141,
 }
 
+impl CliExitCode {
+    /// gRPC status code of a failure with this exit code, if no server has sent one.
+    fn status_code(self) -> Code {
+        match self {
+            Self::Rejected => Code::FailedPrecondition,
+            Self::Usage => Code::InvalidArgument,
+            Self::NotFound => Code::NotFound,
+            Self::NotAllowed => Code::Unauthenticated,
+            Self::Unavailable => Code::Unavailable,
+            Self::Fault => Code::Internal,
+            Self::PartlyDone => Code::Aborted,
+            Self::Interrupted | Self::ClosedPipe => Code::Cancelled,
+        }
+    }
+}
+
 /// Result of a command, or of one of its steps.
 pub(crate) type CommandResult<T = ()> = Result<T, CommandFailure>;
 
@@ -65,50 +81,34 @@ pub(crate) struct CommandFailure {
 impl CommandFailure {
     fn new(
         exit: CliExitCode,
-        code: Code,
         cause: impl Into<CliFailureReasonCode>,
         message: impl Into<String>,
     ) -> Self {
         Self {
             exit,
-            code,
+            code: exit.status_code(),
             cause: cause.into(),
             message: message.into(),
             hints: Vec::new(),
             metadata: BTreeMap::new(),
             outcome_unknown: false,
-            quiet: false,
+            quiet: matches!(exit, CliExitCode::Interrupted | CliExitCode::ClosedPipe),
         }
     }
 
     /// A failure of a command with invalid options, arguments or settings.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(
-            CliExitCode::Usage,
-            Code::InvalidArgument,
-            CliFailureReasonCode::Usage,
-            message,
-        )
+        Self::new(CliExitCode::Usage, CliFailureReasonCode::Usage, message)
     }
 
     /// A failure to read or write a file or the terminal.
     pub(crate) fn io(message: impl Into<String>) -> Self {
-        Self::new(
-            CliExitCode::Fault,
-            Code::Internal,
-            CliFailureReasonCode::Io,
-            message,
-        )
+        Self::new(CliExitCode::Fault, CliFailureReasonCode::Io, message)
     }
 
     /// A failure to read an input file, which the user has to correct.
     pub(crate) fn input(message: impl Into<String>) -> Self {
-        Self::new(
-            CliExitCode::Usage,
-            Code::InvalidArgument,
-            CliFailureReasonCode::Input,
-            message,
-        )
+        Self::new(CliExitCode::Usage, CliFailureReasonCode::Input, message)
     }
 
     /// A failure to write a file. If the path is wrong or the user has no permission to write there, it counts as wrong
@@ -128,17 +128,12 @@ impl CommandFailure {
 
     /// A failure of a command that did only a part of its work, such as an import with rejected lines.
     pub(crate) fn partly_done(cause: CliFailureReasonCode, message: impl Into<String>) -> Self {
-        Self::new(CliExitCode::PartlyDone, Code::Aborted, cause, message)
+        Self::new(CliExitCode::PartlyDone, cause, message)
     }
 
     /// A check with a negative result, for example because two servers have different digests.
     pub(crate) fn check_failed(cause: CliFailureReasonCode, message: impl Into<String>) -> Self {
-        Self::new(
-            CliExitCode::Rejected,
-            Code::FailedPrecondition,
-            cause,
-            message,
-        )
+        Self::new(CliExitCode::Rejected, cause, message)
     }
 
     /// A failure because the requested item, such as an account or a client secret, does not exist.
@@ -146,7 +141,7 @@ impl CommandFailure {
         cause: impl Into<CliFailureReasonCode>,
         message: impl Into<String>,
     ) -> Self {
-        Self::new(CliExitCode::NotFound, Code::NotFound, cause, message)
+        Self::new(CliExitCode::NotFound, cause, message)
     }
 
     /// A temporary failure: the cluster cannot execute the request at the moment.
@@ -154,30 +149,24 @@ impl CommandFailure {
         cause: impl Into<CliFailureReasonCode>,
         message: impl Into<String>,
     ) -> Self {
-        Self::new(CliExitCode::Unavailable, Code::Unavailable, cause, message)
+        Self::new(CliExitCode::Unavailable, cause, message)
     }
 
     /// A failure caused by a bug in this program or in a server.
     pub(crate) fn fault(message: impl Into<String>) -> Self {
-        Self::new(CliExitCode::Fault, Code::Internal, Reason::Fault, message)
+        Self::new(CliExitCode::Fault, Reason::Fault, message)
     }
 
     /// A failure of a command that the user has interrupted.
     pub(crate) fn interrupted() -> Self {
-        let (exit, cause) = (CliExitCode::Interrupted, CliFailureReasonCode::Interrupted);
-        Self {
-            quiet: true,
-            ..Self::new(exit, Code::Cancelled, cause, "interrupted")
-        }
+        let cause = CliFailureReasonCode::Interrupted;
+        Self::new(CliExitCode::Interrupted, cause, "interrupted")
     }
 
     /// A failure to write because the process that reads standard output has ended. No message is shown for it.
     pub(crate) fn closed_pipe() -> Self {
-        let (exit, cause) = (CliExitCode::ClosedPipe, CliFailureReasonCode::ClosedPipe);
-        Self {
-            quiet: true,
-            ..Self::new(exit, Code::Cancelled, cause, "output closed")
-        }
+        let cause = CliFailureReasonCode::ClosedPipe;
+        Self::new(CliExitCode::ClosedPipe, cause, "output closed")
     }
 
     /// Adds a suggestion for the user to the failure.
@@ -290,8 +279,7 @@ impl From<Unavailable> for CommandFailure {
         if failure.outcome_unknown {
             failure = failure.hint(hints::LOOK);
         }
-        let hints = hints::of_unavailable(unavailable.obstacle);
-        failure.hints.extend(hints.iter().map(ToString::to_string));
+        failure = failure.hints(hints::of_unavailable(unavailable.obstacle).iter().copied());
         let tried = unavailable.tries.iter().map(|it| it.server.as_str());
         let tried = tried.collect::<Vec<_>>().join(",");
         failure.metadata.insert("tried".to_owned(), tried);
@@ -301,30 +289,26 @@ impl From<Unavailable> for CommandFailure {
 
 impl From<TlsError> for CommandFailure {
     fn from(error: TlsError) -> Self {
-        let (exit, code) = match &error {
-            TlsError::File(_) | TlsError::Incomplete { .. } => {
-                (CliExitCode::Usage, Code::InvalidArgument)
-            }
-            TlsError::Handshake { .. } => (CliExitCode::NotAllowed, Code::Unauthenticated),
+        let exit = match &error {
+            TlsError::File(_) | TlsError::Incomplete { .. } => CliExitCode::Usage,
+            TlsError::Handshake { .. } => CliExitCode::NotAllowed,
         };
-        Self::new(exit, code, CliFailureReasonCode::Tls, error.to_string())
-            .hint(hints::of_tls(&error))
+        Self::new(exit, CliFailureReasonCode::Tls, error.to_string()).hint(hints::of_tls(&error))
     }
 }
 
 impl From<InvalidServer> for CommandFailure {
     fn from(error: InvalidServer) -> Self {
-        let (exit, code) = (CliExitCode::Usage, Code::InvalidArgument);
         let hint = hints::of_address(&error.address);
-        Self::new(exit, code, Reason::InvalidServer, error.to_string()).hint(hint)
+        Self::new(CliExitCode::Usage, Reason::InvalidServer, error.to_string()).hint(hint)
     }
 }
 
 impl From<CertificateFileError> for CommandFailure {
     fn from(error: CertificateFileError) -> Self {
-        let (exit, code) = match &error {
+        let exit = match &error {
             CertificateFileError::Write { .. } | CertificateFileError::Sign(_) => {
-                (CliExitCode::Fault, Code::Internal)
+                CliExitCode::Fault
             }
             CertificateFileError::Exists { .. }
             | CertificateFileError::ServerName { .. }
@@ -335,14 +319,9 @@ impl From<CertificateFileError> for CommandFailure {
             | CertificateFileError::AuthorityExpired { .. }
             | CertificateFileError::AuthorityMismatch { .. }
             | CertificateFileError::File(_)
-            | CertificateFileError::Authority { .. } => (CliExitCode::Usage, Code::InvalidArgument),
+            | CertificateFileError::Authority { .. } => CliExitCode::Usage,
         };
-        Self::new(
-            exit,
-            code,
-            CliFailureReasonCode::Certificate,
-            error.to_string(),
-        )
+        Self::new(exit, CliFailureReasonCode::Certificate, error.to_string())
     }
 }
 

@@ -7,9 +7,8 @@ use std::path::Path;
 use clap::Args;
 use quorid_server::config::{ServeArgs, ValidatedServerConfig};
 
-use self::probe::HealthCheckFailureReason;
 use super::{
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     serve::refused,
     terminal::CliOutputWriter,
 };
@@ -54,17 +53,6 @@ pub(crate) fn run(args: &HealthCheckArgs, out: CliOutputWriter) -> CommandResult
         .enable_all()
         .build()
         .or_failure(CommandFailure::io, "cannot start")?;
-    match runtime.block_on(probe::check(&config)) {
-        Ok(()) => out.line(format!("{} is ready", config.own.name)),
-        Err(HealthCheckFailureReason::Tls(error)) => Err(CommandFailure::usage(error.to_string())),
-        Err(HealthCheckFailureReason::NotReady(why)) => Err(CommandFailure::unavailable(
-            CliFailureReasonCode::NotReady,
-            why,
-        )),
-        Err(error @ HealthCheckFailureReason::NoAnswer { .. }) => Err(CommandFailure::unavailable(
-            CliFailureReasonCode::NotReady,
-            error.to_string(),
-        )
-        .hint("the server's log")),
-    }
+    runtime.block_on(probe::check(&config))?;
+    out.line(format!("{} is ready", config.own.name))
 }

@@ -23,6 +23,7 @@ pub(crate) const ACCOUNTS: &str = "quorid bench create --count 10000";
     reason = "most reasons need no hint, because the message says what to do"
 )]
 pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
+    let detail = |key| rejected.metadata.get(key).map(String::as_str);
     let hint = match rejected.reason {
         Reason::PasswordNeeded => {
             "--password asks for it; --password-stdin and --password-file read it"
@@ -46,7 +47,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             "the same with a token of the account as its password (from the web console or `quorid token create`), \
              or with --cert and --key of an operator; people change their own second factors in the web console"
         }
-        Reason::OutOfScope if rejected.metadata.contains_key("scope") => {
+        Reason::OutOfScope if detail("scope").is_some() => {
             "quorid token create --scope write makes a token for that"
         }
         Reason::InsufficientStorage => {
@@ -57,37 +58,24 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::ServerNotFound | Reason::ServerExists | Reason::LevelTooLow => {
             "quorid cluster status"
         }
-        Reason::LoginNameTaken | Reason::ValueTaken => {
-            match rejected.metadata.get("held").map(String::as_str) {
-                Some("deleted") => {
-                    return Some(
-                        "quorid get deleted; quorid restore brings it back, quorid purge erases it"
-                            .to_owned(),
-                    );
-                }
-                Some(_) => {
-                    return Some(
-                        "quorid get reserved says until when; quorid free-name, as an operator, frees it"
-                            .to_owned(),
-                    );
-                }
-                None => {}
+        Reason::LoginNameTaken | Reason::ValueTaken => match (detail("held"), detail("account_id"))
+        {
+            (Some("deleted"), _) => {
+                "quorid get deleted; quorid restore brings it back, quorid purge erases it"
             }
-            let Some(holder) = rejected.metadata.get("account_id") else {
-                return Some("quorid get groups --output json".to_owned());
-            };
-            return Some(format!("quorid reverse-lookup {holder}"));
-        }
+            (Some(_), _) => {
+                "quorid get reserved says until when; quorid free-name, as an operator, frees it"
+            }
+            (None, Some(holder)) => &format!("quorid reverse-lookup {holder}"),
+            (None, None) => "quorid get groups --output json",
+        },
         Reason::ChangesGone => {
-            let floor = rejected.metadata.get("floor_revision");
-            let floor = floor.map_or("", String::as_str);
-            return Some(format!("quorid changes --since {floor}"));
+            let floor = detail("floor_revision").unwrap_or_default();
+            &format!("quorid changes --since {floor}")
         }
         Reason::ChangedSince => {
-            let id = ["account_id", "group_id"]
-                .iter()
-                .find_map(|key| rejected.metadata.get(*key))?;
-            return Some(format!("quorid history {id}"));
+            let id = detail("account_id").or(detail("group_id"))?;
+            &format!("quorid history {id}")
         }
         Reason::DeletedNotFound => "quorid get deleted lists what can be restored",
         Reason::NotReserved => "quorid get reserved lists the names",

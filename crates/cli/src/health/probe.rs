@@ -9,7 +9,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use quorid_server::{
     config::ValidatedServerConfig,
-    tls::{ServerTls, TlsSetupError, peer_server_name},
+    tls::{ServerTls, peer_server_name},
 };
 use rustls_pki_types::ServerName;
 use tokio::{
@@ -18,50 +18,27 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
+use crate::errors::{CliFailureReasonCode, CommandFailure, CommandResult};
+
 /// Time-out for a whole health check, with connection and answer.
 const PATIENCE: Duration = Duration::from_secs(4);
 /// Maximum size of a server's answer to a health check in bytes. The reasons that a server gives are shorter.
 const ANSWER_MAX: usize = 4096;
 
-/// Reason why a server failed its health check.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum HealthCheckFailureReason {
-    /// The server answered that it is not ready, with this reason.
-    #[error("{0}")]
-    NotReady(String),
-    /// The server did not answer the health check.
-    #[error("{name} does not answer at {address}: {reason}")]
-    NoAnswer {
-        /// Name of the server that did not answer the health check.
-        name: String,
-        /// Address to which the health check was sent.
-        address: String,
-        /// Error that prevented an answer, such as a refused connection.
-        reason: String,
-    },
-    /// The certificates in the server's configuration cannot be used.
-    #[error(transparent)]
-    Tls(#[from] TlsSetupError),
-}
-
 /// Asks the server with this configuration on this machine for its health. Succeeds if it knows a leader and serves
 /// clients, as `/readyz` reports.
-pub(super) async fn check(config: &ValidatedServerConfig) -> Result<(), HealthCheckFailureReason> {
-    let tls = ServerTls::load(&config.tls)?;
-    let tls = TlsConnector::from(tls.client_config_own()?);
-    let no_answer = |reason: String| HealthCheckFailureReason::NoAnswer {
-        name: config.own.name.clone(),
-        address: config.client_listen.clone(),
-        reason,
+pub(super) async fn check(config: &ValidatedServerConfig) -> CommandResult {
+    let tls = ServerTls::load(&config.tls).and_then(|tls| tls.client_config_own());
+    let tls = tls.map_err(|error| CommandFailure::usage(error.to_string()))?;
+    let not_ready = |why| CommandFailure::unavailable(CliFailureReasonCode::NotReady, why);
+    let why = match timeout(PATIENCE, ask(config, &TlsConnector::from(tls))).await {
+        Ok(Ok((StatusCode::OK, _))) => return Ok(()),
+        Ok(Ok((_, reason))) => return Err(not_ready(reason)),
+        Ok(Err(error)) => format!("{error:#}"),
+        Err(_) => format!("not within {PATIENCE:?}"),
     };
-    let asked = timeout(PATIENCE, ask(config, &tls)).await;
-    let (status, said) = asked
-        .map_err(|_| no_answer(format!("not within {PATIENCE:?}")))?
-        .map_err(|error| no_answer(format!("{error:#}")))?;
-    match status {
-        StatusCode::OK => Ok(()),
-        _ => Err(HealthCheckFailureReason::NotReady(said)),
-    }
+    let (name, address) = (&config.own.name, &config.client_listen);
+    Err(not_ready(format!("{name} does not answer at {address}: {why}")).hint("the server's log"))
 }
 
 async fn ask(
