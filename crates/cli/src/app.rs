@@ -21,7 +21,7 @@ use quorid_lab::table::TextTable;
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput, delete::deleted, errors::CommandResult,
-    options::ClusterConnectionCliOptions, terminal::escape,
+    options::ClusterConnectionCliOptions, record::if_empty, terminal::escape,
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
@@ -148,21 +148,14 @@ async fn list(args: ListAppsArgs, context: &CliClientAndOutput) -> CommandResult
         }
         table.row(&[
             &escape(&app.name),
-            &escape(or_dash(&app.display_name)),
-            &escape(or_dash(&app.address)),
+            &escape(if_empty(&app.display_name, "-")),
+            &escape(if_empty(&app.address, "-")),
             &escape(&app.open_to()),
         ]);
     }
     match context.out.is_json() {
         true => context.out.flush(),
         false => context.out.line(table.to_string()),
-    }
-}
-
-fn or_dash(text: &str) -> &str {
-    match text {
-        "" => "-",
-        text => text,
     }
 }
 

@@ -19,7 +19,7 @@ use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     errors::{CliFailureReasonCode, CommandFailure, CommandResult},
-    options::parse_duration,
+    options::{parse_duration, value_name},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -57,39 +57,6 @@ enum BenchmarkWorkloadKind {
     Mail,
     /// Compare searches by title, which an index answers, with lookups by login name
     Title,
-}
-
-/// How `quorid bench` measures a workload: one kind of requests alone, or two kinds compared.
-enum LoadOrComparisonBenchmark {
-    Load(LoadTestRequestKind),
-    Compare(BenchmarkComparisonKind),
-}
-
-impl BenchmarkWorkloadKind {
-    fn measure(self) -> LoadOrComparisonBenchmark {
-        match self {
-            Self::Create => LoadOrComparisonBenchmark::Load(LoadTestRequestKind::Create),
-            Self::Lookup => LoadOrComparisonBenchmark::Load(LoadTestRequestKind::Lookup),
-            Self::Mixed => LoadOrComparisonBenchmark::Load(LoadTestRequestKind::Mixed),
-            Self::Member => LoadOrComparisonBenchmark::Compare(BenchmarkComparisonKind::Member),
-            Self::Groups => LoadOrComparisonBenchmark::Compare(BenchmarkComparisonKind::Groups),
-            Self::Mail => LoadOrComparisonBenchmark::Compare(BenchmarkComparisonKind::Mail),
-            Self::Title => LoadOrComparisonBenchmark::Compare(BenchmarkComparisonKind::Title),
-        }
-    }
-
-    /// Name of the benchmark workload on the command line, such as `create`.
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Create => "create",
-            Self::Lookup => "lookup",
-            Self::Mixed => "mixed",
-            Self::Member => "member",
-            Self::Groups => "groups",
-            Self::Mail => "mail",
-            Self::Title => "title",
-        }
-    }
 }
 
 #[derive(Args, Debug)]
@@ -151,16 +118,21 @@ pub(crate) async fn run(args: BenchArgs, context: &CliClientAndOutput) -> Comman
         .map(|_| context.another_client())
         .collect::<Result<Vec<_>, _>>()?;
     let connections = LoadTestConnections::new(connections)?;
-    match args.kind.measure() {
-        LoadOrComparisonBenchmark::Load(kind) => load(args, kind, &connections, context).await,
-        LoadOrComparisonBenchmark::Compare(pair) => {
-            compare(args, pair, &connections, context).await
-        }
+    let run_load = |kind| load(&args, kind, &connections, context);
+    let run_comparison = |pair| compare(&args, pair, &connections, context);
+    match args.kind {
+        BenchmarkWorkloadKind::Create => run_load(LoadTestRequestKind::Create).await,
+        BenchmarkWorkloadKind::Lookup => run_load(LoadTestRequestKind::Lookup).await,
+        BenchmarkWorkloadKind::Mixed => run_load(LoadTestRequestKind::Mixed).await,
+        BenchmarkWorkloadKind::Member => run_comparison(BenchmarkComparisonKind::Member).await,
+        BenchmarkWorkloadKind::Groups => run_comparison(BenchmarkComparisonKind::Groups).await,
+        BenchmarkWorkloadKind::Mail => run_comparison(BenchmarkComparisonKind::Mail).await,
+        BenchmarkWorkloadKind::Title => run_comparison(BenchmarkComparisonKind::Title).await,
     }
 }
 
 async fn load(
-    args: BenchArgs,
+    args: &BenchArgs,
     kind: LoadTestRequestKind,
     connections: &LoadTestConnections,
     context: &CliClientAndOutput,
@@ -193,14 +165,14 @@ async fn load(
         })
         .await?;
     progress.finish_and_clear();
-    report::show(&args, &measured, context.out)?;
+    report::show(args, &measured, context.out)?;
     measured
         .into_result()
         .map_err(|error| CommandFailure::from(error).after("not a single request succeeded"))
 }
 
 async fn compare(
-    args: BenchArgs,
+    args: &BenchArgs,
     pair: BenchmarkComparisonKind,
     connections: &LoadTestConnections,
     context: &CliClientAndOutput,
@@ -209,7 +181,7 @@ async fn compare(
         return Err(CommandFailure::usage(format!(
             "--seconds is not for `{}`, which makes as many requests of one kind as of the other; \
              give --count and --rounds",
-            args.kind.as_str()
+            value_name(&args.kind)
         )));
     }
     let count = args.count.unwrap_or_else(|| pair.usual_requests());
@@ -235,7 +207,7 @@ async fn compare(
     })
     .await?;
     progress.finish_and_clear();
-    comparison::show(args.kind.as_str(), &options, &compared, context.out)
+    comparison::show(&value_name(&args.kind), &options, &compared, context.out)
 }
 
 #[cfg(test)]

@@ -3,7 +3,6 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use prost_types::Timestamp;
 use quorid_server::certs::{
     self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, CertificateDetails,
     DAYS_MAX, LEAF_DAYS,
@@ -11,13 +10,10 @@ use quorid_server::certs::{
 use serde_json::{Value, json};
 
 use super::{
-    OfflineCommandArgs,
-    errors::CommandResult,
-    local,
-    options::ClusterConnectionCliOptions,
-    terminal::{CliOutputWriter, STRONG, escape},
+    OfflineCommandArgs, errors::CommandResult, local, options::ClusterConnectionCliOptions,
+    terminal::CliOutputWriter,
 };
-use crate::record::now_ms;
+use crate::record::{NameValueTextTable, now_ms, time_of_seconds};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertCliCommand {
@@ -171,18 +167,14 @@ fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandRes
     Ok(())
 }
 
-fn time(seconds: i64) -> String {
-    Timestamp { seconds, nanos: 0 }.to_string()
-}
-
 fn to_json(facts: &CertificateDetails, now: i64) -> Value {
     json!({
         "name": facts.name,
         "role": facts.purpose.as_str(),
         "hosts": facts.hosts,
         "issuer": facts.issuer,
-        "not_before": time(facts.not_before),
-        "not_after": time(facts.not_after),
+        "not_before": time_of_seconds(facts.not_before),
+        "not_after": time_of_seconds(facts.not_after),
         "expired": facts.not_after < now,
         "fingerprint_sha256": facts.fingerprint,
     })
@@ -195,23 +187,16 @@ fn to_text(facts: &CertificateDetails, now: i64) -> String {
     } else {
         format!("{} days left", left / 86_400)
     };
-    let rows = [
-        ("name", facts.name.clone()),
-        ("role", facts.purpose.as_str().to_owned()),
-        ("hosts", facts.hosts.join(", ")),
-        ("issuer", facts.issuer.clone()),
-        ("valid from", time(facts.not_before)),
-        (
-            "valid to",
-            format!("{} ({validity})", time(facts.not_after)),
-        ),
-        ("SHA-256", facts.fingerprint.clone()),
-    ];
-    rows.iter()
-        .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| format!("{STRONG}{name:<10}{STRONG:#}  {}", escape(value)))
-        .collect::<Vec<_>>()
-        .join("\n")
+    let valid_to = time_of_seconds(facts.not_after);
+    let mut rows = NameValueTextTable::default();
+    rows.push("name", &facts.name);
+    rows.push("role", facts.purpose.as_str());
+    rows.push("hosts", &facts.hosts.join(", "));
+    rows.push("issuer", &facts.issuer);
+    rows.push("valid from", &time_of_seconds(facts.not_before));
+    rows.push("valid to", &format!("{valid_to} ({validity})"));
+    rows.push("SHA-256", &facts.fingerprint);
+    rows.to_text()
 }
 
 #[cfg(test)]

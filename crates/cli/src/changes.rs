@@ -18,7 +18,7 @@ use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::time,
+    record::{if_empty, time, with_remark},
     terminal::{STRONG, escape},
 };
 
@@ -344,10 +344,7 @@ fn by(change: &Change) -> String {
 }
 
 fn what(change: &Change) -> String {
-    let name = match change.display_name.as_str() {
-        "" => &change.id,
-        name => name,
-    };
+    let name = if_empty(&change.display_name, &change.id);
     let done = done(change);
     match kind(&change.name) {
         "settings" | "level" | "reserved name" => format!("{name} {done}"),
@@ -372,11 +369,7 @@ fn details(change: &Change) -> Vec<String> {
     }
     for member in &change.members {
         let sign = if member.added { '+' } else { '-' };
-        let name = match member.display_name.as_str() {
-            "" => &member.id,
-            name => name,
-        };
-        let name = escape(name);
+        let name = escape(if_empty(&member.display_name, &member.id));
         details.push(format!("member {sign} {} {name}", kind(&member.name)));
     }
     for (what, groups) in [
@@ -396,22 +389,18 @@ fn details(change: &Change) -> Vec<String> {
 
 /// Describes a token or a second factor that a change has created or revoked.
 fn token_detail(token: &TokenChange) -> String {
-    let label = match token.label.as_str() {
-        "" => String::new(),
-        label => format!(" ({label})"),
-    };
     let (done, factor_done) = match token.created {
         true => ("created", "added"),
         false => ("revoked", "removed"),
     };
-    let id = &token.id;
+    let name = with_remark(&token.id, &token.label);
     match token.purpose.as_str() {
-        "passkey" => format!("passkey {id}{label} {factor_done}"),
+        "passkey" => format!("passkey {name} {factor_done}"),
         "totp" => format!("authenticator app {factor_done}"),
         "recovery_code" => format!("recovery codes {done}"),
-        "remembered_device" => format!("remembered device {id}{label} {factor_done}"),
-        "password_link" => format!("link for a new password {id}{label} {done}"),
-        _ => format!("token {id}{label} {done}"),
+        "remembered_device" => format!("remembered device {name} {factor_done}"),
+        "password_link" => format!("link for a new password {name} {done}"),
+        _ => format!("token {name} {done}"),
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::io::{self, Write as _};
 
-use clap::{Args, Command, CommandFactory as _, ValueHint};
+use clap::{
+    Args, Command, CommandFactory as _, ValueHint,
+    builder::{PossibleValuesParser, TypedValueParser as _},
+};
 use clap_complete::Shell;
 
 use super::{QuoridCommandLine, errors::CommandResult, terminal::stdout_failed};
@@ -13,24 +16,18 @@ Examples:
   quorid completions zsh > ~/.zfunc/_quorid
   quorid completions fish > ~/.config/fish/completions/quorid.fish";
 
+const SHELLS: [&str; 4] = ["bash", "zsh", "fish", "powershell"];
+
 #[derive(Args, Debug)]
 pub(crate) struct ShellCompletionsArgs {
     /// Shell that the completion script is for
-    #[arg(value_parser = clap::builder::PossibleValuesParser::new(
-        ["bash", "zsh", "fish", "powershell"]
-    ))]
-    shell: String,
+    #[arg(value_parser = PossibleValuesParser::new(SHELLS).try_map(|name| name.parse::<Shell>()))]
+    shell: Shell,
 }
 
 pub(crate) fn run(args: &ShellCompletionsArgs) -> CommandResult {
-    let shell = match args.shell.as_str() {
-        "zsh" => Shell::Zsh,
-        "fish" => Shell::Fish,
-        "powershell" => Shell::PowerShell,
-        _ => Shell::Bash,
-    };
     io::stdout()
-        .write_all(&script(shell))
+        .write_all(&script(args.shell))
         .map_err(stdout_failed)
 }
 

@@ -10,7 +10,10 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    context::CliClientAndOutput, errors::CommandResult, record::time_of_ms, terminal::escape,
+    context::CliClientAndOutput,
+    errors::CommandResult,
+    record::{time_of_ms, values},
+    terminal::escape,
 };
 use crate::record::now_ms;
 
@@ -45,10 +48,7 @@ struct AppLogoutStatusOutput {
 impl AppLogoutStatusOutput {
     /// `account` is the app's service account. An app that was deleted meanwhile has none, and cannot be told.
     fn new(client_id: String, account: Option<&Account>) -> Self {
-        let value = |name: &str| {
-            let attribute = account?.attributes.iter().find(|it| it.name == name)?;
-            attribute.values.first()
-        };
+        let value = |name| values(&account?.attributes, name).first();
         Self {
             client_id,
             told: value("logout_notice_address").is_some(),

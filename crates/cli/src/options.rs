@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::terminal::{CliOutputFormat, ColorMode};
 
@@ -123,6 +123,12 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
         return Err(format!("`{text}` is not between 1ms and 24h"));
     }
     Ok(span)
+}
+
+/// Word by which the user selects a value of an option, such as `create`.
+pub(crate) fn value_name(value: &impl ValueEnum) -> String {
+    let value = value.to_possible_value().expect("no value is skipped");
+    value.get_name().to_owned()
 }
 
 #[cfg(test)]

@@ -1,15 +1,14 @@
 //! Fields of an account, as commands show and export them.
 
-use std::{
-    collections::BTreeMap,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::collections::BTreeMap;
 
-use quorid_api::{Account, proto::ReferencedAccount};
+use prost_types::Timestamp;
+use quorid_api::{Account, Attribute, proto::ReferencedAccount};
 use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema};
 pub(crate) use quorid_server::frontend::files::{
     COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes,
 };
+use quorid_server::seams::{Clock as _, SystemClock};
 use serde::Serialize;
 
 use super::{
@@ -144,31 +143,58 @@ impl AccountCliOutput {
 }
 
 /// Converts a list of attributes to a map from the name of each attribute to its values.
-pub(crate) fn by_name(attributes: Vec<quorid_api::Attribute>) -> BTreeMap<String, Vec<String>> {
+pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String>> {
     let attributes = attributes.into_iter();
     attributes.map(|it| (it.name, it.values)).collect()
 }
 
+/// Values of one attribute among those of an account or group.
+pub(crate) fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
+    let found = attributes.iter().find(|it| it.name == name);
+    found.map_or(&[], |it| &it.values)
+}
+
 /// Formats a timestamp of the API. Empty if there is no timestamp.
-pub(crate) fn time(time: Option<prost_types::Timestamp>) -> String {
+pub(crate) fn time(time: Option<Timestamp>) -> String {
     time.map_or_else(String::new, |time| time.to_string())
 }
 
 /// Formats a time in ms since 1970 in the same way as a timestamp of the API.
 pub(crate) fn time_of_ms(ms: u64) -> String {
     let (seconds, ms) = (ms / 1000, ms % 1000);
-    time(Some(prost_types::Timestamp {
+    time(Some(Timestamp {
         seconds: i64::try_from(seconds).unwrap_or(i64::MAX),
         nanos: i32::try_from(ms * 1_000_000).unwrap_or_default(),
     }))
 }
 
+/// Formats a time in seconds since 1970 in the same way as a timestamp of the API.
+pub(crate) fn time_of_seconds(seconds: impl TryInto<i64>) -> String {
+    let seconds = seconds.try_into().unwrap_or(i64::MAX);
+    Timestamp { seconds, nanos: 0 }.to_string()
+}
+
+/// Date of a formatted time, such as `2026-11-22`.
+pub(crate) fn day(time: &str) -> &str {
+    time.split_once('T').map_or(time, |(day, _)| day)
+}
+
+/// Returns `text`, or `fallback` if the text is empty.
+pub(crate) fn if_empty<'a>(text: &'a str, fallback: &'a str) -> &'a str {
+    if text.is_empty() { fallback } else { text }
+}
+
+/// Appends a remark in parentheses to a text, unless the remark is empty.
+pub(crate) fn with_remark(text: &str, remark: &str) -> String {
+    match remark {
+        "" => text.to_owned(),
+        remark => format!("{text} ({remark})"),
+    }
+}
+
 /// Returns the time of day of this machine, in milliseconds since 1970.
 pub(crate) fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| {
-        u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-    })
+    SystemClock.now().0
 }
 
 /// Text output as rows of a name and a value, which are printed in two columns.
@@ -250,13 +276,13 @@ pub(crate) mod tests {
             id: "0199".to_owned(),
             login_name: login_name.to_owned(),
             real_name: real_name.to_owned(),
-            create_time: Some(prost_types::Timestamp {
+            create_time: Some(Timestamp {
                 seconds: 1_795_000_000,
                 nanos: 123_000_000,
             }),
             create_address: "127.0.0.1:50000".to_owned(),
             create_actor: "operator olga".to_owned(),
-            update_time: Some(prost_types::Timestamp {
+            update_time: Some(Timestamp {
                 seconds: 1_795_000_001,
                 nanos: 0,
             }),
@@ -272,7 +298,7 @@ pub(crate) mod tests {
     }
 
     fn with_attributes() -> Account {
-        let attribute = |name: &str, values: &[&str]| quorid_api::Attribute {
+        let attribute = |name: &str, values: &[&str]| Attribute {
             name: name.to_owned(),
             values: values.iter().map(|value| (*value).to_owned()).collect(),
         };
@@ -304,7 +330,7 @@ pub(crate) mod tests {
     #[test]
     fn text_has_the_login_names_of_accounts_that_are_there_and_json_their_ids() {
         let account = Account {
-            attributes: vec![quorid_api::Attribute {
+            attributes: vec![Attribute {
                 name: "manager".to_owned(),
                 values: vec!["0200".to_owned(), "0300".to_owned()],
             }],

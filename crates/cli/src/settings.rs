@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
-    options::{ClusterConnectionCliOptions, parse_duration},
+    options::{ClusterConnectionCliOptions, parse_duration, value_name},
     terminal::{CliOutputFormat, ColorMode},
 };
 
@@ -346,10 +346,7 @@ impl EnvironmentVariables<'_> {
             return Ok(None);
         };
         T::from_str(&text, true).map(Some).map_err(|_| {
-            let known: Vec<_> = T::value_variants()
-                .iter()
-                .filter_map(|value| Some(value.to_possible_value()?.get_name().to_owned()))
-                .collect();
+            let known: Vec<_> = T::value_variants().iter().map(value_name).collect();
             CommandFailure::usage(format!("{name}: `{text}` is none of {}", known.join(", ")))
         })
     }

@@ -7,6 +7,7 @@ use quorid_api::{Account, AccountName};
 
 use super::{
     consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
+    record::values,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -31,7 +32,7 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &CliClientAndOutput) -> 
     let account = context.client.get_account(&name, read).await?;
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     let keys = match may_log_in(&account, &now) {
-        true => values(&account, "ssh_public_key"),
+        true => values(&account.attributes, "ssh_public_key"),
         false => &[],
     };
     if context.out.is_json() {
@@ -43,14 +44,11 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &CliClientAndOutput) -> 
 /// Whether the account is not disabled, not expired and already valid at the time `now`. Times are compared as texts,
 /// because all are in UTC with whole seconds.
 fn may_log_in(account: &Account, now: &str) -> bool {
-    let any = |name, fits: &dyn Fn(&str) -> bool| values(account, name).iter().any(|it| fits(it));
+    let any = |name, fits: &dyn Fn(&str) -> bool| {
+        values(&account.attributes, name).iter().any(|it| fits(it))
+    };
     let disabled = any("disabled", &|value| value == "true");
     let early = any("valid_from", &|from| now < from);
     let late = any("expires", &|end| end <= now);
     !(disabled || early || late)
-}
-
-fn values<'a>(account: &'a Account, name: &str) -> &'a [String] {
-    let attribute = account.attributes.iter().find(|it| it.name == name);
-    attribute.map_or(&[], |attribute| &attribute.values)
 }

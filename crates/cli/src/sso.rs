@@ -11,7 +11,7 @@ use super::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ClusterConnectionCliOptions,
-    record::{NameValueTextTable, time},
+    record::{NameValueTextTable, day, time},
 };
 
 const INIT_EXAMPLES: &str = "\
@@ -204,7 +204,6 @@ fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
 
 /// Describes a signing key of single sign-on in one line.
 fn describe(key: &SigningKeyJson<'_>) -> String {
-    let day = |time: &str| time.split('T').next().unwrap_or_default().to_owned();
     let state = match (key.sign_time.as_str(), key.replace_time.as_str()) {
         ("", _) => format!("published {}, signs later", day(&key.publish_time)),
         (since, "") => format!("signs since {}", day(since)),

@@ -10,9 +10,13 @@ use quorid_lab::table::TextTable;
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
-    record::time, terminal::escape,
+    ClusterClientCommandArgs, client,
+    consistency::ReadConsistencyCliOptions,
+    context::CliClientAndOutput,
+    errors::CommandResult,
+    options::{ClusterConnectionCliOptions, value_name},
+    record::time,
+    terminal::escape,
 };
 
 const CREATE_EXAMPLES: &str = "\
@@ -106,12 +110,8 @@ impl AccessTokenSubcommand {
 }
 
 async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> CommandResult {
-    let scope = match args.scope {
-        TokenScopeCliValue::Read => "read",
-        TokenScopeCliValue::Write => "write",
-    };
     let new = NewToken {
-        scope: scope.to_owned(),
+        scope: value_name(&args.scope),
         label: args.label,
         lifetime: args.expires,
         ..NewToken::of(AccountName::meant_by(&args.account))

@@ -10,7 +10,7 @@ use super::secret::ClientSecretMetadataOutput;
 use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::{NameValueTextTable, SERVICE, by_name},
+    record::{self, NameValueTextTable, SERVICE, by_name},
 };
 
 /// Names of the attributes that make a service account an app.
@@ -198,8 +198,7 @@ pub(super) fn is_app(account: &Account) -> bool {
 
 /// Values of an attribute of an account.
 pub(super) fn values<'a>(account: &'a Account, attribute: &str) -> &'a [String] {
-    let found = account.attributes.iter().find(|it| it.name == attribute);
-    found.map_or(&[], |it| it.values.as_slice())
+    record::values(&account.attributes, attribute)
 }
 
 /// Refers to an account by its id, so that API calls still find it if it is renamed meanwhile.

@@ -13,7 +13,7 @@ use super::record::{PUBLIC_CLIENT, account_name, find, values};
 use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::time,
+    record::{day, time, with_remark},
     terminal::escape,
     token::lifetime,
 };
@@ -75,11 +75,7 @@ impl From<Token> for ClientSecretMetadataOutput {
 impl ClientSecretMetadataOutput {
     /// Describes the client secret in one line.
     pub(super) fn to_text(&self) -> String {
-        let day = |time: &str| time.split('T').next().unwrap_or_default().to_owned();
-        let label = match self.label.as_str() {
-            "" => String::new(),
-            label => format!(" ({label})"),
-        };
+        let name = with_remark(&self.id, &self.label);
         let expires = match self.expire_time.as_str() {
             "" => String::new(),
             time => format!(", expires {}", day(time)),
@@ -89,7 +85,7 @@ impl ClientSecretMetadataOutput {
             time => format!("last used {}", day(time)),
         };
         let created = day(&self.create_time);
-        format!("{}{label}, created {created}{expires}, {used}", self.id)
+        format!("{name}, created {created}{expires}, {used}")
     }
 }
 

@@ -10,6 +10,7 @@ use quorid_lab::load::{LoadTestResult, QUANTILES};
 use super::BenchArgs;
 use crate::{
     errors::CommandResult,
+    options::value_name,
     terminal::{CliOutputWriter, escape},
 };
 
@@ -27,7 +28,7 @@ pub(super) fn show(
     measured: &LoadTestResult,
     out: CliOutputWriter,
 ) -> CommandResult {
-    let kind = args.kind.as_str();
+    let kind = value_name(&args.kind);
     if out.is_json() {
         let mut json = measured.to_json();
         json["kind"] = json!(kind);

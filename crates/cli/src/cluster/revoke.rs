@@ -6,7 +6,6 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use prost_types::Timestamp;
 use quorid_api::{Revocation, pem, proto::revocation::Holder};
 use quorid_server::tls;
 use serde_json::json;
@@ -14,7 +13,8 @@ use serde_json::json;
 use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::now_ms,
+    options::value_name,
+    record::{now_ms, time_of_seconds},
     table::TextTable,
     terminal::escape,
 };
@@ -62,7 +62,7 @@ pub(super) async fn run(
     let revoked = match (args.role, args.name) {
         (Some(role), Some(name)) => {
             let issued_until_ms = match &args.except {
-                Some(file) => issued_before(file, &format!("{} {name}", word(role)))?,
+                Some(file) => issued_before(file, &format!("{} {name}", value_name(&role)))?,
                 None => now_ms(),
             };
             let revocation = Revocation {
@@ -81,13 +81,6 @@ pub(super) async fn run(
         (_, _) => context.client.revocations().await?,
     };
     show(&revoked, context)
-}
-
-fn word(role: RevokedHolderRoleOption) -> &'static str {
-    match role {
-        RevokedHolderRoleOption::Server => "server",
-        RevokedHolderRoleOption::Operator => "operator",
-    }
 }
 
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
@@ -113,10 +106,10 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
 fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> CommandResult {
     let rows = revoked.iter().filter_map(|it| {
         let (role, name) = match it.holder.as_ref()? {
-            Holder::Server(name) => (word(RevokedHolderRoleOption::Server), name),
-            Holder::Operator(name) => (word(RevokedHolderRoleOption::Operator), name),
+            Holder::Server(name) => ("server", name),
+            Holder::Operator(name) => ("operator", name),
         };
-        Some((role, name, time(it.issued_until_ms)))
+        Some((role, name, time_of_seconds(it.issued_until_ms / 1_000)))
     });
     if context.out.is_json() {
         let rows = rows.map(
@@ -132,9 +125,4 @@ fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> CommandResult {
         table.row(&[role, &escape(name), &until]);
     }
     context.out.line(table.to_string())
-}
-
-fn time(ms: u64) -> String {
-    let seconds = i64::try_from(ms / 1_000).unwrap_or(i64::MAX);
-    Timestamp { seconds, nanos: 0 }.to_string()
 }

@@ -13,7 +13,7 @@ use crate::{
     context::CliClientAndOutput,
     errors::{CliFailureReasonCode, CommandFailure, CommandResult, hints},
     invite::host_of,
-    record::time_of_ms,
+    record::{time_of_ms, with_remark},
     table::{TextTable, bytes},
     terminal::escape,
 };
@@ -155,11 +155,7 @@ fn role_text(status: &ServerStatus) -> &'static str {
 
 /// Version of a server, with the commit if it reports one: `0.2.0 (d7c6f7ed5)`.
 fn version_text(status: &ServerStatus) -> String {
-    let version = escape(&status.version);
-    match status.commit.as_str() {
-        "" => version.to_string(),
-        commit => format!("{version} ({})", escape(commit)),
-    }
+    with_remark(&escape(&status.version), &escape(&status.commit))
 }
 
 fn role_name(role: ServerRole) -> &'static str {

@@ -13,7 +13,11 @@ use quorid_directory::{
 };
 use serde::Serialize;
 
-use crate::{context::CliClientAndOutput, record::SERVICE, terminal::CliOutputWriter};
+use crate::{
+    context::CliClientAndOutput,
+    record::{self, SERVICE},
+    terminal::CliOutputWriter,
+};
 
 /// Maximum number of login names in one warning.
 const NAMES_IN_WARNING_MAX: usize = 20;
@@ -222,9 +226,7 @@ pub(super) fn attribute_name(number: AttributeNumber) -> &'static str {
 
 /// Values of a built-in attribute among the attributes of an account or group.
 pub(super) fn values(attributes: &[Attribute], number: AttributeNumber) -> &[String] {
-    let name = attribute_name(number);
-    let found = attributes.iter().find(|it| it.name == name);
-    found.map_or(&[], |it| &it.values)
+    record::values(attributes, attribute_name(number))
 }
 
 /// Returns the direct members that a group has after a change of its members.

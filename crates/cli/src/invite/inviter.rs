@@ -5,7 +5,6 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use prost_types::Timestamp;
 use quorid_api::{
     ClusterView, Endpoint, Error, pem,
     proto::{
@@ -25,6 +24,7 @@ use super::InviteCommandOptions;
 use crate::{
     context::CliClientAndOutput,
     errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    record::time_of_seconds,
 };
 
 /// Interval at which the inviting command asks the leader for requests of the invited machine.
@@ -118,8 +118,7 @@ impl<'a> InviterSession<'a> {
 
     fn print_token(&self) -> CommandResult {
         let token = self.invitation.token();
-        let seconds = i64::try_from(self.invitation.expires).unwrap_or(i64::MAX);
-        let expires = Timestamp { seconds, nanos: 0 }.to_string();
+        let expires = time_of_seconds(self.invitation.expires);
         if self.context.out.is_json() {
             let invited = self.invited.to_string();
             let told = json!({ "invited": invited, "token": token, "expires": expires });
