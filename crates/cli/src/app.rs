@@ -11,17 +11,17 @@ mod secret;
 mod settings;
 mod spec;
 
-use std::{pin::pin, process::ExitCode};
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use futures_util::StreamExt as _;
+use futures_util::TryStreamExt as _;
 use quorid_api::{AccountKinds, DeleteAccount, Read};
-use quorid_lab::table::TextTable;
+use quorid_lab::table::TextColumn;
 
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput, delete::deleted, errors::CommandResult,
-    options::ClusterConnectionCliOptions, record::if_empty, terminal::escape,
+    options::ClusterConnectionCliOptions, record::if_empty,
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
@@ -132,31 +132,22 @@ impl SsoAppSubcommand {
     }
 }
 
+/// Columns of `quorid app list`.
+const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
+    ("name", |it| it.name.clone()),
+    ("display name", |it| if_empty(&it.display_name, "-").into()),
+    ("address", |it| if_empty(&it.address, "-").into()),
+    ("open to", SsoAppCliOutput::open_to),
+];
+
 async fn list(args: ListAppsArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let access = AllowedGroupsByApp::read(context, read).await?;
     let apps = context
         .client
         .accounts_of(AccountKinds::Services, "redirect_uri=*", read);
-    let mut apps = pin!(apps);
-    let mut table = TextTable::new(&["name", "display name", "address", "open to"]);
-    while let Some(account) = apps.next().await {
-        let app = SsoAppCliOutput::new(account?, &access);
-        if context.out.is_json() {
-            context.out.json(&app)?;
-            continue;
-        }
-        table.row(&[
-            &escape(&app.name),
-            &escape(if_empty(&app.display_name, "-")),
-            &escape(if_empty(&app.address, "-")),
-            &escape(&app.open_to()),
-        ]);
-    }
-    match context.out.is_json() {
-        true => context.out.flush(),
-        false => context.out.line(table.to_string()),
-    }
+    let apps = apps.map_ok(|account| SsoAppCliOutput::new(account, &access));
+    context.out.table(apps, COLUMNS).await
 }
 
 async fn show(args: ShowAppArgs, context: &CliClientAndOutput) -> CommandResult {

@@ -155,14 +155,7 @@ fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {
 fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {
     let now = (now_ms() / 1_000).cast_signed();
     for (index, facts) in certificates.iter().enumerate() {
-        if out.is_json() {
-            out.json(&to_json(facts, now))?;
-        } else {
-            if index > 0 {
-                out.line("")?;
-            }
-            out.line(to_text(facts, now))?;
-        }
+        out.record(index == 0, &to_json(facts, now), || to_text(facts, now))?;
     }
     Ok(())
 }

@@ -140,14 +140,8 @@ pub(crate) async fn history(
             Ok(page) => page,
         };
         for change in &page.changes {
-            if context.out.is_json() {
-                context.out.json(&DirectoryChangeJson::of(change))?;
-                continue;
-            }
-            if !first {
-                context.out.line("")?;
-            }
-            context.out.line(block(change))?;
+            let json = DirectoryChangeJson::of(change);
+            context.out.record(first, &json, || block(change))?;
             first = false;
         }
         left -= page.changes.len().min(left);

@@ -16,7 +16,7 @@ use super::{
     context::CliClientAndOutput,
     errors::CommandResult,
     options::ClusterConnectionCliOptions,
-    record::{NameValueTextTable, time},
+    record::{NameValueTextTable, if_empty, time, yes_or_no},
     terminal::escape,
 };
 pub(crate) use affected_persons::{LoginRequirementScope, LoginRequirementWarnings};
@@ -101,13 +101,8 @@ async fn list(args: ListFactorsArgs, context: &CliClientAndOutput) -> CommandRes
     let read = args.read.read(context)?;
     let account = AccountName::meant_by(&args.account);
     let listed = context.client.list_factors(&account, read).await?;
-    match context.out.is_json() {
-        true => {
-            let revision = context.client.session_revision();
-            context.out.json(&factors_json(&listed, revision))
-        }
-        false => context.out.line(factors_text(&listed)),
-    }
+    let json = factors_json(&listed, context.client.session_revision());
+    context.out.result(&json, factors_text(&listed))
 }
 
 fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
@@ -140,38 +135,34 @@ fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
 }
 
 fn factors_text(listed: &ListFactorsResponse) -> String {
-    let count = |number: usize| match number {
+    let factor_count = match listed.factors.len() {
         0 => "none".to_owned(),
         number => number.to_string(),
     };
-    let (factor_count, codes_left) = (count(listed.factors.len()), listed.recovery_codes_left);
-    let (codes_left, unlock_time) = (format!("{codes_left} left"), time(listed.codes_unlock_time));
+    let codes_left = format!("{} left", listed.recovery_codes_left);
     let mut rows = NameValueTextTable::default();
     rows.push("login name", &listed.login_name);
     rows.push("second factors", &factor_count);
-    rows.push("required", if listed.required { "yes" } else { "no" });
+    rows.push("required", yes_or_no(listed.required));
     rows.push("recovery codes", &codes_left);
-    if !unlock_time.is_empty() {
-        rows.push("codes locked until", &unlock_time);
-    }
+    rows.push("codes locked until", &time(listed.codes_unlock_time));
     if listed.factors.is_empty() && listed.devices.is_empty() {
         return rows.to_text();
     }
-    let factors = listed.factors.iter();
-    let factors = factors.map(|it| (&*it.kind, &it.label, it.create_time, it.last_use_time));
-    let devices = listed.devices.iter();
-    let devices = devices.map(|it| {
-        (
+    let mut table = TextTable::new(&["kind", "name", "created", "last used"]);
+    let mut row = |kind: &str, label: &str, created, used| {
+        table.row([kind, label, &time(created), if_empty(&time(used), "never")]);
+    };
+    for it in &listed.factors {
+        row(&it.kind, &it.label, it.create_time, it.last_use_time);
+    }
+    for it in &listed.devices {
+        row(
             "remembered device",
             &it.label,
             it.create_time,
             it.last_use_time,
-        )
-    });
-    let mut table = TextTable::new(&["kind", "name", "created", "last used"]);
-    for (kind, label, created, used) in factors.chain(devices) {
-        let used = used.map_or_else(|| "never".to_owned(), |used| used.to_string());
-        table.row(&[&escape(kind), &escape(label), &time(created), &used]);
+        );
     }
     format!("{}\n\n{table}", rows.to_text())
 }

@@ -71,16 +71,9 @@ enum ListedObjectKind {
 pub(crate) async fn run(args: ListObjectsArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
-    let kinds = match args.what {
-        ListedObjectKind::Users => AccountKinds::Persons,
-        ListedObjectKind::Services => AccountKinds::Services,
-        ListedObjectKind::Uuids
-        | ListedObjectKind::All
-        | ListedObjectKind::Groups
-        | ListedObjectKind::Deleted
-        | ListedObjectKind::Reserved => AccountKinds::Unspecified,
-    };
-    let found = context.client.accounts_of(kinds, filter, read);
+    let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
+    let login_names = |kinds| fields(accounts(kinds), context, |it| it.login_name, "login_name");
+    let all = || accounts(AccountKinds::Unspecified);
     match args.what {
         ListedObjectKind::Groups | ListedObjectKind::Deleted | ListedObjectKind::Reserved
             if args.filter.is_some() =>
@@ -92,11 +85,10 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &CliClientAndOutput) -> 
         ListedObjectKind::Groups => groups(read, context).await,
         ListedObjectKind::Deleted => deleted::list(read, context).await,
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
-        ListedObjectKind::Users | ListedObjectKind::Services => {
-            fields(found, context, |account| account.login_name, "login_name").await
-        }
-        ListedObjectKind::Uuids => fields(found, context, |account| account.id, "id").await,
-        ListedObjectKind::All => records(found, context).await,
+        ListedObjectKind::Users => login_names(AccountKinds::Persons).await,
+        ListedObjectKind::Services => login_names(AccountKinds::Services).await,
+        ListedObjectKind::Uuids => fields(all(), context, |it| it.id, "id").await,
+        ListedObjectKind::All => records(all(), context).await,
     }
 }
 
@@ -121,14 +113,7 @@ async fn records(
     let mut first = true;
     while let Some(account) = accounts.next().await {
         let record = AccountCliOutput::from(account?);
-        if out.is_json() {
-            out.json(&record)?;
-            continue;
-        }
-        if !first {
-            out.line("")?;
-        }
-        out.line(record.to_text())?;
+        out.record(first, &record, || record.to_text())?;
         first = false;
     }
     out.flush()

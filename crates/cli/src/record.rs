@@ -136,7 +136,7 @@ impl AccountCliOutput {
             [&self.create_time, &self.create_actor, &self.create_address],
             [&self.update_time, &self.update_actor, &self.update_address],
         ]);
-        rows.push("password", if self.has_password { "yes" } else { "no" });
+        rows.push("password", yes_or_no(self.has_password));
         rows.push("etag", &self.etag);
         rows.to_text()
     }
@@ -190,6 +190,10 @@ pub(crate) fn with_remark(text: &str, remark: &str) -> String {
         "" => text.to_owned(),
         remark => format!("{text} ({remark})"),
     }
+}
+
+pub(crate) fn yes_or_no(flag: bool) -> &'static str {
+    if flag { "yes" } else { "no" }
 }
 
 /// Returns the time of day of this machine, in milliseconds since 1970.

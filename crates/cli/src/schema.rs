@@ -8,13 +8,12 @@ use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel,
     CustomAttributeDefinition, CustomAttributeProperties, Schema,
 };
-use quorid_lab::table::TextTable;
+use quorid_lab::table::{TextColumn, TextTable};
 use serde::Serialize;
 
 use super::{
     ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
-    terminal::escape,
 };
 
 const ADD_EXAMPLES: &str = "\
@@ -114,6 +113,23 @@ async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> CommandRes
     context.show(&SchemaAttributeJson::of(&added), text)
 }
 
+/// Columns of `quorid schema list`.
+const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
+    ("name", |it| it.name.clone()),
+    ("number", |it| it.number.to_string()),
+    ("of", |it| it.kinds.join(",")),
+    ("syntax", |it| it.syntax.clone()),
+    ("values", |it| match (it.values_max, it.required) {
+        (1, true) => "1 (required)".to_owned(),
+        (1, false) => "1".to_owned(),
+        (most, _) => format!("up to {most}"),
+    }),
+    ("unique", |it| if it.unique { "yes" } else { "-" }.into()),
+    ("index", |it| if it.indexed { "yes" } else { "-" }.into()),
+    ("changed by", |it| it.changed_by.clone()),
+    ("read by", |it| it.read_by.clone()),
+];
+
 async fn list(args: ListAttributesArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
@@ -123,36 +139,7 @@ async fn list(args: ListAttributesArgs, context: &CliClientAndOutput) -> Command
         }
         return context.out.flush();
     }
-    let mut table = TextTable::new(&[
-        "name",
-        "number",
-        "of",
-        "syntax",
-        "values",
-        "unique",
-        "index",
-        "changed by",
-        "read by",
-    ]);
-    let yes = |flag| if flag { "yes" } else { "-" };
-    for row in &attributes {
-        let values = match (row.values_max, row.required) {
-            (1, true) => "1 (required)".to_owned(),
-            (1, false) => "1".to_owned(),
-            (most, _) => format!("up to {most}"),
-        };
-        table.row(&[
-            &escape(&row.name),
-            &row.number.to_string(),
-            &escape(&row.kinds.join(",")),
-            &escape(&row.syntax),
-            &values,
-            yes(row.unique),
-            yes(row.indexed),
-            &escape(&row.changed_by),
-            &escape(&row.read_by),
-        ]);
-    }
+    let table = TextTable::of(&attributes, COLUMNS);
     context.out.line(table.to_string())
 }
 

@@ -11,6 +11,7 @@ use futures_util::{Stream, TryStreamExt as _};
 use quorid_api::Error;
 use quorid_lab::{
     DemoOrLoadTestError,
+    table::{TextColumn, TextTable},
     terminal::{BAD, TextOrJsonPrinter, escape_json},
 };
 use serde::{Deserialize, Serialize};
@@ -110,6 +111,34 @@ impl CliOutputWriter {
             }
         }
         self.flush()
+    }
+
+    /// Prints each item of a list as one line of JSON as it arrives, or else all items as a table.
+    pub(crate) async fn table<T: Serialize>(
+        self,
+        items: impl Stream<Item = Result<T, Error>>,
+        columns: &[TextColumn<T>],
+    ) -> CommandResult {
+        if self.is_json() {
+            return self.list(items, |_| String::new()).await;
+        }
+        let items: Vec<_> = items.try_collect().await?;
+        self.line(TextTable::of(&items, columns).to_string())
+    }
+
+    /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty line between two
+    /// records.
+    pub(crate) fn record<T: Serialize>(
+        self,
+        is_first: bool,
+        record: &T,
+        text: impl FnOnce() -> String,
+    ) -> CommandResult {
+        match self.format {
+            CliOutputFormat::Json => self.json(record),
+            CliOutputFormat::Text if is_first => self.line(text()),
+            CliOutputFormat::Text => self.line(format!("\n{}", text())),
+        }
     }
 
     /// Writes all buffered output to standard output.

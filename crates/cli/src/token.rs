@@ -1,12 +1,12 @@
 //! `quorid token`: creates, lists and revokes tokens, which programs use in place of passwords.
 
-use std::{pin::pin, process::ExitCode, time::Duration};
+use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
-use futures_util::StreamExt as _;
+use futures_util::TryStreamExt as _;
 use quorid_api::{AccountName, NewToken, Token, TokenName};
 use quorid_directory::PresentedToken;
-use quorid_lab::table::TextTable;
+use quorid_lab::table::TextColumn;
 use serde::Serialize;
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     context::CliClientAndOutput,
     errors::CommandResult,
     options::{ClusterConnectionCliOptions, value_name},
-    record::time,
+    record::{day, if_empty, time},
     terminal::escape,
 };
 
@@ -129,44 +129,27 @@ async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> CommandR
     )
 }
 
+/// Columns of `quorid token list`. They show only the day of each time.
+const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
+    ("id", |it| it.id.clone()),
+    ("account", |it| it.login_name.clone()),
+    ("scope", |it| it.scope.clone()),
+    ("label", |it| it.label.clone()),
+    ("created", |it| if_empty(day(&it.create_time), "-").into()),
+    ("expires", |it| {
+        if_empty(day(&it.expire_time), "never").into()
+    }),
+    ("last used", |it| {
+        if_empty(day(&it.last_use_day), "never").into()
+    }),
+];
+
 async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> CommandResult {
     let read = args.read.read(context)?;
     let account = args.account.as_deref().map(AccountName::meant_by);
-    let mut tokens = pin!(context.client.tokens(account.as_ref(), read));
-    let mut table = TextTable::new(&[
-        "id",
-        "account",
-        "scope",
-        "label",
-        "created",
-        "expires",
-        "last used",
-    ]);
-    while let Some(token) = tokens.next().await {
-        let record = AccessTokenCliOutput::from(token?);
-        if context.out.is_json() {
-            context.out.json(&record)?;
-            continue;
-        }
-        // The table of tokens shows only the day of each time.
-        let day = |time: &str, none: &str| match time.split_once('T') {
-            Some((day, _)) => day.to_owned(),
-            None => none.to_owned(),
-        };
-        table.row(&[
-            &escape(&record.id),
-            &escape(&record.login_name),
-            &escape(&record.scope),
-            &escape(&record.label),
-            &day(&record.create_time, "-"),
-            &day(&record.expire_time, "never"),
-            &day(&record.last_use_day, "never"),
-        ]);
-    }
-    match context.out.is_json() {
-        true => context.out.flush(),
-        false => context.out.line(table.to_string()),
-    }
+    let tokens = context.client.tokens(account.as_ref(), read);
+    let tokens = tokens.map_ok(AccessTokenCliOutput::from);
+    context.out.table(tokens, COLUMNS).await
 }
 
 async fn revoke(args: RevokeTokensArgs, context: &CliClientAndOutput) -> CommandResult {

@@ -4,6 +4,11 @@ use std::fmt;
 
 use comfy_table::{ContentArrangement, presets};
 
+use crate::terminal::escape;
+
+/// Header of a column, and the function that returns its cell for an item.
+pub type TextColumn<T> = (&'static str, fn(&T) -> String);
+
 /// A text table with a header row.
 pub struct TextTable(comfy_table::Table);
 
@@ -23,9 +28,20 @@ impl TextTable {
         Self(table)
     }
 
-    /// Adds a row to the table. The caller must escape control characters in the cells.
-    pub fn row(&mut self, cells: &[&str]) {
-        self.0.add_row(cells);
+    /// Creates a table with one row for each item.
+    pub fn of<T>(items: &[T], columns: &[TextColumn<T>]) -> Self {
+        let (headers, cells): (Vec<_>, Vec<_>) = columns.iter().copied().unzip();
+        let mut table = Self::new(&headers);
+        for item in items {
+            table.row(cells.iter().map(|cell| cell(item)));
+        }
+        table
+    }
+
+    /// Adds a row to the table. Control characters in the cells are escaped.
+    pub fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) {
+        let cells = cells.into_iter().map(|it| escape(it.as_ref()).into_owned());
+        self.0.add_row(cells.collect::<Vec<_>>());
     }
 }
 
@@ -63,9 +79,9 @@ mod tests {
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {
         let mut table = TextTable::new(&["a", "name"]);
-        table.row(&["1", "x"]);
-        table.row(&["333", ""]);
-        table.row(&["", "山田"]);
+        table.row(["1", "x"]);
+        table.row(["333", ""]);
+        table.row(["", "山田"]);
         assert_eq!(table.to_string(), "A    NAME\n1    x\n333\n     山田");
     }
 

@@ -62,7 +62,7 @@ fn to_json(pair: BenchmarkComparisonKind, compared: &ComparisonBenchmarkResult) 
 fn to_text(pair: BenchmarkComparisonKind, compared: &ComparisonBenchmarkResult) -> String {
     let mut table = TextTable::new(&["REQUEST", "PER SECOND", "P50 MS", "P99 MS"]);
     for (what, side) in pair.sides().into_iter().zip(&compared.sides) {
-        table.row(&[
+        table.row([
             what,
             &format!("{:.0}", side.per_second()),
             &ms(side.latency.value_at_quantile(0.5)),

@@ -8,7 +8,7 @@ use std::{
 use quorid_api::ClusterView;
 use serde_json::{Value, json};
 
-use super::status::{ClusterMemberStatus, request_statuses};
+use super::status::{ClusterMemberStatus, answers, request_statuses};
 use crate::{
     context::CliClientAndOutput,
     errors::{CliFailureReasonCode, CommandFailure, CommandResult},
@@ -49,14 +49,10 @@ pub(super) async fn compare(
             tokio::time::sleep(PAUSE).await;
         }
         let asked = request_statuses(view, context, Some(revision)).await;
-        let reached: Vec<_> = asked
-            .iter()
-            .filter_map(|m| m.status.as_ref().ok())
-            .collect();
-        if reached.is_empty() {
+        if answers(&asked).next().is_none() {
             break;
         }
-        if reached.iter().all(|status| !status.row_sum.is_empty()) {
+        if answers(&asked).all(|(_, status)| !status.row_sum.is_empty()) {
             return Ok(collect(&asked, revision));
         }
         revision = highest(&asked);
@@ -95,19 +91,15 @@ async fn refusal(
 }
 
 fn highest(members: &[ClusterMemberStatus]) -> u64 {
-    members
-        .iter()
-        .filter_map(|member| Some(member.status.as_ref().ok()?.applied_index))
-        .max()
-        .unwrap_or(0)
+    let indexes = answers(members).map(|(_, status)| status.applied_index);
+    indexes.max().unwrap_or(0)
 }
 
 fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsByServer {
-    let answered = members.iter().filter_map(|it| it.status.as_ref().ok());
     let mut digests = DirectoryDigestsByServer {
         revision,
         of: Vec::new(),
-        are_sums: answered.into_iter().any(|it| it.applied_index != revision),
+        are_sums: answers(members).any(|(_, it)| it.applied_index != revision),
         differ_later: false,
         missing: Vec::new(),
     };
@@ -190,16 +182,9 @@ impl DirectoryDigestsByServer {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let servers: serde_json::Map<_, _> = self
-            .of
-            .iter()
-            .map(|(name, digest)| (name.clone(), json!(digest)))
-            .chain(
-                self.missing
-                    .iter()
-                    .map(|(name, _)| (name.clone(), Value::Null)),
-            )
-            .collect();
+        let answered = self.of.iter().map(|(name, digest)| (name, Some(digest)));
+        let missing = self.missing.iter().map(|(name, _)| (name, None));
+        let servers: BTreeMap<_, _> = answered.chain(missing).collect();
         json!({"revision": self.revision, "equal": self.equal(), "servers": servers})
     }
 }

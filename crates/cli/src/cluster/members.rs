@@ -13,7 +13,7 @@ use crate::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
     password::can_ask,
     table::TextTable,
-    terminal::{ask_yes_no, escape},
+    terminal::ask_yes_no,
 };
 
 pub(crate) const ADD_EXAMPLES: &str = "\
@@ -201,13 +201,8 @@ pub(crate) fn view_table(view: &ClusterView) -> String {
             (false, true) => "voter",
             (false, false) => "learner",
         };
-        table.row(&[
-            &escape(&server.name),
-            &server.id.to_string(),
-            role,
-            &escape(&server.client_address),
-            &escape(&server.peer_address),
-        ]);
+        let (clients, peers) = (&server.client_address, &server.peer_address);
+        table.row([&*server.name, &server.id.to_string(), role, clients, peers]);
     }
     table.to_string()
 }

@@ -122,7 +122,7 @@ fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> CommandResult {
     }
     let mut table = TextTable::new(&["role", "name", "refused if made until"]);
     for (role, name, until) in rows {
-        table.row(&[role, &escape(name), &until]);
+        table.row([role, name, &until]);
     }
     context.out.line(table.to_string())
 }

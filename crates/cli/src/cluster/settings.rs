@@ -10,7 +10,7 @@ use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     factor::LoginRequirementWarnings,
-    table::TextTable,
+    table::{TextColumn, TextTable},
     terminal::escape,
 };
 
@@ -34,6 +34,13 @@ pub(crate) struct ClusterSettingsCommandArgs {
     reset: Vec<String>,
 }
 
+const COLUMNS: &[TextColumn<Setting>] = &[
+    ("setting", |it| it.name.clone()),
+    ("value", |it| shown(it, it.value)),
+    ("default", |it| shown(it, it.default_value)),
+    ("meaning", |it| it.description.clone()),
+];
+
 pub(super) async fn run(
     args: ClusterSettingsCommandArgs,
     context: &CliClientAndOutput,
@@ -56,15 +63,7 @@ pub(super) async fn run(
         });
         return context.out.json(&values.collect::<Vec<_>>());
     }
-    let mut table = TextTable::new(&["setting", "value", "default", "meaning"]);
-    for setting in &settings {
-        table.row(&[
-            &escape(&setting.name),
-            &shown(setting, setting.value),
-            &shown(setting, setting.default_value),
-            &escape(&setting.description),
-        ]);
-    }
+    let table = TextTable::of(&settings, COLUMNS);
     context.out.line(table.to_string())
 }
 

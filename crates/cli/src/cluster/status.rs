@@ -48,23 +48,14 @@ pub(crate) struct ClusterMemberStatus {
 pub(super) async fn run(args: ClusterStatusArgs, context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
-    let digests = if args.digest {
-        Some(digest::compare(&view, &members, context).await?)
-    } else {
-        None
+    let digests = match args.digest {
+        true => Some(digest::compare(&view, &members, context).await?),
+        false => None,
     };
-    if context.out.is_json() {
-        context
-            .out
-            .json(&to_json(&view, &members, digests.as_ref()))?;
-    } else {
-        context
-            .out
-            .line(to_text(&view, &members, context.authority_dir()))?;
-        if let Some(digests) = &digests {
-            context.out.line(digests.to_text())?;
-        }
-    }
+    let mut text = to_text(&view, &members, context.authority_dir());
+    text.extend(digests.iter().map(|it| format!("\n{}", it.to_text())));
+    let json = to_json(&view, &members, digests.as_ref());
+    context.out.result(&json, text)?;
     digests.map_or(Ok(()), |digests| digests.check_equal())
 }
 
@@ -86,31 +77,21 @@ pub(super) async fn request_statuses(
     digest_at: Option<u64>,
 ) -> Vec<ClusterMemberStatus> {
     let asked = view.servers.iter().map(|server| async move {
-        let answer = tokio::time::timeout(
-            context.deadline(),
-            context.client.server_status(
-                &server.client_address,
-                digest_at.is_some(),
-                digest_at.unwrap_or(0),
-            ),
-        )
-        .await;
-        let (mut is_untrusted, mut remedy) = (false, String::new());
-        if let Ok(Err(Error::Tls(error))) = &answer {
-            (is_untrusted, remedy) = (true, format!("; {}", hints::of_tls(error)));
-        }
-        let status = match answer {
-            Ok(Ok(status)) => Ok(status),
-            Ok(Err(error)) => Err(error.problem() + &remedy),
-            Err(_) => Err(format!(
-                "no answer within {:.1} s",
-                context.deadline().as_secs_f64()
-            )),
-        };
+        let (address, deadline) = (&server.client_address, context.deadline());
+        let (digest, revision) = (digest_at.is_some(), digest_at.unwrap_or(0));
+        let asked = context.client.server_status(address, digest, revision);
+        let answer = tokio::time::timeout(deadline, asked).await;
         ClusterMemberStatus {
             server: server.clone(),
-            status,
-            is_untrusted,
+            is_untrusted: matches!(answer, Ok(Err(Error::Tls(_)))),
+            status: match answer {
+                Ok(Ok(status)) => Ok(status),
+                Ok(Err(ref error @ Error::Tls(ref tls))) => {
+                    Err(format!("{}; {}", error.problem(), hints::of_tls(tls)))
+                }
+                Ok(Err(error)) => Err(error.problem()),
+                Err(_) => Err(format!("no answer within {:.1} s", deadline.as_secs_f64())),
+            },
         }
     });
     join_all(asked).await
@@ -168,13 +149,19 @@ fn role_name(role: ServerRole) -> &'static str {
     }
 }
 
-/// Highest log index that any server knows to be committed.
-fn committed(members: &[ClusterMemberStatus]) -> u64 {
+/// The members that reported their status, each with that status.
+pub(super) fn answers(
+    members: &[ClusterMemberStatus],
+) -> impl Iterator<Item = (&Server, &ServerStatus)> {
     members
         .iter()
-        .filter_map(|member| Some(member.status.as_ref().ok()?.committed_index))
-        .max()
-        .unwrap_or(0)
+        .filter_map(|it| Some((&it.server, it.status.as_ref().ok()?)))
+}
+
+/// Highest log index that any server knows to be committed.
+fn committed(members: &[ClusterMemberStatus]) -> u64 {
+    let indexes = answers(members).map(|(_, status)| status.committed_index);
+    indexes.max().unwrap_or(0)
 }
 
 /// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `authority_dir` is the
@@ -185,8 +172,7 @@ pub(crate) fn to_text(
     authority_dir: &Path,
 ) -> String {
     let committed = committed(members);
-    let answered = members.iter().filter_map(|it| it.status.as_ref().ok());
-    let versions: BTreeSet<_> = answered.map(version_text).collect();
+    let versions: BTreeSet<_> = answers(members).map(|(_, it)| version_text(it)).collect();
     // If all servers have the same version, it is shown above the table of servers, which then fits into 80 columns.
     let version = versions.first().filter(|_| versions.len() == 1);
     let columns = [
@@ -195,29 +181,28 @@ pub(crate) fn to_text(
     let shown = columns.len() - usize::from(version.is_some());
     let mut table = TextTable::new(&columns[..shown]);
     for member in members {
-        let name = escape(&member.server.name);
-        let address = escape(&member.server.client_address);
+        let (name, address) = (&*member.server.name, &*member.server.client_address);
         let row: [&str; 9] = match &member.status {
             Ok(status) => [
-                &name,
+                name,
                 role_text(status),
                 &status.term.to_string(),
                 &status.applied_index.to_string(),
                 &committed.saturating_sub(status.applied_index).to_string(),
                 &status.accounts.to_string(),
                 &bytes(status.disk_bytes),
-                &address,
+                address,
                 &version_text(status),
             ],
             Err(_) => [
-                &name,
+                name,
                 member.silence(),
                 "-",
                 "-",
                 "-",
                 "-",
                 "-",
-                &address,
+                address,
                 "-",
             ],
         };
@@ -226,90 +211,66 @@ pub(crate) fn to_text(
     let levels = ActiveAndSupportedFeatureLevels::of(members);
     let level = levels.map(|levels| format!(", feature level {}", levels.level));
     let version = version.map(|version| format!(", version {version}"));
-    let mut text = format!(
+    let mut lines = vec![format!(
         "cluster {}{}{}\n{table}",
         escape(&view.cluster_id),
         version.unwrap_or_default(),
         level.unwrap_or_default()
-    );
+    )];
     for member in members {
         if let Err(reason) = &member.status {
-            text.push_str(&format!(
-                "\n{} is {}: {}",
-                escape(&member.server.name),
-                member.silence(),
-                escape(reason)
-            ));
+            let (name, reason) = (escape(&member.server.name), escape(reason));
+            lines.push(format!("{name} is {}: {reason}", member.silence()));
         }
     }
-    for member in members {
-        if let Ok(status) = &member.status
-            && status.clock_is_wrong
-        {
-            let name = escape(&member.server.name);
-            let ahead = status.clock_ahead_ms();
-            text.push_str(&format!(
-                "\nthe clock of {name} is {} s {} compared with those of the other servers, and {name} cannot \
-                 lead until it is right; on its machine, run: timedatectl",
-                ahead.unsigned_abs() / 1000,
-                if ahead < 0 { "behind" } else { "ahead" },
-            ));
-        }
+    for (server, status) in answers(members).filter(|(_, it)| it.clock_is_wrong) {
+        let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
+        lines.push(format!(
+            "the clock of {name} is {} s {} compared with those of the other servers, and {name} cannot \
+             lead until it is right; on its machine, run: timedatectl",
+            ahead.unsigned_abs() / 1000,
+            if ahead < 0 { "behind" } else { "ahead" },
+        ));
     }
-    if let Some(leaderless) = explain_missing_leader(view, members) {
-        text.push('\n');
-        text.push_str(&leaderless.to_text());
-    }
-    text.push_str(&disk_warnings(members));
-    text.push_str(&expiry_text(members, authority_dir));
-    if let Some(more) = levels.and_then(|levels| levels.to_text(members)) {
-        text.push('\n');
-        text.push_str(&more);
-    }
-    text
+    lines.extend(explain_missing_leader(view, members).map(|it| it.to_text()));
+    lines.extend(disk_warnings(members));
+    lines.extend(expiry_warnings(members, authority_dir));
+    lines.extend(levels.and_then(|levels| levels.to_text(members)));
+    lines.join("\n")
 }
 
 /// Warnings about servers with too little free disk space, and about requests that the cluster refuses for this reason.
 /// Empty if all disks have space.
-fn disk_warnings(members: &[ClusterMemberStatus]) -> String {
-    let answered = members.iter().filter_map(|member| {
-        let status = member.status.as_ref().ok()?;
-        Some((escape(&member.server.name), status))
-    });
-    let mut text = String::new();
-    let mut refused = false;
-    for (name, status) in answered {
-        refused |= status.creates_refused;
-        if status.disk_is_low {
-            text.push_str(&format!(
-                "\nthe disk of {name} has {} free, and needs a quarter more than its reserve of {}: make it larger, or free space on it",
+fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (server, status) in answers(members).filter(|(_, it)| it.disk_is_low) {
+        let name = escape(&server.name);
+        warnings.push(format!(
+                "the disk of {name} has {} free, and needs a quarter more than its reserve of {}: make it larger, or free space on it",
                 bytes(status.disk_free_bytes),
                 bytes(status.disk_reserve_bytes),
             ));
-        }
     }
-    if refused {
-        text.push_str(
-            "\nnew accounts, groups and members are refused until a majority of the servers has enough free disk space; \
-             everything else still works, also deleting and purging",
-        );
+    if answers(members).any(|(_, status)| status.creates_refused) {
+        let refused = "new accounts, groups and members are refused until a majority of the servers has enough free disk \
+                       space; everything else still works, also deleting and purging";
+        warnings.push(refused.to_owned());
     }
-    text
+    warnings
 }
 
 /// Warnings about server certificates that expire soon, with the commands that make new ones. Empty if no certificate
 /// expires soon.
-fn expiry_text(members: &[ClusterMemberStatus], authority_dir: &Path) -> String {
-    let mut text = String::new();
+fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec<String> {
+    let mut warnings = Vec::new();
     let mut authority_ends = None;
-    for member in members {
-        let Ok(status) = &member.status else { continue };
+    for (server, status) in answers(members) {
+        let name = escape(&server.name);
         if status.public_certificate_expires_soon {
             let at = time_of_ms(status.public_certificate_expires_ms);
-            text.push_str(&format!(
-                "\nthe public certificate of {} expires at {at}, and browsers refuse it after that; renew it where it \
-                 came from, and copy it to the server",
-                escape(&member.server.name)
+            warnings.push(format!(
+                "the public certificate of {name} expires at {at}, and browsers refuse it after that; renew it where it \
+                 came from, and copy it to the server"
             ));
         }
         let (own, authority) = (status.certificate_expires_ms, status.authority_expires_ms);
@@ -320,37 +281,32 @@ fn expiry_text(members: &[ClusterMemberStatus], authority_dir: &Path) -> String 
             authority_ends = Some(authority);
             continue;
         }
-        let (name, at) = (escape(&member.server.name), time_of_ms(own));
+        let at = time_of_ms(own);
         // `quorid cert server --force` takes the host names from the existing certificate. If that file is missing, the
         // suggested command must name the hosts.
-        let made = CertificateAndKeyPaths::named(authority_dir, &member.server.name);
-        let is_first = CertificateAndKeyPaths::authority(authority_dir)
-            .key
-            .exists()
-            && !made.certificate.exists();
+        let made = CertificateAndKeyPaths::named(authority_dir, &server.name);
+        let authority = CertificateAndKeyPaths::authority(authority_dir);
+        let is_first = authority.key.exists() && !made.certificate.exists();
         let (hosts, others) = match is_first {
             true => (
-                format!(
-                    " --host {}",
-                    escape(&host_of(&member.server.client_address))
-                ),
+                format!(" --host {}", escape(&host_of(&server.client_address))),
                 ", and --host for each other name that clients use",
             ),
             false => (String::new(), ""),
         };
-        text.push_str(&format!(
-            "\nthe certificate of {name} expires at {at}, and nobody can connect to {name} after that; make a new one \
+        warnings.push(format!(
+            "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; make a new one \
              where the authority's key is, and copy it to {name}: quorid cert server {name}{hosts} --ca {} --force{others}",
             escape(&authority_dir.display().to_string())
         ));
     }
     if let Some(at) = authority_ends.map(time_of_ms) {
-        text.push_str(&format!(
-            "\nthe authority of the cluster expires at {at}, and no certificate that it signs is valid for longer; \
+        warnings.push(format!(
+            "the authority of the cluster expires at {at}, and no certificate that it signs is valid for longer; \
              replace it, beginning with: quorid cert ca --out new-certs"
         ));
     }
-    text
+    warnings
 }
 
 /// Feature level of the directory, and feature levels that the servers support.
@@ -368,12 +324,7 @@ impl ActiveAndSupportedFeatureLevels {
     /// Collects the feature levels that the members reported. None if no server reported one, as in versions without
     /// feature levels.
     fn of(members: &[ClusterMemberStatus]) -> Option<Self> {
-        let answered = || {
-            let answered = members
-                .iter()
-                .filter_map(|member| member.status.as_ref().ok());
-            answered.filter(|status| status.level > 0)
-        };
+        let answered = || answers(members).map(|(_, it)| it).filter(|it| it.level > 0);
         let supported = || answered().map(|status| status.supported_level);
         Some(Self {
             level: answered().map(|status| status.level).max()?,
@@ -394,11 +345,8 @@ impl ActiveAndSupportedFeatureLevels {
         if self.any <= self.level {
             return None;
         }
-        let older = members.iter().filter(|member| {
-            let supported = member.status.as_ref().map(|status| status.supported_level);
-            supported.is_ok_and(|supported| supported < self.any)
-        });
-        let names: Vec<_> = older.map(|member| escape(&member.server.name)).collect();
+        let older = answers(members).filter(|(_, status)| status.supported_level < self.any);
+        let names: Vec<_> = older.map(|(server, _)| escape(&server.name)).collect();
         (!names.is_empty()).then(|| {
             format!(
                 "some servers support feature level {}; install that version on {} too",
@@ -481,8 +429,8 @@ pub(crate) fn to_json(
         "supported_level": ActiveAndSupportedFeatureLevels::of(members).map(|levels| levels.all),
         "servers": servers,
     });
-    if let (Some(digests), Value::Object(status)) = (digests, &mut status) {
-        status.insert("digest".to_owned(), digests.to_json());
+    if let Some(digests) = digests {
+        status["digest"] = digests.to_json();
     }
     status
 }

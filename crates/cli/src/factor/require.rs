@@ -17,6 +17,7 @@ use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     password::can_ask,
+    record::yes_or_no,
     terminal::{ask_yes_no, escape},
 };
 
@@ -126,12 +127,7 @@ async fn confirm(question: String) -> CommandResult {
 fn persons_table(affected: &PersonsAffectedByLoginRequirement) -> String {
     let mut table = TextTable::new(&["affected person", "has a second factor"]);
     for person in &affected.persons {
-        let has = if person.has_second_factor {
-            "yes"
-        } else {
-            "no"
-        };
-        table.row(&[&escape(&person.login_name), has]);
+        table.row([&*person.login_name, yes_or_no(person.has_second_factor)]);
     }
     table.to_string()
 }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use super::commands::DemoCliRunner;
 use crate::{
     error::{DemoOrLoadTestError, LabResult},
-    table::{TextTable, bytes},
+    table::{TextColumn, TextTable, bytes},
     terminal::TextOrJsonPrinter,
 };
 
@@ -101,6 +101,27 @@ const ROWS: [DemoBenchmarkParameters; 11] = [
 struct DemoBenchmarkResult {
     what: &'static str,
     found: Value,
+}
+
+impl DemoBenchmarkResult {
+    fn figure(&self, pointer: &str) -> f64 {
+        let figure = self.found.pointer(pointer).and_then(Value::as_f64);
+        figure.unwrap_or(f64::NAN)
+    }
+
+    fn whole_number(&self, pointer: &str) -> String {
+        format!("{:.0}", self.figure(pointer))
+    }
+
+    fn latency_ms(&self, quantile: &str) -> String {
+        let us = self.figure(&format!("/latency_us/{quantile}"));
+        format!("{:.2}", us / 1000.0)
+    }
+
+    fn text(&self, pointer: &str) -> String {
+        let text = self.found.pointer(pointer).and_then(Value::as_str);
+        text.unwrap_or_default().to_owned()
+    }
 }
 
 pub(super) async fn run(
@@ -193,7 +214,7 @@ impl DemoBenchmarkRunner {
             };
             let (run, killed) = tokio::join!(load, kill);
             killed?;
-            gaps.push(figure(&run?.found, "/longest_gap_ms"));
+            gaps.push(run?.figure("/longest_gap_ms"));
             // The leader was already killed. Killing it again makes the test cluster record it as
             // stopped, so that it can be restarted.
             cluster.kill9(leader).await?;
@@ -260,13 +281,6 @@ fn resident_bytes(process: u32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-fn figure(found: &Value, pointer: &str) -> f64 {
-    found
-        .pointer(pointer)
-        .and_then(Value::as_f64)
-        .unwrap_or(f64::NAN)
-}
-
 /// All results of `quorid demo --bench`.
 struct DemoBenchmarkReport<'f> {
     runs: &'f [DemoBenchmarkResult],
@@ -311,51 +325,12 @@ fn report(figures: &DemoBenchmarkReport<'_>, out: TextOrJsonPrinter) -> LabResul
             "comparisons": comparisons.iter().map(|run| &run.found).collect::<Vec<_>>(),
         }));
     }
-    let mut table = TextTable::new(&[
-        "LOAD",
-        "CLIENTS",
-        "CONNECTIONS",
-        "PER SECOND",
-        "P50 MS",
-        "P95 MS",
-        "P99 MS",
-        "MAX MS",
-        "FAILED",
-    ]);
-    for run in runs {
-        let ms = |pointer| format!("{:.2}", figure(&run.found, pointer) / 1000.0);
-        table.row(&[
-            run.what,
-            &format!("{:.0}", figure(&run.found, "/clients")),
-            &format!("{:.0}", figure(&run.found, "/connections")),
-            &format!("{:.0}", figure(&run.found, "/per_second")),
-            &ms("/latency_us/p50"),
-            &ms("/latency_us/p95"),
-            &ms("/latency_us/p99"),
-            &ms("/latency_us/max"),
-            &format!("{:.0}", figure(&run.found, "/failed")),
-        ]);
-    }
     out.line(format!(
         "{} servers and the load generator on this machine, TLS and fsync on",
         servers.len()
     ))?;
-    out.line(table.to_string())?;
-    let mut table = TextTable::new(&["SERVER", "MEMORY", "DISK", "ACCOUNTS"]);
-    for server in servers {
-        let name = if server.leads {
-            format!("{}, leads", server.name)
-        } else {
-            server.name.clone()
-        };
-        table.row(&[
-            &name,
-            &bytes(server.memory_bytes),
-            &bytes(server.disk_bytes),
-            &server.accounts.to_string(),
-        ]);
-    }
-    out.line(table.to_string())?;
+    out.line(TextTable::of(runs, LOAD_COLUMNS).to_string())?;
+    out.line(TextTable::of(servers, SERVER_COLUMNS).to_string())?;
     out.line(format!(
         "serves again after a restart of all servers   {} ms\n\
          serves again after kill -9 of all servers     {} ms\n\
@@ -365,22 +340,39 @@ fn report(figures: &DemoBenchmarkReport<'_>, out: TextOrJsonPrinter) -> LabResul
         after_kill.as_millis(),
         gaps.len()
     ))?;
-    out.line(comparison_table(comparisons).to_string())
+    out.line(TextTable::of(comparisons, COMPARISON_COLUMNS).to_string())
 }
 
-fn comparison_table(comparisons: &[DemoBenchmarkResult]) -> TextTable {
-    let mut table = TextTable::new(&["COMPARED", "WITH", "RATIO", "LONGER MS", "BOUND", "HELD"]);
-    for run in comparisons {
-        let text = |pointer| run.found.pointer(pointer).and_then(Value::as_str);
-        let held = run.found.pointer("/within_bound").and_then(Value::as_bool);
-        table.row(&[
-            text("/sides/1/what").unwrap_or(run.what),
-            text("/sides/0/what").unwrap_or_default(),
-            &format!("{:.2}", figure(&run.found, "/ratio")),
-            &format!("{:.2}", figure(&run.found, "/extra_ms")),
-            text("/bound").unwrap_or_default(),
-            if held == Some(true) { "yes" } else { "no" },
-        ]);
-    }
-    table
-}
+const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
+    ("load", |run| run.what.to_owned()),
+    ("clients", |run| run.whole_number("/clients")),
+    ("connections", |run| run.whole_number("/connections")),
+    ("per second", |run| run.whole_number("/per_second")),
+    ("p50 ms", |run| run.latency_ms("p50")),
+    ("p95 ms", |run| run.latency_ms("p95")),
+    ("p99 ms", |run| run.latency_ms("p99")),
+    ("max ms", |run| run.latency_ms("max")),
+    ("failed", |run| run.whole_number("/failed")),
+];
+
+const SERVER_COLUMNS: &[TextColumn<ServerMemoryAndDiskUsage>] = &[
+    ("server", |it| match it.leads {
+        true => format!("{}, leads", it.name),
+        false => it.name.clone(),
+    }),
+    ("memory", |it| bytes(it.memory_bytes)),
+    ("disk", |it| bytes(it.disk_bytes)),
+    ("accounts", |it| it.accounts.to_string()),
+];
+
+const COMPARISON_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
+    ("compared", |run| run.text("/sides/1/what")),
+    ("with", |run| run.text("/sides/0/what")),
+    ("ratio", |run| format!("{:.2}", run.figure("/ratio"))),
+    ("longer ms", |run| format!("{:.2}", run.figure("/extra_ms"))),
+    ("bound", |run| run.text("/bound")),
+    ("held", |run| match run.found["within_bound"] == true {
+        true => "yes".to_owned(),
+        false => "no".to_owned(),
+    }),
+];
