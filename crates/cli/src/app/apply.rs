@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
-    io::{self, Read as _},
+    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -55,17 +54,14 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> Co
     }
     let mut failed = 0;
     for plan in &plans {
-        let done = match args.dry_run {
-            true => match plan.validate(context).await {
-                Ok(outcome) => outcome.show(plan, context),
-                Err(failure) => Err(failure),
-            },
-            false => match plan.execute(context).await {
-                Ok(app) => show(&SsoAppSettingsOutput::new(&issuer, plan, app), context),
-                Err(failure) => Err(failure),
-            },
+        let done = async {
+            if args.dry_run {
+                return plan.validate(context).await?.show(plan, context);
+            }
+            let app = plan.execute(context).await?;
+            show(&SsoAppSettingsOutput::new(&issuer, plan, app), context)
         };
-        match done {
+        match done.await {
             Ok(()) => {}
             Err(failure) if failure.quiet => return Err(failure),
             Err(failure) => {
@@ -89,7 +85,7 @@ fn show(settings: &SsoAppSettingsOutput, context: &CliClientAndOutput) -> Comman
     if context.out.is_json() {
         return settings.show(context);
     }
-    context.out.line(escape(&settings.summary()))?;
+    context.out.line(escape(&settings.summary))?;
     match settings.client_secret.as_str() {
         "" => Ok(()),
         secret => context
@@ -111,13 +107,11 @@ fn report(name: &str, failure: &CommandFailure, context: &CliClientAndOutput) ->
 
 fn read(path: &Path) -> CommandResult<String> {
     let doing = format!("cannot read `{}`", path.display());
-    let mut text = String::new();
     let read = match path.as_os_str() == "-" {
-        true => io::stdin().read_to_string(&mut text).map(drop),
-        false => fs::read_to_string(path).map(|content| text = content),
+        true => io::read_to_string(io::stdin()),
+        false => fs::read_to_string(path),
     };
-    read.or_failure(CommandFailure::input, doing)?;
-    Ok(text)
+    read.or_failure(CommandFailure::input, doing)
 }
 
 /// Parses a file with apps. JSON begins with a brace, TOML never does.

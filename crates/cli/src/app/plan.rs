@@ -85,15 +85,12 @@ impl SsoAppChangePlan {
             Err(Error::Rejected(why)) if why.code == Code::NotFound => None,
             Err(error) => return Err(error.into()),
         };
-        if present
-            .as_ref()
-            .is_some_and(|account| account.kind != SERVICE)
-        {
+        if present.as_ref().is_some_and(|it| it.kind != SERVICE) {
             let why = format!("`{}` is the account of a person", spec.name);
             return Err(CommandFailure::usage(why).hint("another name for the app"));
         }
-        let has_address = |it: &Account| !values(it, REDIRECT_URI).is_empty();
-        if spec.values(REDIRECT_URI).is_empty() && !present.as_ref().is_some_and(has_address) {
+        let is_stored = |attribute| present.iter().any(|it| !values(it, attribute).is_empty());
+        if spec.values(REDIRECT_URI).is_empty() && !is_stored(REDIRECT_URI) {
             let why = format!(
                 "no address is given at which a login to `{}` ends",
                 spec.name
@@ -103,10 +100,7 @@ impl SsoAppChangePlan {
                 .hint("--preset and --url, for the programs that `quorid app add --help` lists"));
         }
         for (attribute, value) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
-            let is_stored = present
-                .as_ref()
-                .is_some_and(|it| !values(it, attribute).is_empty());
-            if !is_stored && spec.values(attribute).is_empty() {
+            if !is_stored(attribute) && spec.values(attribute).is_empty() {
                 spec.attributes.push((attribute, vec![value.to_owned()]));
             }
         }
@@ -132,11 +126,8 @@ impl SsoAppChangePlan {
         access: &AllowedGroupsByApp,
         context: &CliClientAndOutput,
     ) -> CommandResult {
-        let id = self
-            .present
-            .as_ref()
-            .map_or("", |account| account.id.as_str());
-        let present = access.groups_of(id);
+        let id = self.present.as_ref().map_or("", |it| it.id.as_str());
+        let present: Vec<_> = access.groups_of(id).collect();
         let mut wanted = BTreeSet::new();
         for name in self.spec.groups.iter().flatten() {
             let name = GroupName::meant_by(name);
@@ -149,14 +140,11 @@ impl SsoAppChangePlan {
         for group in present {
             match replaces && !wanted.contains(&group.id) {
                 true => self.removed_groups.push(group.id.clone()),
-                false => self.groups.push(group.name.clone()),
+                false => self.groups.push(group.group_name.clone()),
             }
         }
-        let added = self
-            .added_groups
-            .iter()
-            .map(|group| group.group_name.clone());
-        self.groups.extend(added);
+        let added = self.added_groups.iter();
+        self.groups.extend(added.map(|it| it.group_name.clone()));
         Ok(())
     }
 
@@ -217,9 +205,7 @@ impl SsoAppChangePlan {
                 client.update_account(change).await?
             }
         };
-        let is_public = values(&account, PUBLIC_CLIENT)
-            .iter()
-            .any(|it| it == "true");
+        let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
         let secrets = secret::list(&account, Read::Linearizable, context).await?;
         let secret = match is_public || !secrets.is_empty() {
             true => None,
@@ -279,11 +265,7 @@ impl SsoAppChangePlan {
         if self.present.is_none() {
             return SsoAppChangeOutcome::Created;
         }
-        let mut changed: Vec<_> = self
-            .edits
-            .iter()
-            .map(|edit| edit.attribute.clone())
-            .collect();
+        let mut changed: Vec<_> = self.edits.iter().map(|it| it.attribute.clone()).collect();
         if !self.added_groups.is_empty() || !self.removed_groups.is_empty() {
             changed.push("groups".to_owned());
         }
@@ -302,27 +284,19 @@ fn edits(
 ) -> Vec<AttributeEdit> {
     let edit = |(name, wanted): &(&'static str, Vec<String>)| {
         let present = values(account, name);
-        let is_list = *name == REDIRECT_URI || *name == LOGOUT_URI;
-        let missing: Vec<_> = wanted
-            .iter()
-            .filter(|it| !present.contains(it))
-            .cloned()
-            .collect();
-        if missing.is_empty()
-            && (wanted.len() == present.len() || is_list && mode == ExistingAppUpdateMode::Add)
-        {
-            return None;
+        let only_adds =
+            mode == ExistingAppUpdateMode::Add && [REDIRECT_URI, LOGOUT_URI].contains(name);
+        let missing = wanted.iter().filter(|it| !present.contains(it));
+        let missing: Vec<_> = missing.cloned().collect();
+        if missing.is_empty() && (only_adds || wanted.len() == present.len()) {
+            None
+        } else if only_adds {
+            Some(AttributeEdit::add(name, missing))
+        } else if wanted.is_empty() {
+            Some(AttributeEdit::clear(name))
+        } else {
+            Some(AttributeEdit::replace(name, wanted.iter().cloned()))
         }
-        Some(
-            match (
-                is_list && mode == ExistingAppUpdateMode::Add,
-                wanted.is_empty(),
-            ) {
-                (true, _) => AttributeEdit::add(name, missing),
-                (false, true) => AttributeEdit::clear(name),
-                (false, false) => AttributeEdit::replace(name, wanted.iter().cloned()),
-            },
-        )
     };
     spec.attributes.iter().filter_map(edit).collect()
 }

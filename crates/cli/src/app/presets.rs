@@ -28,14 +28,23 @@ pub(crate) struct SsoAppPreset {
     pub(crate) settings: &'static str,
 }
 
+/// Values of the fields that a preset leaves out.
+const DEFAULTS: SsoAppPreset = SsoAppPreset {
+    name: "",
+    title: "",
+    redirect_uris: &[],
+    logout_uris: &[],
+    is_public: false,
+    id_token_lifetime: "",
+    place: "",
+    settings: "",
+};
+
 pub(crate) const PRESETS: &[SsoAppPreset] = &[
     SsoAppPreset {
         name: "apache",
-        title: "",
         redirect_uris: &["{url}/login"],
         logout_uris: &["{url}/"],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In the configuration of the site, with a text of your own for the last line",
         settings: "\
 OIDCProviderMetadataURL {issuer}/.well-known/openid-configuration
@@ -46,14 +55,12 @@ OIDCScope \"openid profile email groups\"
 OIDCRemoteUserClaim preferred_username
 OIDCPKCEMethod S256
 OIDCCryptoPassphrase A_LONG_RANDOM_TEXT",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "argocd",
         title: "Argo CD",
         redirect_uris: &["{url}/auth/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "A command for the secret, and lines for the ConfigMap argocd-cm",
         settings: "\
 kubectl -n argocd patch secret argocd-secret -p '{\"stringData\":{\"oidc.quorid.clientSecret\":\"{client_secret}\"}}'
@@ -65,24 +72,20 @@ oidc.config: |
   clientID: {client_id}
   clientSecret: $oidc.quorid.clientSecret
   requestedScopes: [openid, profile, email, groups]",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "argocd-cli",
         title: "Argo CD on the command line",
         redirect_uris: &["http://localhost:8085/auth/callback"],
-        logout_uris: &[],
         is_public: true,
-        id_token_lifetime: "",
         place: "In the ConfigMap argocd-cm, below oidc.config",
         settings: "  cliClientID: {client_id}",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "caddy",
-        title: "",
         redirect_uris: &["{url}/.quorid/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In the Caddyfile, which needs no client secret",
         settings: "\
 {url} {
@@ -92,28 +95,24 @@ oidc.config: |
     }
     reverse_proxy APPLICATION
 }",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "gitea",
         title: "Gitea",
         redirect_uris: &["{url}/user/oauth2/quorid/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "On Gitea's machine, as its user",
         settings: "\
 gitea admin auth add-oauth --name quorid --provider openidConnect \\
   --key {client_id} --secret {client_secret} \\
   --auto-discover-url {issuer}/.well-known/openid-configuration \\
   --scopes openid --scopes profile --scopes email --scopes groups --group-claim-name groups",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "gitlab",
         title: "GitLab",
         redirect_uris: &["{url}/users/auth/openid_connect/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In /etc/gitlab/gitlab.rb, before `gitlab-ctl reconfigure`",
         settings: "\
 gitlab_rails['omniauth_allow_single_sign_on'] = ['openid_connect']
@@ -137,14 +136,13 @@ gitlab_rails['omniauth_providers'] = [{
     }
   }
 }]",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "grafana",
         title: "Grafana",
         redirect_uris: &["{url}/login/generic_oauth"],
         logout_uris: &["{url}/login"],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In grafana.ini",
         settings: "\
 [server]
@@ -165,6 +163,7 @@ name_attribute_path = name
 groups_attribute_path = groups
 use_pkce = true
 use_refresh_token = true",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "immich",
@@ -174,23 +173,19 @@ use_refresh_token = true",
             "{url}/user-settings",
             "app.immich:///oauth-callback",
         ],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In Immich, under Administration, Settings, OAuth",
         settings: "\
 Issuer URL:     {issuer}
 Client ID:      {client_id}
 Client secret:  {client_secret}
 Scope:          openid email profile",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "kubelogin",
         title: "Kubernetes",
         redirect_uris: &["http://localhost:8000", "http://localhost:18000"],
-        logout_uris: &[],
         is_public: true,
-        id_token_lifetime: "",
         place: "For the API server, and then on each user's machine",
         settings: "\
 kube-apiserver --oidc-issuer-url={issuer} --oidc-client-id={client_id} \\
@@ -200,13 +195,12 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
   --exec-interactive-mode=Never --exec-command=kubectl --exec-arg=oidc-login --exec-arg=get-token \\
   --exec-arg=--oidc-issuer-url={issuer} --exec-arg=--oidc-client-id={client_id} \\
   --exec-arg=--oidc-extra-scope=profile --exec-arg=--oidc-extra-scope=groups",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "minio",
         title: "MinIO",
         redirect_uris: &["{url}/oauth_callback"],
-        logout_uris: &[],
-        is_public: false,
         id_token_lifetime: "8h",
         place: "In MinIO's environment; people get the policies that are named like their groups",
         settings: "\
@@ -217,6 +211,7 @@ MINIO_IDENTITY_OPENID_CLIENT_SECRET={client_secret}
 MINIO_IDENTITY_OPENID_SCOPES=openid,profile,email,groups
 MINIO_IDENTITY_OPENID_CLAIM_NAME=groups
 MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "nextcloud",
@@ -226,22 +221,17 @@ MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid",
             "{url}/index.php/apps/user_oidc/code",
         ],
         logout_uris: &["{url}/"],
-        is_public: false,
-        id_token_lifetime: "",
         place: "On Nextcloud's machine, as its user, in Nextcloud's directory",
         settings: "\
 php occ app:install user_oidc
 php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_secret} \\
   --discoveryuri={issuer}/.well-known/openid-configuration --scope=\"openid profile email groups\" \\
   --unique-uid=0 --mapping-uid=preferred_username --mapping-groups=groups --group-provisioning=1",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "nginx",
-        title: "",
         redirect_uris: &["{url}/.quorid/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In the server block of nginx, which needs no client secret",
         settings: "\
 location / {
@@ -266,14 +256,12 @@ location /.quorid/ {
     proxy_set_header X-Original-URL $scheme://$http_host$request_uri;
     proxy_ssl_server_name on;
 }",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "oauth2-proxy",
         title: "oauth2-proxy",
         redirect_uris: &["{url}/oauth2/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "Flags of oauth2-proxy, besides --upstream and the address that it listens at",
         settings: "\
 oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
@@ -281,27 +269,22 @@ oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
   --redirect-url={url}/oauth2/callback --scope=\"openid profile email groups\" \\
   --code-challenge-method=S256 --email-domain=\"*\" \\
   --cookie-secret=\"$(openssl rand -base64 32 | tr -- '+/' '-_')\"",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "proxmox",
         title: "Proxmox VE",
         redirect_uris: &["{url}"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "On a Proxmox node, as root; people log in at the addresses above only",
         settings: "\
 pveum realm add quorid --type openid --issuer-url {issuer} \\
   --client-id {client_id} --client-key {client_secret} \\
   --username-claim username --autocreate 1 --scopes \"email profile\"",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "traefik",
-        title: "",
         redirect_uris: &["{url}/.quorid/callback"],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "In Traefik's dynamic configuration, as a middleware of the router; it needs no client secret",
         settings: "\
 http:
@@ -310,6 +293,7 @@ http:
       forwardAuth:
         address: {issuer}/forward-auth?app={client_id}
         authResponseHeaders: [Remote-User, Remote-Name, Remote-Email, Remote-Groups]",
+        ..DEFAULTS
     },
     SsoAppPreset {
         name: "vault",
@@ -318,9 +302,6 @@ http:
             "{url}/ui/vault/auth/oidc/oidc/callback",
             "http://localhost:8250/oidc/callback",
         ],
-        logout_uris: &[],
-        is_public: false,
-        id_token_lifetime: "",
         place: "With a token that may configure Vault",
         settings: "\
 vault auth enable oidc
@@ -330,6 +311,7 @@ vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
   oidc_scopes=profile,email,groups token_policies=default \\
   allowed_redirect_uris={url}/ui/vault/auth/oidc/oidc/callback \\
   allowed_redirect_uris=http://localhost:8250/oidc/callback",
+        ..DEFAULTS
     },
 ];
 

@@ -1,9 +1,9 @@
 //! Text and JSON output for single sign-on apps.
 
-use std::{collections::BTreeMap, pin::pin};
+use std::future::ready;
 
-use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, Read};
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountName, Group, Read};
 use serde::Serialize;
 
 use super::secret::ClientSecretMetadataOutput;
@@ -26,43 +26,25 @@ pub(super) const SIGNING_ALGORITHM: &str = "signing_algorithm";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub(super) const OPENS_APP: &str = "opens_app";
 
-/// A group that grants its members access to single sign-on apps.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct GroupGrantingAppAccess {
-    pub(super) id: String,
-    pub(super) name: String,
-}
-
-/// Groups whose members may open an app, by the id of the app's service account. Everybody may open an app without such
-/// groups.
-#[derive(Debug, Default)]
-pub(super) struct AllowedGroupsByApp(BTreeMap<String, Vec<GroupGrantingAppAccess>>);
+/// The groups whose members may open apps. Everybody may open an app that no group lists.
+#[derive(Debug)]
+pub(super) struct AllowedGroupsByApp(Vec<Group>);
 
 impl AllowedGroupsByApp {
     /// Finds the groups with access to each app. Reads all groups, because the directory cannot
     /// search groups by app.
     pub(super) async fn read(context: &CliClientAndOutput, read: Read) -> CommandResult<Self> {
-        let mut access = Self::default();
-        let mut groups = pin!(context.client.groups(read));
-        while let Some(group) = groups.next().await {
-            let group = group?;
-            let apps = group.attributes.iter().filter(|it| it.name == OPENS_APP);
-            for app in apps.flat_map(|it| &it.values) {
-                access
-                    .0
-                    .entry(app.clone())
-                    .or_default()
-                    .push(GroupGrantingAppAccess {
-                        id: group.id.clone(),
-                        name: group.group_name.clone(),
-                    });
-            }
-        }
-        Ok(access)
+        let opens_apps =
+            |group: &Group| ready(!record::values(&group.attributes, OPENS_APP).is_empty());
+        let groups = context.client.groups(read).try_filter(opens_apps);
+        Ok(Self(groups.try_collect().await?))
     }
 
-    pub(super) fn groups_of(&self, app_id: &str) -> &[GroupGrantingAppAccess] {
-        self.0.get(app_id).map_or(&[], Vec::as_slice)
+    pub(super) fn groups_of(&self, app_id: &str) -> impl Iterator<Item = &Group> {
+        let apps = |attributes| record::values(attributes, OPENS_APP).iter();
+        self.0
+            .iter()
+            .filter(move |group| apps(&group.attributes).any(|id| id == app_id))
     }
 }
 
@@ -90,19 +72,18 @@ pub(super) struct SsoAppCliOutput {
     groups: Vec<String>,
 }
 
-/// JSON output for an app with its client secrets, and the revision of the directory.
+/// JSON output for an app with its client secrets.
 #[derive(Serialize)]
 struct SsoAppJsonOutput<'a> {
     #[serde(flatten)]
     record: &'a SsoAppCliOutput,
     secrets: &'a [ClientSecretMetadataOutput],
-    revision: u64,
 }
 
 impl SsoAppCliOutput {
     pub(super) fn new(account: Account, access: &AllowedGroupsByApp) -> Self {
-        let groups = access.groups_of(&account.id).iter();
-        let groups = groups.map(|group| group.name.clone()).collect();
+        let groups = access.groups_of(&account.id);
+        let groups = groups.map(|group| group.group_name.clone()).collect();
         let mut attributes = by_name(account.attributes);
         let mut all = |name: &str| attributes.remove(name).unwrap_or_default();
         let mut first = |name: &str| all(name).into_iter().next().unwrap_or_default();
@@ -133,13 +114,6 @@ impl SsoAppCliOutput {
         secrets: &[ClientSecretMetadataOutput],
         context: &CliClientAndOutput,
     ) -> CommandResult {
-        if context.out.is_json() {
-            return context.out.json(&SsoAppJsonOutput {
-                record: self,
-                secrets,
-                revision: context.client.session_revision(),
-            });
-        }
         let yes = |flag| if flag { "yes" } else { "" };
         let mut rows = NameValueTextTable::default();
         rows.push("id", &self.id);
@@ -158,7 +132,8 @@ impl SsoAppCliOutput {
         for secret in secrets {
             rows.push("client secret", &secret.to_text());
         }
-        context.out.line(rows.to_text())
+        let record = self;
+        context.show(&SsoAppJsonOutput { record, secrets }, rows.to_text())
     }
 }
 

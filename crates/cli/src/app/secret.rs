@@ -1,13 +1,12 @@
 //! `quorid app secret`: adds and revokes client secrets, with which an app proves its identity.
 
-use std::{pin::pin, time::Duration};
+use std::time::Duration;
 
 use clap::Args;
-use futures_util::StreamExt as _;
+use futures_util::TryStreamExt as _;
 use quorid_api::{Account, NewToken, Read, Token, TokenName};
 use quorid_directory::PresentedToken;
 use serde::Serialize;
-use serde_json::json;
 
 use super::record::{PUBLIC_CLIENT, account_name, find, values};
 use crate::{
@@ -57,7 +56,6 @@ struct NewClientSecretJson<'a> {
     client_secret: &'a str,
     #[serde(flatten)]
     record: ClientSecretMetadataOutput,
-    revision: u64,
 }
 
 impl From<Token> for ClientSecretMetadataOutput {
@@ -111,19 +109,16 @@ pub(super) async fn run(
     };
     let created = context.client.create_client_secret(new).await?;
     let record = ClientSecretMetadataOutput::from(created.token.unwrap_or_default());
-    if context.out.is_json() {
-        return context.out.json(&NewClientSecretJson {
-            client_id: &app.login_name,
-            client_secret: &created.text,
-            record,
-            revision: context.client.session_revision(),
-        });
-    }
     context.out.note(&format!(
         "this client secret is shown only once; `quorid app secret {} --revoke {}` revokes it",
         app.login_name, record.id
     ));
-    context.out.line(escape(&created.text))
+    let json = NewClientSecretJson {
+        client_id: &app.login_name,
+        client_secret: &created.text,
+        record,
+    };
+    context.show(&json, escape(&created.text).into_owned())
 }
 
 async fn revoke(app: &Account, id: &str, context: &CliClientAndOutput) -> CommandResult {
@@ -142,13 +137,7 @@ async fn revoke(app: &Account, id: &str, context: &CliClientAndOutput) -> Comman
         .client
         .revoke_tokens(&TokenName::Id(id.clone()), None)
         .await?;
-    if context.out.is_json() {
-        let revision = context.client.session_revision();
-        return context
-            .out
-            .json(&json!({"revoked": id, "revision": revision}));
-    }
-    context.out.line(format!("revoked {}", escape(&id)))
+    context.report("revoked", &id, format!("revoked {}", escape(&id)))
 }
 
 /// Reads the client secrets of an app, without their text.
@@ -158,10 +147,6 @@ pub(super) async fn list(
     context: &CliClientAndOutput,
 ) -> CommandResult<Vec<ClientSecretMetadataOutput>> {
     let name = account_name(app);
-    let mut secrets = pin!(context.client.client_secrets(Some(&name), read));
-    let mut records = Vec::new();
-    while let Some(secret) = secrets.next().await {
-        records.push(ClientSecretMetadataOutput::from(secret?));
-    }
-    Ok(records)
+    let secrets = context.client.client_secrets(Some(&name), read);
+    Ok(secrets.map_ok(Token::into).try_collect().await?)
 }

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::NameValueTextTable,
+    record::{NameValueTextTable, if_empty},
     terminal::{STRONG, escape},
 };
 
@@ -45,14 +45,9 @@ pub(super) struct SsoAppSettingsOutput {
     /// Heading that tells the operator where in the app to enter the settings.
     #[serde(skip)]
     place: &'static str,
-}
-
-/// JSON output for the settings of an app, with the revision of the directory.
-#[derive(Serialize)]
-struct SsoAppSettingsJsonOutput<'a> {
-    #[serde(flatten)]
-    settings: &'a SsoAppSettingsOutput,
-    revision: u64,
+    /// One line that says what was done and who may open the app.
+    #[serde(skip)]
+    pub(super) summary: String,
 }
 
 impl SsoAppChangeOutcome {
@@ -62,33 +57,38 @@ impl SsoAppChangeOutcome {
         plan: &SsoAppChangePlan,
         context: &CliClientAndOutput,
     ) -> CommandResult {
-        let name = &plan.spec.name;
-        let (outcome, text) = match self {
-            Self::Created => ("created", format!("would create the app {name}")),
-            Self::Changed(changed) => {
-                let changed = changed.join(", ");
-                ("changed", format!("would change the app {name}: {changed}"))
-            }
-            Self::Unchanged => ("unchanged", format!("the app {name} exists already")),
-        };
-        if !context.out.is_json() {
-            let groups = open_to(&plan.groups);
-            return context
-                .out
-                .line(escape(&format!("{text}; open to {groups}")));
-        }
-        let changed = match self {
-            Self::Changed(changed) => changed.as_slice(),
-            Self::Created | Self::Unchanged => &[],
-        };
-        context.out.json(&json!({
-            "name": name,
+        let (outcome, changed) = self.name_and_changes();
+        let json = json!({
+            "name": plan.spec.name,
             "outcome": outcome,
             "changed": changed,
             "groups": plan.groups,
             "dry_run": true,
             "revision": context.client.session_revision(),
-        }))
+        });
+        context.out.result(&json, escape(&self.summary(plan, true)))
+    }
+
+    /// Name of the outcome in JSON output, and the names of the changed properties.
+    fn name_and_changes(&self) -> (&'static str, &[String]) {
+        match self {
+            Self::Created => ("created", &[]),
+            Self::Changed(changed) => ("changed", changed),
+            Self::Unchanged => ("unchanged", &[]),
+        }
+    }
+
+    /// Describes in one line what was done or would be done, and who may open the app.
+    fn summary(&self, plan: &SsoAppChangePlan, dry_run: bool) -> String {
+        let (name, changed) = (&plan.spec.name, self.name_and_changes().1.join(", "));
+        let done = match (self, dry_run) {
+            (Self::Created, true) => format!("would create the app {name}"),
+            (Self::Created, false) => format!("created the app {name}"),
+            (Self::Changed(_), true) => format!("would change the app {name}: {changed}"),
+            (Self::Changed(_), false) => format!("changed the app {name}: {changed}"),
+            (Self::Unchanged, _) => format!("the app {name} exists already"),
+        };
+        format!("{done}; open to {}", open_to(&plan.groups))
     }
 }
 
@@ -111,29 +111,21 @@ impl SsoAppSettingsOutput {
         plan: &SsoAppChangePlan,
         app: SsoAppRegistrationResult,
     ) -> Self {
-        let (outcome, changed) = match app.outcome {
-            SsoAppChangeOutcome::Created => ("created", Vec::new()),
-            SsoAppChangeOutcome::Changed(changed) => ("changed", changed),
-            SsoAppChangeOutcome::Unchanged => ("unchanged", Vec::new()),
-        };
+        let (outcome, changed) = app.outcome.name_and_changes();
         let client_id = &plan.spec.name;
         let secret = app.secret.unwrap_or_default();
-        let shown_secret = if secret.is_empty() {
-            HIDDEN_SECRET
-        } else {
-            &secret
-        };
         let settings = plan.spec.preset.map_or_else(String::new, |preset| {
             let text = preset.settings.replace("{url}", &plan.spec.url);
             let text = text
                 .replace("{issuer}", issuer)
                 .replace("{client_id}", client_id);
-            text.replace("{client_secret}", shown_secret)
+            text.replace("{client_secret}", if_empty(&secret, HIDDEN_SECRET))
         });
         Self {
             name: client_id.clone(),
             outcome,
-            changed,
+            changed: changed.to_vec(),
+            summary: app.outcome.summary(plan, false),
             groups: plan.groups.clone(),
             issuer: issuer.to_owned(),
             discovery_url: format!("{issuer}/.well-known/openid-configuration"),
@@ -149,14 +141,6 @@ impl SsoAppSettingsOutput {
 
     /// Prints whether the app was created or changed, and the settings to enter in the app.
     pub(super) fn show(&self, context: &CliClientAndOutput) -> CommandResult {
-        let out = context.out;
-        if out.is_json() {
-            return out.json(&SsoAppSettingsJsonOutput {
-                settings: self,
-                revision: context.client.session_revision(),
-            });
-        }
-        out.line(escape(&self.summary()))?;
         let mut rows = NameValueTextTable::default();
         rows.push("issuer", &self.issuer);
         rows.push("discovery URL", &self.discovery_url);
@@ -164,31 +148,20 @@ impl SsoAppSettingsOutput {
         rows.push("client secret", &self.secret_text());
         rows.push("scopes", self.scopes);
         rows.all("redirect URI", &self.redirect_uris);
-        out.line(format!("\n{}", rows.to_text()))?;
+        let mut text = format!("{}\n\n{}", escape(&self.summary), rows.to_text());
         if !self.settings.is_empty() {
             // The app's settings need no escaping: they consist of a built-in template and
             // validated values, so line breaks are their only control characters.
-            let place = self.place;
-            out.line(format!("\n{STRONG}{place}:{STRONG:#}\n\n{}", self.settings))?;
+            text += &format!("\n\n{STRONG}{}:{STRONG:#}\n\n{}", self.place, self.settings);
         }
+        context.show(self, text)?;
         if !self.client_secret.is_empty() {
             let name = &self.name;
-            out.note(&format!(
+            context.out.note(&format!(
                 "the client secret is shown only once; `quorid app secret {name}` makes another one"
             ));
         }
         Ok(())
-    }
-
-    /// Describes in one line what was done and who may open the app.
-    pub(super) fn summary(&self) -> String {
-        let name = &self.name;
-        let done = match self.outcome {
-            "created" => format!("created the app {name}"),
-            "changed" => format!("changed the app {name}: {}", self.changed.join(", ")),
-            _ => format!("the app {name} exists already"),
-        };
-        format!("{done}; open to {}", open_to(&self.groups))
     }
 
     fn secret_text(&self) -> String {

@@ -1,7 +1,6 @@
 //! Requested properties of an app, from the options of `quorid app add` or from a file, and their checks.
 
-use std::fmt::Display;
-
+use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_directory::AttributeSyntax;
 use serde::Deserialize;
 
@@ -14,32 +13,52 @@ use super::{
 };
 use crate::errors::{CommandFailure, CommandResult};
 
-/// Requested properties of a single sign-on app. Omitted properties stay unchanged.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct AppSpec {
-    /// Name of the app, which becomes its client id and the login name of its service account.
+    /// Name of the app, which becomes its client id
     pub(super) name: String,
-    /// Name of the preset with the program's redirect URIs and settings.
+    /// Program with known redirect URIs and settings [default: the one that the app is named after]
+    #[arg(long, hide_possible_values = false, value_parser = preset_names())]
     pub(super) preset: Option<String>,
-    /// Address under which people open the app.
+    /// Address under which people open the app, such as https://git.example.org
+    #[arg(long)]
     pub(super) url: Option<String>,
+    /// Address to which the browser returns after a login to the app; may be given more than once
+    #[arg(long = "redirect-uri", value_name = "URI")]
     #[serde(default)]
     pub(super) redirect_uris: Vec<String>,
+    /// Address to which the browser returns after a logout from the app; may be given more than
+    /// once
+    #[arg(long = "logout-uri", value_name = "URI")]
     #[serde(default)]
     pub(super) logout_uris: Vec<String>,
+    /// Address at which the servers notify the app that a user's session has ended
+    #[arg(long = "logout-notice", value_name = "URL")]
     pub(super) logout_notice_address: Option<String>,
-    /// Names of the groups whose members may open the app. Everybody may if the list is empty.
+    /// Group whose members may open the app; may be given more than once [default: everybody may]
+    #[arg(long = "group", value_name = "GROUP_NAME")]
     pub(super) groups: Option<Vec<String>>,
-    /// Whether the app is a public OAuth client, which cannot store a client secret safely.
+    /// Give the app no client secret, because it cannot keep one: programs on phones, desktops and in browsers
+    #[arg(long, action = ArgAction::SetTrue)]
     pub(super) public: Option<bool>,
-    /// Whether users must consent before the app gets their data.
+    /// Ask people before the app gets their data
+    #[arg(long, action = ArgAction::SetTrue)]
     pub(super) consent: Option<bool>,
+    /// Name of the app for people [default: the name of the preset]
+    #[arg(long, value_name = "TEXT")]
     pub(super) display_name: Option<String>,
-    /// Time for which the app's ID tokens are valid, such as `8h`.
+    /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]
+    #[arg(long, value_name = "TIME")]
     pub(super) id_token_lifetime: Option<String>,
-    /// Name of the algorithm that signs the app's tokens, such as `ES256`.
+    /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256]
+    #[arg(long, value_name = "NAME")]
     pub(super) signing_algorithm: Option<String>,
+}
+
+fn preset_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name))
 }
 
 /// Checked properties of an app.
@@ -104,20 +123,13 @@ impl AppSpec {
         if !url.is_empty() {
             attributes.push((APP_ADDRESS, vec![format!("{url}/")]));
         }
-        if let Some(display_name) = self.display_name {
+        if let Some(name) = self.display_name {
             let syntax = AttributeSyntax::Line { bytes_max: 64 };
-            attributes.push((
-                APP_NAME,
-                vec![valid(syntax, &display_name, "display name")?],
-            ));
+            attributes.push((APP_NAME, vec![valid(syntax, &name, "display name")?]));
         }
-        if let Some(lifetime) = self.id_token_lifetime {
-            let lifetime = valid(
-                AttributeSyntax::TokenLifetime,
-                &lifetime,
-                "ID token lifetime",
-            )?;
-            attributes.push((ID_TOKEN_LIFETIME, vec![lifetime]));
+        if let Some(time) = self.id_token_lifetime {
+            let time = valid(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
+            attributes.push((ID_TOKEN_LIFETIME, vec![time]));
         }
         if let Some(name) = self.signing_algorithm {
             let name = valid(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
@@ -127,14 +139,9 @@ impl AppSpec {
             .public
             .or(preset.and_then(|it| it.is_public.then_some(true)));
         for (attribute, flag) in [(PUBLIC_CLIENT, is_public), (ASKS_CONSENT, self.consent)] {
-            let values = flag.map(|flag| {
-                if flag {
-                    vec!["true".to_owned()]
-                } else {
-                    Vec::new()
-                }
-            });
-            attributes.extend(values.map(|values| (attribute, values)));
+            if let Some(flag) = flag {
+                attributes.push((attribute, Vec::from_iter(flag.then(|| "true".to_owned()))));
+            }
         }
         Ok(ValidatedAppSpec {
             name,
@@ -180,9 +187,9 @@ fn address(text: &str) -> CommandResult<String> {
     }
 }
 
-fn valid(syntax: AttributeSyntax, text: &str, what: impl Display) -> CommandResult<String> {
+fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> CommandResult<String> {
     let value = syntax.parse(text).map_err(|why| {
-        let what = what.to_string().replace('_', " ");
+        let what = what.replace('_', " ");
         CommandFailure::usage(format!("{what} `{text}`: {why}"))
     })?;
     Ok(value.to_string())
