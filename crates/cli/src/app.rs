@@ -84,7 +84,7 @@ pub(crate) enum SsoAppSubcommand {
     Apply(ClusterClientCommandArgs<ApplyAppsArgs>),
     /// Lists all apps with the groups that may open them
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ListAppsArgs>),
+    List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
     /// Shows an app and its client secrets, without their text
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClusterClientCommandArgs<ShowAppArgs>),
@@ -94,12 +94,6 @@ pub(crate) enum SsoAppSubcommand {
     /// Adds a client secret to an app, or revokes one
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClusterClientCommandArgs<AppClientSecretCommandArgs>),
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct ListAppsArgs {
-    #[command(flatten)]
-    read: ReadConsistencyCliOptions,
 }
 
 #[derive(Args, Debug)]
@@ -140,8 +134,8 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
     ("open to", SsoAppCliOutput::open_to),
 ];
 
-async fn list(args: ListAppsArgs, context: &CliClientAndOutput) -> CommandResult {
-    let read = args.read.read(context)?;
+async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> CommandResult {
+    let read = read.read(context)?;
     let access = AllowedGroupsByApp::read(context, read).await?;
     let apps = context
         .client

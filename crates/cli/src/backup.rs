@@ -4,6 +4,7 @@ use std::{
     fs::File,
     io,
     path::{Path, PathBuf},
+    process::ExitCode,
 };
 
 use clap::{Args, Subcommand};
@@ -17,11 +18,12 @@ use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use super::{
-    OfflineCommandArgs,
+    ClusterClientCommandArgs, OfflineCommandArgs, client,
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     destination::{CliOutputDestination, not_written},
     errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    offline,
     options::ClusterConnectionCliOptions,
     record::time_of_ms,
     terminal::{CliOutputWriter, escape},
@@ -57,6 +59,16 @@ pub(crate) struct BackupCliCommand {
     pub(crate) args: CreateBackupArgs,
     #[command(flatten)]
     pub(crate) options: ClusterConnectionCliOptions,
+}
+
+impl BackupCliCommand {
+    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+        let (args, options) = (self.args, self.options);
+        match self.task {
+            Some(OfflineBackupSubcommand::Verify(c)) => offline(&outer, c, verify),
+            None => client(outer, ClusterClientCommandArgs { args, options }, run),
+        }
+    }
 }
 
 /// Subcommands of `quorid backup` that need no running cluster.

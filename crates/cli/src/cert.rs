@@ -10,7 +10,7 @@ use quorid_server::certs::{
 use serde_json::{Value, json};
 
 use super::{
-    OfflineCommandArgs, errors::CommandResult, local, options::ClusterConnectionCliOptions,
+    OfflineCommandArgs, errors::CommandResult, offline, options::ClusterConnectionCliOptions,
     terminal::CliOutputWriter,
 };
 use crate::record::{NameValueTextTable, now_ms, time_of_seconds};
@@ -106,50 +106,41 @@ pub(crate) struct ShowCertificateArgs {
 impl CertCliCommand {
     pub(crate) fn run(self, outer: &ClusterConnectionCliOptions) -> ExitCode {
         match self {
-            Self::Ca(OfflineCommandArgs { args, display }) => local(outer, Some(display), |out| {
+            Self::Ca(c) => offline(outer, c, |args, out| {
                 made(&certs::make_ca(&args.out, args.days)?, out)
             }),
-            Self::Server(OfflineCommandArgs { args, display }) => {
-                local(outer, Some(display), |out| {
-                    let made_files =
-                        certs::make_server(&args.name, &args.hosts, &args.leaf.into())?;
-                    made(&made_files, out)
-                })
-            }
-            Self::Operator(OfflineCommandArgs { args, display }) => {
-                local(outer, Some(display), |out| {
-                    made(&certs::make_operator(&args.name, &args.leaf.into())?, out)
-                })
-            }
-            Self::Show(OfflineCommandArgs { args, display }) => {
-                local(outer, Some(display), |out| {
-                    show(&certs::inspect(&args.file)?, out)
-                })
-            }
+            Self::Server(c) => offline(outer, c, |args, out| {
+                let files = certs::make_server(&args.name, &args.hosts, &args.leaf.options())?;
+                made(&files, out)
+            }),
+            Self::Operator(c) => offline(outer, c, |args, out| {
+                made(
+                    &certs::make_operator(&args.name, &args.leaf.options())?,
+                    out,
+                )
+            }),
+            Self::Show(c) => offline(outer, c, |args, out| {
+                show(&certs::inspect(&args.file)?, out)
+            }),
         }
     }
 }
 
-impl From<SharedLeafCertificateArgs> for CertificateCreationOptions {
-    fn from(args: SharedLeafCertificateArgs) -> Self {
-        Self {
-            out_dir: args.out.unwrap_or_else(|| args.ca.clone()),
-            ca_dir: args.ca,
-            days: args.days,
-            force: args.force,
+impl SharedLeafCertificateArgs {
+    fn options(&self) -> CertificateCreationOptions {
+        CertificateCreationOptions {
+            out_dir: self.out.as_ref().unwrap_or(&self.ca).clone(),
+            ca_dir: self.ca.clone(),
+            days: self.days,
+            force: self.force,
         }
     }
 }
 
 fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {
-    if out.is_json() {
-        return out.json(&json!({
-            "certificate": files.certificate,
-            "key": files.key,
-        }));
-    }
-    out.line(files.certificate.display().to_string())?;
-    out.line(files.key.display().to_string())
+    let json = json!({ "certificate": files.certificate, "key": files.key });
+    let text = format!("{}\n{}", files.certificate.display(), files.key.display());
+    out.result(&json, text)
 }
 
 fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {

@@ -13,7 +13,9 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
-use super::{ClusterClientCommandArgs, client, invite, options::ClusterConnectionCliOptions};
+use super::{
+    ClusterClientCommandArgs, NoArgs, client, invite, options::ClusterConnectionCliOptions,
+};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCliCommand {
@@ -43,7 +45,7 @@ pub(crate) enum ClusterCliCommand {
     Transfer(ClusterClientCommandArgs<members::TransferLeadershipArgs>),
     /// Checks every server's copy of the directory, and compares them
     #[command(after_help = verify::EXAMPLES)]
-    Verify(ClusterClientCommandArgs<verify::ClusterVerifyArgs>),
+    Verify(ClusterClientCommandArgs<NoArgs>),
     /// Shows and changes the settings of the directory, which apply to all servers
     #[command(after_help = settings::EXAMPLES)]
     Settings(ClusterClientCommandArgs<settings::ClusterSettingsCommandArgs>),

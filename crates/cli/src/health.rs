@@ -4,7 +4,6 @@ mod probe;
 
 use std::path::Path;
 
-use clap::Args;
 use quorid_server::config::{ServeArgs, ValidatedServerConfig};
 
 use super::{
@@ -21,12 +20,6 @@ Takes the settings of the server on this machine (QUORID_* variables, file, flag
 its client port, as /readyz would be asked. Exit code 0: it knows a leader and serves clients. 5:
 not now, and why. It is meant for health checks of containers and service managers.";
 
-#[derive(Args, Debug)]
-pub(crate) struct HealthCheckArgs {
-    #[command(flatten)]
-    args: ServeArgs,
-}
-
 /// Whether the server with this configuration file is a member of its cluster, knows a leader and serves clients.
 pub(crate) async fn is_ready(config: &Path) -> bool {
     let args = ServeArgs {
@@ -39,16 +32,14 @@ pub(crate) async fn is_ready(config: &Path) -> bool {
     }
 }
 
-pub(crate) fn run(args: &HealthCheckArgs, out: CliOutputWriter) -> CommandResult {
-    let ServeArgs { check_config, .. } = args.args;
-    if check_config {
+pub(crate) fn run(args: &ServeArgs, out: CliOutputWriter) -> CommandResult {
+    if args.check_config {
         return Err(CommandFailure::usage(
             "--check-config is for `quorid serve`",
         ));
     }
-    let has_file = args.args.config.is_some();
-    let config =
-        ValidatedServerConfig::load(&args.args).map_err(|error| refused(&error, has_file))?;
+    let has_file = args.config.is_some();
+    let config = ValidatedServerConfig::load(args).map_err(|error| refused(&error, has_file))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -226,16 +226,6 @@ impl LocalServerInstallation {
             None => Ok(()),
         }
     }
-
-    /// Command that shows the end of the server's log.
-    pub(crate) fn log_command(&self) -> String {
-        start::log_command(self)
-    }
-
-    /// Starts the server, unless it runs already. The server continues to run after this command has ended.
-    pub(crate) fn start(&self) -> CommandResult<InstalledServerLaunchMethod> {
-        start::start(self)
-    }
 }
 
 impl ServerInstallOptions {

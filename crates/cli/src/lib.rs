@@ -65,11 +65,11 @@ use std::{
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use quorid_lab::{demo, interrupted, table};
+use quorid_server::config::ServeArgs;
 use tokio::runtime::Runtime;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use backup::{BackupCliCommand, OfflineBackupSubcommand};
 use context::CliClientAndOutput;
 use errors::{CliExitCode, CommandFailure, CommandResult, IntoCommandFailure as _};
 use options::{CliOutputOptions, ClusterConnectionCliOptions};
@@ -105,7 +105,7 @@ pub(crate) struct QuoridCommandLine {
 enum CliCommand {
     /// Runs a server until it is stopped
     #[command(after_help = serve::EXAMPLES)]
-    Serve(Box<serve::ServeCommandArgs>),
+    Serve(Box<ServeArgs>),
     /// Creates an account and prints its UUID
     #[command(after_help = create::EXAMPLES)]
     Create(ClusterClientCommandArgs<create::CreateAccountArgs>),
@@ -189,7 +189,7 @@ enum CliCommand {
     Migrate(migrate::MigrateCliCommand),
     /// Writes the whole directory to a backup file, for `restore`
     #[command(after_help = backup::EXAMPLES)]
-    Backup(Box<BackupCliCommand>),
+    Backup(Box<backup::BackupCliCommand>),
     /// Makes a new cluster, with its first server on this machine
     #[command(after_help = init::EXAMPLES)]
     Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
@@ -207,7 +207,7 @@ enum CliCommand {
     Cert(cert::CertCliCommand),
     /// Reports whether the server on this machine is ready
     #[command(after_help = health::EXAMPLES)]
-    Health(Box<health::HealthCheckArgs>),
+    Health(Box<ServeArgs>),
     /// Checks the data directory of a stopped server
     #[command(after_help = check::EXAMPLES)]
     Check(OfflineCommandArgs<check::CheckDataDirectoryArgs>),
@@ -245,6 +245,10 @@ pub(crate) struct OfflineCommandArgs<A: Args> {
     #[command(flatten)]
     display: CliOutputOptions,
 }
+
+/// Arguments of a command that has none of its own.
+#[derive(Args, Debug)]
+pub(crate) struct NoArgs {}
 
 fn command() -> clap::Command {
     help::arranged(QuoridCommandLine::command())
@@ -301,23 +305,7 @@ pub fn main() -> ExitCode {
         }
         CliCommand::Export(c) => client(outer, c, export::run),
         CliCommand::Bench(c) => client(outer, c, bench::run),
-        CliCommand::Backup(command) => {
-            let BackupCliCommand {
-                task,
-                args,
-                options,
-            } = *command;
-            match task {
-                Some(OfflineBackupSubcommand::Verify(c)) => {
-                    local(&outer, Some(c.display), |out| backup::verify(&c.args, out))
-                }
-                None => client(
-                    outer,
-                    ClusterClientCommandArgs { args, options },
-                    backup::run,
-                ),
-            }
-        }
+        CliCommand::Backup(command) => command.run(outer),
         CliCommand::Cluster(command) => command.run(outer),
         CliCommand::Group(command) => command.run(outer),
         CliCommand::Service(command) => command.run(outer),
@@ -330,10 +318,10 @@ pub fn main() -> ExitCode {
         CliCommand::Operator(invite::OperatorCliCommand::Invite(c)) => {
             client(outer, c, invite::operator)
         }
-        CliCommand::Init(c) => local(&outer, Some(c.display), |out| init::run(&c.args, out)),
-        CliCommand::Join(c) => local(&outer, Some(c.display), |out| join::run(&c.args, out)),
-        CliCommand::Check(c) => local(&outer, Some(c.display), |out| check::run(&c.args, out)),
-        CliCommand::Recover(c) => local(&outer, Some(c.display), |out| recover::run(&c.args, out)),
+        CliCommand::Init(c) => offline(&outer, *c, init::run),
+        CliCommand::Join(c) => offline(&outer, *c, join::run),
+        CliCommand::Check(c) => offline(&outer, c, check::run),
+        CliCommand::Recover(c) => offline(&outer, c, recover::run),
         CliCommand::Health(args) => local(&outer, None, |out| health::run(&args, out)),
         CliCommand::Demo(c) => local(&outer, Some(c.display), |out| {
             Ok(demo::run(c.args, out.screen())?)
@@ -384,6 +372,15 @@ pub(crate) fn client<A: Args>(
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
     runtime.shutdown_background();
     ended(out, result)
+}
+
+/// Runs a command that contacts no server and accepts output options.
+pub(crate) fn offline<A: Args>(
+    outer: &ClusterConnectionCliOptions,
+    command: OfflineCommandArgs<A>,
+    run: impl FnOnce(&A, CliOutputWriter) -> CommandResult,
+) -> ExitCode {
+    local(outer, Some(command.display), |out| run(&command.args, out))
 }
 
 /// Runs a command that contacts no server. `display` has the output options given after the

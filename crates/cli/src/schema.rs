@@ -37,7 +37,7 @@ pub(crate) enum SchemaCliCommand {
     Add(ClusterClientCommandArgs<AddAttributeArgs>),
     /// Lists all attributes of accounts and groups with their properties
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ListAttributesArgs>),
+    List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
 }
 
 #[derive(Args, Debug)]
@@ -72,12 +72,6 @@ pub(crate) struct AddAttributeArgs {
 enum AttributeObjectKindOption {
     Accounts,
     Groups,
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct ListAttributesArgs {
-    #[command(flatten)]
-    read: ReadConsistencyCliOptions,
 }
 
 impl SchemaCliCommand {
@@ -130,8 +124,8 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
     ("read by", |it| it.read_by.clone()),
 ];
 
-async fn list(args: ListAttributesArgs, context: &CliClientAndOutput) -> CommandResult {
-    let read = args.read.read(context)?;
+async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> CommandResult {
+    let read = read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
     if context.out.is_json() {
         for attribute in &attributes {

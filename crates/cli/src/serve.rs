@@ -2,7 +2,6 @@
 
 use std::io::{self, ErrorKind};
 
-use clap::Args;
 use quorid_server::config::{ServeArgs, ServerConfigError};
 
 use super::errors::{CommandFailure, CommandResult, hints};
@@ -16,12 +15,6 @@ Examples:
 Settings are described in docs/reference/configuration.md; a flag counts over the environment,
 and that over the file. SIGTERM ends the server in order: it hands leadership over first.";
 
-#[derive(Args, Debug)]
-pub(crate) struct ServeCommandArgs {
-    #[command(flatten)]
-    args: ServeArgs,
-}
-
 /// Failure for invalid settings of a server. If a setting is missing and no configuration file was given, a hint names
 /// the usual configuration file.
 pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailure {
@@ -32,10 +25,10 @@ pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailu
     }
 }
 
-pub(crate) fn run(command: ServeCommandArgs) -> CommandResult {
-    let check_config = command.args.check_config;
-    let has_file = command.args.config.is_some();
-    quorid_server::serve::run(command.args).map_err(|error| {
+pub(crate) fn run(args: ServeArgs) -> CommandResult {
+    let check_config = args.check_config;
+    let has_file = args.config.is_some();
+    quorid_server::serve::run(args).map_err(|error| {
         let written = error.downcast_ref::<io::Error>();
         if check_config && written.is_some_and(|error| error.kind() == ErrorKind::BrokenPipe) {
             return CommandFailure::closed_pipe();

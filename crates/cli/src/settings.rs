@@ -2,6 +2,7 @@
 //! configuration file.
 
 use std::{
+    cmp::Ordering,
     ffi::OsString,
     fs, io,
     path::{Path, PathBuf},
@@ -108,7 +109,7 @@ impl ResolvedCliClientSettings {
         config: Option<PathBuf>,
         file: ClientConfigFile,
     ) -> CommandResult<Self> {
-        let asks = CliAuthenticationPreference::of(&options, env, &file)?;
+        let order = user_before_certificate(&options, env, &file)?;
         let file_dir = config
             .as_deref()
             .and_then(Path::parent)
@@ -165,52 +166,35 @@ impl ResolvedCliClientSettings {
             verbose: options.display.verbose,
             config,
         };
-        match asks {
-            CliAuthenticationPreference::Account => (settings.cert, settings.key) = (None, None),
-            CliAuthenticationPreference::Operator => settings.user = None,
-            CliAuthenticationPreference::AsGiven => {}
+        // The client authenticates with the credentials that were configured with higher precedence.
+        match order {
+            Some(Ordering::Less) => (settings.cert, settings.key) = (None, None),
+            Some(Ordering::Greater) => settings.user = None,
+            Some(Ordering::Equal) | None => {}
         }
         Ok(settings)
     }
 }
 
-/// Whether the client authenticates as an account or with an operator's certificate, if both are configured.
-enum CliAuthenticationPreference {
-    /// The client authenticates as the account, because the account was configured with higher
-    /// precedence than the certificate: for example by an option, and the certificate in the
-    /// configuration file.
-    Account,
-    /// The client authenticates with the operator's certificate, because the certificate was
-    /// configured with higher precedence than the account.
-    Operator,
-    /// The client uses its credentials as configured: only an account or only a certificate was
-    /// given, or both with the same precedence.
-    AsGiven,
-}
-
-impl CliAuthenticationPreference {
-    fn of(
-        options: &ClusterConnectionCliOptions,
-        env: &EnvironmentVariables<'_>,
-        file: &ClientConfigFile,
-    ) -> CommandResult<Self> {
-        let first = |given: [bool; 3]| given.iter().position(|it| *it);
-        let user = first([
-            options.user.is_some(),
-            env.text("QUORID_USER")?.is_some(),
-            file.user.is_some(),
-        ]);
-        let certificate = first([
-            options.cert.is_some(),
-            env.path("QUORID_CERT").is_some(),
-            file.cert.is_some(),
-        ]);
-        Ok(match (user, certificate) {
-            (Some(user), Some(certificate)) if user < certificate => Self::Account,
-            (Some(user), Some(certificate)) if user > certificate => Self::Operator,
-            (Some(_) | None, _) => Self::AsGiven,
-        })
-    }
+/// Compares the precedence of the sources of the account and of the certificate: options, then environment, then file.
+/// `Less` means that the account's source comes first. None unless both are configured.
+fn user_before_certificate(
+    options: &ClusterConnectionCliOptions,
+    env: &EnvironmentVariables<'_>,
+    file: &ClientConfigFile,
+) -> CommandResult<Option<Ordering>> {
+    let first = |given: [bool; 3]| given.iter().position(|it| *it);
+    let user = first([
+        options.user.is_some(),
+        env.text("QUORID_USER")?.is_some(),
+        file.user.is_some(),
+    ]);
+    let certificate = first([
+        options.cert.is_some(),
+        env.path("QUORID_CERT").is_some(),
+        file.cert.is_some(),
+    ]);
+    Ok(user.zip(certificate).map(|(user, it)| user.cmp(&it)))
 }
 
 /// Output format for errors that occur before the client's settings are known.
@@ -218,17 +202,9 @@ pub(crate) fn early_format(
     options: &ClusterConnectionCliOptions,
     environment: EnvironmentVariableLookup<'_>,
 ) -> CliOutputFormat {
-    let from_environment = || {
-        EnvironmentVariables(environment)
-            .word("QUORID_OUTPUT")
-            .ok()
-            .flatten()
-    };
-    options
-        .display
-        .output
-        .or_else(from_environment)
-        .unwrap_or_default()
+    let from_environment = EnvironmentVariables(environment).word("QUORID_OUTPUT");
+    let format = options.display.output.or(from_environment.ok().flatten());
+    format.unwrap_or_default()
 }
 
 /// Default directory of the client's configuration file.

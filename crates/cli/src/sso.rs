@@ -7,7 +7,7 @@ use quorid_api::{ChangeSsoRequest, SsoConfiguration, proto::SsoSigningKey};
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, client,
+    ClusterClientCommandArgs, NoArgs, client,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ClusterConnectionCliOptions,
@@ -47,13 +47,13 @@ pub(crate) enum SsoCliCommand {
     Init(ClusterClientCommandArgs<InitSsoArgs>),
     /// Shows the address, the signing keys and the login page's appearance
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClusterClientCommandArgs<ShowSsoArgs>),
+    Show(ClusterClientCommandArgs<NoArgs>),
     /// Changes the name, colour and logo on the login page
     #[command(after_help = SET_EXAMPLES)]
-    Set(ClusterClientCommandArgs<SetLoginPageAppearanceArgs>),
+    Set(ClusterClientCommandArgs<LoginPageAppearanceOptions>),
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
-    Rekey(ClusterClientCommandArgs<RenewSsoSigningKeysArgs>),
+    Rekey(ClusterClientCommandArgs<NoArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -67,21 +67,9 @@ pub(crate) struct InitSsoArgs {
     replace: bool,
 }
 
-#[derive(Args, Debug)]
-pub(crate) struct ShowSsoArgs {}
-
-#[derive(Args, Debug)]
-pub(crate) struct SetLoginPageAppearanceArgs {
-    #[command(flatten)]
-    appearance: LoginPageAppearanceOptions,
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct RenewSsoSigningKeysArgs {}
-
 /// Options for the name, colour and logo on the login page. An empty value resets the property.
 #[derive(Args, Debug)]
-struct LoginPageAppearanceOptions {
+pub(crate) struct LoginPageAppearanceOptions {
     /// Name of your organisation on the login page
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
@@ -125,8 +113,8 @@ impl LoginPageAppearanceOptions {
     }
 }
 
-async fn set(args: SetLoginPageAppearanceArgs, context: &CliClientAndOutput) -> CommandResult {
-    let change = args.appearance.change()?;
+async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> CommandResult {
+    let change = args.change()?;
     if change == ChangeSsoRequest::default() {
         let failure = CommandFailure::usage("nothing to change is given");
         return Err(failure.hint("--name, --accent or --logo"));
@@ -134,7 +122,7 @@ async fn set(args: SetLoginPageAppearanceArgs, context: &CliClientAndOutput) -> 
     show(&context.client.change_sso(change).await?, context)
 }
 
-async fn rekey(_: RenewSsoSigningKeysArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn rekey(_: NoArgs, context: &CliClientAndOutput) -> CommandResult {
     let change = ChangeSsoRequest {
         renew_keys: true,
         ..ChangeSsoRequest::default()
@@ -191,14 +179,8 @@ fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
     for key in &sso.keys {
         rows.push("signing key", &describe(&SigningKeyJson::of(key)));
     }
-    rows.push(
-        "ready",
-        if sso.ready {
-            "yes"
-        } else {
-            "no: the leader waits for the keys; if no server has them, `quorid sso rekey` makes new ones"
-        },
-    );
+    let waiting = "no: the leader waits for the keys; if no server has them, `quorid sso rekey` makes new ones";
+    rows.push("ready", if sso.ready { "yes" } else { waiting });
     context.out.line(rows.to_text())
 }
 

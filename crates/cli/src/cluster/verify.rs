@@ -1,7 +1,5 @@
 //! `quorid cluster verify`: has every server check its copy of the directory, and compares the copies.
 
-use clap::Args;
-
 use super::{digest, status::request_statuses};
 use crate::{context::CliClientAndOutput, errors::CommandResult};
 
@@ -13,10 +11,6 @@ Examples:
 
 Every server reads its whole directory and checks it. Then all are compared at one revision; changes may go on
 meanwhile. Exit code 0 only if all servers answered and hold the same. `quorid check` checks a stopped server.";
-
-/// Arguments of `quorid cluster verify`, which has none of its own.
-#[derive(Args, Debug)]
-pub(crate) struct ClusterVerifyArgs {}
 
 pub(super) async fn run(context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;

@@ -93,39 +93,31 @@ impl PersonsAffectedByLoginRequirement {
         let all: Vec<_> = self.persons.iter().collect();
         let without_factor = self.persons.iter().filter(|it| !it.has_second_factor);
         let without_factor: Vec<_> = without_factor.collect();
-        let consequences = match (self.requirement, self.is_of_app) {
-            (LoginRequirement::SecondFactor, false) => vec![
-                (
-                    "must add a second factor at the next login in a browser",
-                    &without_factor,
-                ),
-                (
-                    "must use a token for LDAP, SCIM and the API, where the password alone is refused",
-                    &all,
-                ),
-            ],
-            (LoginRequirement::SecondFactor, true) => {
-                vec![(
-                    "must add a second factor before opening the app",
-                    &without_factor,
-                )]
-            }
-            (LoginRequirement::FreshLogin, false) => {
-                vec![(
-                    "must log in again to open an app, unless the last login is fresh",
-                    &all,
-                )]
-            }
-            (LoginRequirement::FreshLogin, true) => {
-                vec![(
-                    "must log in again to open the app, unless the last login is fresh",
-                    &all,
-                )]
-            }
+        let (consequence, persons) = match (self.requirement, self.is_of_app) {
+            (LoginRequirement::SecondFactor, false) => (
+                "must add a second factor at the next login in a browser",
+                &without_factor,
+            ),
+            (LoginRequirement::SecondFactor, true) => (
+                "must add a second factor before opening the app",
+                &without_factor,
+            ),
+            (LoginRequirement::FreshLogin, false) => (
+                "must log in again to open an app, unless the last login is fresh",
+                &all,
+            ),
+            (LoginRequirement::FreshLogin, true) => (
+                "must log in again to open the app, unless the last login is fresh",
+                &all,
+            ),
         };
-        let consequences = consequences.into_iter();
-        let warnings = consequences.filter_map(|(text, persons)| warning(text, persons));
-        warnings.collect()
+        let mut warnings = Vec::from_iter(warning(consequence, persons));
+        if self.need_tokens() {
+            let tokens =
+                "must use a token for LDAP, SCIM and the API, where the password alone is refused";
+            warnings.extend(warning(tokens, &all));
+        }
+        warnings
     }
 }
 

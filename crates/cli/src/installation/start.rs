@@ -73,29 +73,30 @@ fn is_service(installed: &LocalServerInstallation) -> bool {
     installed.place.dir == Path::new(SYSTEM_DIR) && Path::new("/run/systemd/system").is_dir()
 }
 
-/// Command that shows the last log lines of a server that did not start or has ended.
-pub(super) fn log_command(installed: &LocalServerInstallation) -> String {
-    match is_service(installed) {
-        true => "journalctl -u quorid -n 20".to_owned(),
-        false => format!("tail {}", log(installed).display()),
-    }
-}
-
 fn log(installed: &LocalServerInstallation) -> PathBuf {
     installed.data_dir().with_extension("log")
 }
 
-pub(super) fn start(
-    installed: &LocalServerInstallation,
-) -> CommandResult<InstalledServerLaunchMethod> {
-    if installed.runs {
-        return Ok(InstalledServerLaunchMethod::Before);
+impl LocalServerInstallation {
+    /// Starts the server, unless it runs already. The server continues to run after this command has ended.
+    pub(crate) fn start(&self) -> CommandResult<InstalledServerLaunchMethod> {
+        if self.runs {
+            return Ok(InstalledServerLaunchMethod::Before);
+        }
+        match is_service(self) {
+            true => start_service().map(|()| InstalledServerLaunchMethod::Service),
+            false => start_process(self).map(InstalledServerLaunchMethod::Process),
+        }
+        .map_err(|failure| failure.hint(self.log_command()))
     }
-    match is_service(installed) {
-        true => start_service().map(|()| InstalledServerLaunchMethod::Service),
-        false => start_process(installed).map(InstalledServerLaunchMethod::Process),
+
+    /// Command that shows the last log lines of a server that did not start or has ended.
+    pub(crate) fn log_command(&self) -> String {
+        match is_service(self) {
+            true => "journalctl -u quorid -n 20".to_owned(),
+            false => format!("tail {}", log(self).display()),
+        }
     }
-    .map_err(|failure| failure.hint(log_command(installed)))
 }
 
 fn start_service() -> CommandResult {
