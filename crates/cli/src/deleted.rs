@@ -17,7 +17,7 @@ use super::{
     group::{self, GroupCliOutput},
     record::{AccountCliOutput, time},
     restore::RestoreTargetServerOptions,
-    terminal::{ask_yes_no, escape},
+    terminal::{ask_yes_no, escape, require_confirmation},
 };
 
 pub(crate) const RESTORE_EXAMPLES: &str = "\
@@ -100,30 +100,18 @@ pub(crate) async fn restore(
 
 pub(crate) async fn purge(args: PurgeObjectArgs, context: &CliClientAndOutput) -> CommandResult {
     if !args.yes {
-        confirm(&args.of)?;
+        let question = format!("Erase {} for ever?", args.of);
+        let refusal = "nothing was erased: this cannot be undone, so it needs a confirmation";
+        require_confirmation(
+            std::io::stdin().is_terminal() && ask_yes_no(&question),
+            refusal,
+        )?;
     }
     with_account_or_group(&args.of, &context.client, async |client, of| {
         client.purge(of, None).await
     })
     .await?;
     context.report("purged", &args.of, format!("purged {}", escape(&args.of)))
-}
-
-/// Asks the user to confirm that a deleted object is erased. Fails if the answer is no, or if there is no terminal.
-fn confirm(of: &str) -> CommandResult {
-    let refused = || {
-        CommandFailure::usage(
-            "nothing was erased: this cannot be undone, so it needs a confirmation",
-        )
-        .hint("--yes does not ask")
-    };
-    if !std::io::stdin().is_terminal() {
-        return Err(refused());
-    }
-    match ask_yes_no(&format!("Erase {of} for ever?")) {
-        true => Ok(()),
-        false => Err(refused()),
-    }
 }
 
 pub(crate) async fn free_name(

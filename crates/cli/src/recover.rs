@@ -2,7 +2,7 @@
 //! can also record new addresses of all members, if they can no longer find each other.
 
 use std::{
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _},
     path::PathBuf,
 };
 
@@ -19,7 +19,7 @@ use serde_json::json;
 use super::{
     errors::{CommandFailure, CommandResult},
     record::time_of_ms,
-    terminal::{CliOutputWriter, escape},
+    terminal::{CliOutputWriter, escape, read_answer, require_confirmation},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -107,23 +107,11 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
 /// terminal.
 fn confirm() -> CommandResult {
-    let refused = || {
-        CommandFailure::usage("nothing was changed: the lost servers cannot come back with their data after this, so it needs a confirmation")
-            .hint("--yes does not ask")
-    };
-    if !io::stdin().is_terminal() {
-        return Err(refused());
-    }
-    let mut terminal = io::stderr();
-    let asked = write!(terminal, "If that is so, type `{CONFIRMATION}`: ");
-    let mut answer = String::new();
-    let read = asked
-        .and_then(|()| terminal.flush())
-        .and_then(|()| io::stdin().read_line(&mut answer));
-    match read {
-        Ok(_) if answer.trim().eq_ignore_ascii_case(CONFIRMATION) => Ok(()),
-        Ok(_) | Err(_) => Err(refused()),
-    }
+    let prompt = format!("If that is so, type `{CONFIRMATION}`: ");
+    let is_confirmed = io::stdin().is_terminal()
+        && read_answer(&prompt).is_some_and(|it| it.eq_ignore_ascii_case(CONFIRMATION));
+    let refusal = "nothing was changed: the lost servers cannot come back with their data after this, so it needs a confirmation";
+    require_confirmation(is_confirmed, refusal)
 }
 
 fn show(

@@ -15,9 +15,10 @@ use quorid_lab::{
     terminal::{BAD, TextOrJsonPrinter, escape_json},
 };
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
 
-use crate::errors::{CommandFailure, CommandResult};
+use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 pub(crate) use quorid_lab::terminal::{STRONG, escape, to_json};
 
@@ -148,18 +149,8 @@ impl CliOutputWriter {
 
     /// Prints a warning to standard error.
     pub(crate) fn warn(self, message: &str) {
-        let mut err = anstream::stderr().lock();
-        // If standard error is closed, the warning cannot be shown, so the error is ignored.
-        let _ = match self.format {
-            CliOutputFormat::Text => {
-                writeln!(err, "{WARNING}warning:{WARNING:#} {}", escape(message))
-            }
-            CliOutputFormat::Json => writeln!(
-                err,
-                "{}",
-                escape_json(json!({"warning": message}).to_string())
-            ),
-        };
+        let text = format!("{WARNING}warning:{WARNING:#} {}", escape(message));
+        self.print_to_stderr(&json!({"warning": message}), &text);
     }
 
     /// Prints a remark for people to standard error. With JSON output, nothing is printed.
@@ -169,25 +160,46 @@ impl CliOutputWriter {
 
     /// Prints to standard error why the command failed.
     pub(crate) fn failure(self, failure: &CommandFailure) {
-        let mut err = anstream::stderr().lock();
-        let _ = match self.format {
-            CliOutputFormat::Text => writeln!(err, "{BAD}error:{BAD:#} {}", failure.to_text()),
-            CliOutputFormat::Json => {
-                writeln!(err, "{}", escape_json(failure.to_json().to_string()))
-            }
-        };
+        let text = format!("{BAD}error:{BAD:#} {}", failure.to_text());
+        self.print_to_stderr(&failure.to_json(), &text);
     }
+
+    fn print_to_stderr(self, json: &Value, text: &str) {
+        let line = match self.format {
+            CliOutputFormat::Text => text,
+            CliOutputFormat::Json => &escape_json(json.to_string()),
+        };
+        // If standard error is closed, the line cannot be shown, so the error is ignored.
+        let _ = writeln!(anstream::stderr().lock(), "{line}");
+    }
+}
+
+/// Prints a prompt on the terminal and reads one line. None if either fails.
+pub(crate) fn read_answer(prompt: &str) -> Option<String> {
+    write!(io::stderr(), "{prompt}").ok()?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).ok()?;
+    Some(answer.trim().to_owned())
 }
 
 /// Asks a question on the terminal. Returns true only if the answer is `y` or `yes`.
 pub(crate) fn ask_yes_no(question: &str) -> bool {
-    let mut terminal = io::stderr();
-    let asked = write!(terminal, "{} [y/N] ", escape(question));
-    let mut answer = String::new();
-    let read = asked
-        .and_then(|()| terminal.flush())
-        .and_then(|()| io::stdin().read_line(&mut answer));
-    read.is_ok() && ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
+    let answer = read_answer(&format!("{} [y/N] ", escape(question)));
+    answer.is_some_and(|it| ["y", "yes"].contains(&it.to_lowercase().as_str()))
+}
+
+/// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the command.
+pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
+    let answer = spawn_blocking(move || ask_yes_no(&question)).await;
+    answer.or_failure(CommandFailure::fault, "asking")
+}
+
+/// Fails with the message `refusal` unless the user has confirmed a change.
+pub(crate) fn require_confirmation(is_confirmed: bool, refusal: &str) -> CommandResult {
+    match is_confirmed {
+        true => Ok(()),
+        false => Err(CommandFailure::usage(refusal).hint("--yes does not ask")),
+    }
 }
 
 /// Failure of a command that cannot write to standard output.

@@ -6,14 +6,13 @@ use quorid_api::{
     AddServerRequest, ClusterView, Endpoint, MoveServerRequest, ReplaceServerRequest,
 };
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
 
 use crate::{
     context::CliClientAndOutput,
-    errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
+    errors::{CommandResult, hints},
     password::can_ask,
     table::TextTable,
-    terminal::ask_yes_no,
+    terminal::{ask_interruptibly, require_confirmation},
 };
 
 pub(crate) const ADD_EXAMPLES: &str = "\
@@ -124,12 +123,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput)
         ));
         if !args.yes && can_ask() {
             let question = format!("Remove {} all the same?", args.name);
-            // Waiting for the user's answer blocks the thread, so it runs in a separate one and Ctrl-C still ends the
-            // command.
-            let answer = spawn_blocking(move || ask_yes_no(&question)).await;
-            if !answer.or_failure(CommandFailure::fault, "asking")? {
-                return Err(CommandFailure::usage("nothing was changed").hint("--yes does not ask"));
-            }
+            require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
         }
     }
     show(&context.client.remove_server(&args.name).await?, context)

@@ -8,17 +8,16 @@ use quorid_api::{
 use quorid_directory::{LoginRequirement, REDIRECT_URI};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
 
 use super::affected_persons::{
     LoginRequirementScope, PersonsAffectedByLoginRequirement, WITHOUT_SSO, attribute_name, values,
 };
 use crate::{
     context::CliClientAndOutput,
-    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult},
     password::can_ask,
     record::yes_or_no,
-    terminal::{ask_yes_no, escape},
+    terminal::{ask_interruptibly, escape, require_confirmation},
 };
 
 /// Options that select a requirement for logins, and the group, the app or the roles that it is for.
@@ -70,24 +69,23 @@ pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput
     }
     if !stored.is_set {
         if !(dry_run || args.yes || affected.persons.is_empty()) {
-            confirm(format!("Require {}?", stored.description())).await?;
+            let question = format!("Require {}?", stored.description());
+            let refusal =
+                "nothing was changed: the requirement affects people, so it needs a confirmation";
+            require_confirmation(can_ask() && ask_interruptibly(question).await?, refusal)?;
         }
         stored.change(true, &context.client(dry_run)).await?;
     }
-    if context.out.is_json() {
-        let mut output = stored.json(true, dry_run, client);
-        output["persons"] = json!(affected.persons);
-        output["tokens_needed"] = affected.need_tokens().into();
-        return context.out.json(&output);
-    }
+    let mut json = stored.json(true, dry_run, client);
+    json["persons"] = json!(affected.persons);
+    json["tokens_needed"] = affected.need_tokens().into();
     let done = match (stored.is_set, dry_run) {
         (true, _) => "already required:",
         (false, true) => "would require",
         (false, false) => "required",
     };
-    context
-        .out
-        .line(format!("{done} {}", escape(&stored.description())))
+    let text = format!("{done} {}", escape(&stored.description()));
+    context.out.result(&json, text)
 }
 
 pub(super) async fn waive(
@@ -98,30 +96,14 @@ pub(super) async fn waive(
     if stored.is_set {
         stored.change(false, &context.client(args.dry_run)).await?;
     }
-    if context.out.is_json() {
-        return context
-            .out
-            .json(&stored.json(false, args.dry_run, &context.client));
-    }
+    let json = stored.json(false, args.dry_run, &context.client);
     let done = match (stored.is_set, args.dry_run) {
         (false, _) => "not required:",
         (true, true) => "would waive",
         (true, false) => "waived",
     };
-    context
-        .out
-        .line(format!("{done} {}", escape(&stored.description())))
-}
-
-/// Asks the user to confirm a requirement. Fails if the answer is no, or if there is no terminal.
-async fn confirm(question: String) -> CommandResult {
-    // Waiting for the user's answer blocks a thread, so it gets its own and Ctrl-C still ends the command.
-    let answer = spawn_blocking(move || can_ask() && ask_yes_no(&question)).await;
-    if answer.or_failure(CommandFailure::fault, "asking")? {
-        return Ok(());
-    }
-    let why = "nothing was changed: the requirement affects people, so it needs a confirmation";
-    Err(CommandFailure::usage(why).hint("--yes does not ask"))
+    let text = format!("{done} {}", escape(&stored.description()));
+    context.out.result(&json, text)
 }
 
 fn persons_table(affected: &PersonsAffectedByLoginRequirement) -> String {
