@@ -12,7 +12,7 @@ mod trace;
 mod watcher;
 mod writers;
 
-use std::{env, path::PathBuf};
+use std::{env, path::PathBuf, time::Duration};
 
 use clap::Args;
 use quorid_server::access::AnonymousAccessMode;
@@ -22,6 +22,9 @@ use super::{
     terminal::TextOrJsonPrinter,
     testbed::{Testbed, TestbedBuilder},
 };
+
+/// Time limit for any event that a demonstration waits for.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Example command lines for the help text of `quorid demo`.
 pub const EXAMPLES: &str = "\

@@ -11,14 +11,13 @@ use crate::testbed::{Testbed, TestbedBuilder};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::commands::DemoCliRunner;
+use super::{PATIENCE, commands::DemoCliRunner};
 use crate::{
     error::{DemoOrLoadTestError, LabResult},
     table::{TextColumn, TextTable, bytes},
     terminal::TextOrJsonPrinter,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Duration of each benchmark in seconds, unless the number of its requests is given.
 const SECONDS: &str = "5";
 /// Number of times that the benchmark kills the leader.

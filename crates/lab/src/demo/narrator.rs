@@ -97,7 +97,7 @@ impl DemoTourPrinter {
             let begin = format!("{INDENT}{:>8}  {who:<width$}  ", format!("{ms:+} ms"));
             self.lines(&hanging(&begin, what))?;
         }
-        self.open_chapter().timeline(moments);
+        self.open_chapter().timelines.push(moments);
         self.line("")
     }
 
@@ -141,7 +141,7 @@ impl DemoTourPrinter {
     /// Records the times at which account creations were acknowledged, in ms since the beginning of
     /// the first time line in this chapter.
     pub(super) fn acknowledged(&mut self, ms: impl Iterator<Item = f64>) {
-        self.open_chapter().acknowledged(ms);
+        self.open_chapter().acknowledged_ms.extend(ms);
     }
 
     /// Removes and returns the results that the demo tour's chapters have recorded so far.
@@ -163,18 +163,14 @@ impl DemoTourPrinter {
                 "checks": checks().collect::<Vec<_>>(),
             }))?;
         }
-        self.summary(took)?;
+        self.line("")?;
+        self.title(&format!("Summary, after {:.1} s", took.as_secs_f64()))?;
+        self.lines(&summary(&self.chapters))?;
+        self.line("")?;
         if all_held {
             return self.line(&format!("{INDENT}{GOOD}All {count} checks held.{GOOD:#}"));
         }
         Err(DemoOrLoadTestError::ChecksFailed { claims, count })
-    }
-
-    fn summary(&mut self, took: Duration) -> LabResult {
-        self.line("")?;
-        self.title(&format!("Summary, after {:.1} s", took.as_secs_f64()))?;
-        self.lines(&summary(&self.chapters))?;
-        self.line("")
     }
 
     fn lines(&mut self, lines: &[String]) -> LabResult {

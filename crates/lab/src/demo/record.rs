@@ -36,7 +36,7 @@ pub(super) struct DemoTourResults {
 }
 
 /// Results of one chapter in the tour of `quorid demo`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct DemoChapterResults {
     /// Identifier of the chapter in the tour of `quorid demo`, such as `leader_killed`. It stays
     /// the same if the title changes.
@@ -44,10 +44,10 @@ pub(super) struct DemoChapterResults {
     pub(super) title: String,
     /// Time lines of events that the chapter of the tour shows. Each is in the order of time and
     /// has its own beginning.
-    timelines: Vec<Vec<DemoTimelineEvent>>,
+    pub(super) timelines: Vec<Vec<DemoTimelineEvent>>,
     /// Times at which clients received the acknowledgements of their account creations, in ms since
     /// the beginning of the chapter's first time line, in order.
-    acknowledged_ms: Vec<f64>,
+    pub(super) acknowledged_ms: Vec<f64>,
     /// Figures that the chapter of the tour shows, by name. A name ends with the unit.
     figures: Map<String, Value>,
     pub(super) checks: Vec<DemoCheckResult>,
@@ -67,19 +67,8 @@ impl DemoChapterResults {
         Self {
             name,
             title: title.to_owned(),
-            timelines: Vec::new(),
-            acknowledged_ms: Vec::new(),
-            figures: Map::new(),
-            checks: Vec::new(),
+            ..Self::default()
         }
-    }
-
-    pub(super) fn timeline(&mut self, moments: Vec<DemoTimelineEvent>) {
-        self.timelines.push(moments);
-    }
-
-    pub(super) fn acknowledged(&mut self, ms: impl Iterator<Item = f64>) {
-        self.acknowledged_ms.extend(ms);
     }
 
     pub(super) fn figures(&mut self, figures: Value) {

@@ -11,6 +11,7 @@ mod leader_back;
 mod leader_cut_off;
 mod leader_killed;
 mod ledger;
+mod timeline;
 
 use std::{
     path::{Path, PathBuf},
@@ -18,17 +19,17 @@ use std::{
 };
 
 use crate::testbed::{ParsedServerLogLine, Testbed};
-use quorid_api::Client;
 use serde_json::json;
 use tokio::time::Instant;
 
-use self::ledger::DemoAcknowledgedAccounts;
+use self::{ledger::DemoAcknowledgedAccounts, timeline::DemoTimeline};
 use super::{
+    PATIENCE,
     commands::{DemoCliOutputAndExitCode, DemoCliRunner},
-    narrator::{DemoTimelineEvent, DemoTourPrinter, ms},
+    narrator::{DemoTourPrinter, ms},
     record::DemoTourResults,
     start_time::WallAndMonotonicTime,
-    watcher::{DemoLeaderChangeRecorder, TimestampedClusterView},
+    watcher::DemoLeaderChangeRecorder,
     writers::{DemoAccountCreationResults, DemoAccountCreationTasks},
 };
 use crate::{
@@ -37,8 +38,6 @@ use crate::{
     terminal::TextOrJsonPrinter,
 };
 
-/// Time limit for any event that the tour of `quorid demo` waits for.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Number of clients that create accounts at the same time.
 const WRITERS: usize = 8;
 /// Maximum pause of writes after the leader is killed. Usually writes pause for well below a
@@ -89,23 +88,13 @@ pub(super) async fn run(
         () = interrupted() => return Err(DemoOrLoadTestError::Interrupted),
     };
     let told = told.and_then(|()| narrator.finish(began.elapsed()));
-    let told = match record {
-        Some(file) => {
-            let servers = (0..cluster.len()).map(|server| cluster.name(server).to_owned());
-            let (servers, chapters) = (servers.collect(), narrator.take_chapters());
-            let record = DemoTourResults::new(
-                cluster.what(),
-                servers,
-                chapters,
-                began.elapsed(),
-                told.is_ok(),
-            );
-            let saved = record.save(&file);
-            told.and(saved)
-        }
-        None => told,
-    };
-    told.map_err(|error| {
+    let saved = record.map_or(Ok(()), |file| {
+        let servers = (0..cluster.len()).map(|server| cluster.name(server).to_owned());
+        let (servers, chapters) = (servers.collect(), narrator.take_chapters());
+        let (what, took) = (cluster.what(), began.elapsed());
+        DemoTourResults::new(what, servers, chapters, took, told.is_ok()).save(&file)
+    });
+    told.and(saved).map_err(|error| {
         if error.is_closed_pipe() {
             return error;
         }
@@ -154,22 +143,49 @@ impl DemoTourState<'_> {
         Ok(said)
     }
 
-    /// Runs a `quorid` command with a file as standard input, and prints it with its output.
-    async fn show_on(
-        &mut self,
-        arguments: &[&str],
-        file: &Path,
-    ) -> LabResult<DemoCliOutputAndExitCode> {
-        let said = self.commands.run_on(arguments, file).await?;
-        self.narrator.command(&said.line, &said.text)?;
-        Ok(said)
+    /// Starts test clients that create accounts, and waits until they have created `creates` of them.
+    async fn start_writers(
+        &self,
+        prefix: &str,
+        pace: Duration,
+        creates: usize,
+    ) -> LabResult<DemoAccountCreationTasks> {
+        let clients: Result<_, _> = (0..WRITERS).map(|_| self.cluster.operator()).collect();
+        let writers = DemoAccountCreationTasks::start(clients?, prefix, pace);
+        writers.more(creates).await?;
+        Ok(writers)
     }
 
-    /// Starts test clients that create accounts, each with its own connection.
-    fn writers(&self, prefix: &str, pace: Duration) -> LabResult<DemoAccountCreationTasks> {
-        let clients: Result<Vec<Client>, _> =
-            (0..WRITERS).map(|_| self.cluster.operator()).collect();
-        Ok(DemoAccountCreationTasks::start(clients?, prefix, pace))
+    /// Stops the test clients after `creates` more accounts, and remembers the acknowledged ones.
+    async fn stop_writers(
+        &mut self,
+        writers: DemoAccountCreationTasks,
+        creates: usize,
+    ) -> LabResult<DemoAccountCreationResults> {
+        writers.more(creates).await?;
+        let written = writers.finish().await?;
+        self.ledger.add(&written);
+        Ok(written)
+    }
+
+    /// Waits until a server has logged an event of this type since `since`.
+    async fn wait_event(
+        &self,
+        server: usize,
+        kind: &str,
+        since: WallAndMonotonicTime,
+    ) -> LabResult<ParsedServerLogLine> {
+        let wanted = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
+        Ok(self
+            .cluster
+            .wait_event(since.wall, PATIENCE, wanted)
+            .await?)
+    }
+
+    /// Index of the last server that is not the leader.
+    fn follower_of(&self, leader: usize) -> usize {
+        let follower = (0..self.cluster.len()).rfind(|server| *server != leader);
+        follower.expect("the tour has three servers")
     }
 
     /// Checks that writes continued without a follower and that no client got an error.
@@ -207,23 +223,6 @@ impl DemoTourState<'_> {
         Ok(events)
     }
 
-    /// Converts events from server logs to events of a time line.
-    fn moments(
-        &self,
-        events: &[ParsedServerLogLine],
-        since: WallAndMonotonicTime,
-    ) -> Vec<DemoTimelineEvent> {
-        let moment = |event: &ParsedServerLogLine| {
-            let who = self.name(event.server);
-            let what = event.message.trim_start_matches(&format!("{who}: "));
-            DemoTimelineEvent {
-                term: event.number("term"),
-                ..moment(since.ms_until_wall(event.at), &who, &event.event, what)
-            }
-        };
-        events.iter().map(moment).collect()
-    }
-
     fn name(&self, server: usize) -> String {
         self.cluster.name(server).to_owned()
     }
@@ -240,25 +239,6 @@ impl DemoTourState<'_> {
             Some((last, others)) => format!("{} and {last}", others.join(", ")),
             None => "none".to_owned(),
         }
-    }
-}
-
-fn moment(ms: i64, who: &str, event: &str, what: impl Into<String>) -> DemoTimelineEvent {
-    DemoTimelineEvent {
-        ms,
-        who: who.to_owned(),
-        event: event.to_owned(),
-        what: what.into(),
-        term: None,
-        told_by: None,
-    }
-}
-
-/// Creates the time line event for the moment when a client learned of a new leader.
-fn heard_moment(ms: i64, heard: &TimestampedClusterView) -> DemoTimelineEvent {
-    DemoTimelineEvent {
-        told_by: Some(heard.sender()),
-        ..moment(ms, "client", "heard", heard.sentence())
     }
 }
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
-    record,
+    PATIENCE, record,
     start_time::WallAndMonotonicTime,
     watcher::DemoLeaderChangeRecorder,
     writers::{AcknowledgedAccountCreation, DemoAccountCreationResults, DemoAccountCreationTasks},
@@ -24,7 +24,6 @@ use crate::{
     testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Number of accounts that are created before the measurement, to open connections and fill caches.
 const WARM_UP: usize = 200;
 /// Number of account creations that are measured one after the other. The trace shows the one with the median duration.
@@ -203,18 +202,18 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let old = cluster.wait_ready(PATIENCE).await?;
     let began = Instant::now();
     let mut watcher = DemoLeaderChangeRecorder::start(cluster.client()?);
-    watcher.leader_since(began, PATIENCE).await?;
+    watcher.leader_since(began, None).await?;
     let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.operator()).collect();
-    let mut writers = DemoAccountCreationTasks::start(clients?, "failover", PACE);
-    writers.more(AROUND, PATIENCE).await?;
+    let writers = DemoAccountCreationTasks::start(clients?, "failover", PACE);
+    writers.more(AROUND).await?;
     let killed = WallAndMonotonicTime::now();
     cluster.kill9(old).await?;
     let old_name = cluster.name(old).to_owned();
-    let heard = watcher.other_leader_since(killed.process, &old_name, PATIENCE);
+    let heard = watcher.leader_since(killed.process, Some(&old_name));
     let heard = heard.await?;
     let new = cluster.leader(PATIENCE).await?;
-    writers.more(AROUND, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
+    writers.more(AROUND).await?;
+    let written = writers.finish().await?;
     if let Some((name, error)) = written.failed.first() {
         return Err(DemoOrLoadTestError::fault(format!(
             "creating {name} failed: {error}"

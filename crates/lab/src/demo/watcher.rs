@@ -1,6 +1,6 @@
 //! A test client that observes elections, for the tour and the trace of `quorid demo`.
 
-use std::{pin::pin, time::Duration};
+use std::pin::pin;
 
 use futures_util::StreamExt as _;
 use quorid_api::{Client, ClusterView};
@@ -10,6 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+use super::PATIENCE;
 use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// A server's view of the cluster that the client received, with the time of receipt.
@@ -65,40 +66,20 @@ impl DemoLeaderChangeRecorder {
         Self { heard, _task: task }
     }
 
-    /// Waits for the first report of a leader that arrived after `since`.
+    /// Waits for the first report after `since` of a leader, other than the server named `except`.
     pub(super) async fn leader_since(
         &mut self,
         since: Instant,
-        patience: Duration,
+        except: Option<&str>,
     ) -> LabResult<TimestampedClusterView> {
-        self.told(since, patience, |_| true).await
-    }
-
-    /// Waits for the first report after `since` of another leader than `old`.
-    pub(super) async fn other_leader_since(
-        &mut self,
-        since: Instant,
-        old: &str,
-        patience: Duration,
-    ) -> LabResult<TimestampedClusterView> {
-        self.told(since, patience, |heard| heard.leader() != old)
-            .await
-    }
-
-    async fn told(
-        &mut self,
-        since: Instant,
-        patience: Duration,
-        wanted: impl Fn(&TimestampedClusterView) -> bool,
-    ) -> LabResult<TimestampedClusterView> {
-        let told = |heard: &TimestampedClusterView| {
-            heard.at >= since && heard.view.leader_id != 0 && wanted(heard)
+        let wanted = |it: &TimestampedClusterView| {
+            it.at >= since && it.view.leader_id != 0 && except != Some(&it.leader())
         };
-        let told_of_one = self.heard.wait_for(|heard| heard.iter().any(told));
-        let heard = match timeout(patience, told_of_one).await {
-            Ok(Ok(heard)) => heard.iter().find(|heard| told(heard)).cloned(),
+        let reported = self.heard.wait_for(|heard| heard.iter().any(wanted));
+        let report = match timeout(PATIENCE, reported).await {
+            Ok(Ok(heard)) => heard.iter().find(|it| wanted(it)).cloned(),
             Ok(Err(_)) | Err(_) => None,
         };
-        heard.ok_or(DemoOrLoadTestError::NoLeaderReported(patience))
+        report.ok_or(DemoOrLoadTestError::NoLeaderReported(PATIENCE))
     }
 }

@@ -1,17 +1,15 @@
 //! Test clients that create accounts until they are stopped, with the time of each acknowledgement.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
-use quorid_api::{Client, Error, NewAccount};
+use quorid_api::{Account, Client, Error, NewAccount};
 use tokio::{
     sync::watch,
     task::JoinSet,
     time::{Instant, interval, timeout},
 };
 
+use super::PATIENCE;
 use crate::error::{DemoOrLoadTestError, LabResult};
 
 /// An account whose creation was acknowledged.
@@ -35,19 +33,22 @@ impl DemoAccountCreationResults {
     /// Longest time between two successive acknowledgements, of which the second arrived after
     /// `after`.
     pub(super) fn longest_pause(&self, after: Instant) -> Option<Duration> {
-        let times: Vec<_> = self.acknowledged.iter().map(|each| each.at).collect();
-        longest_pause(&times, after)
+        self.pauses(after).map(|(pause, _)| pause).max()
     }
 
     /// Time of the acknowledgement that ended the longest pause of writes. Earlier acknowledgements
     /// may belong to requests that were in progress when the leader failed.
     pub(super) fn resumed(&self, after: Instant) -> Option<Instant> {
-        let pause = self.longest_pause(after)?;
+        let longest = self.longest_pause(after)?;
+        let found = self.pauses(after).find(|(pause, _)| *pause == longest);
+        found.map(|(_, end)| end)
+    }
+
+    /// Length and end of each pause between two acknowledgements that ends after `after`.
+    fn pauses(&self, after: Instant) -> impl Iterator<Item = (Duration, Instant)> {
         let pairs = self.acknowledged.windows(2);
-        pairs
-            .map(|pair| (pair[0].at, pair[1].at))
-            .find(|(before, at)| *at > after && *at - *before == pause)
-            .map(|(_, at)| at)
+        let pauses = pairs.map(|pair| (pair[1].at - pair[0].at, pair[1].at));
+        pauses.filter(move |(_, end)| *end > after)
     }
 
     /// Summary of the test clients' errors: `no error`, or the number of errors and the first one.
@@ -59,19 +60,10 @@ impl DemoAccountCreationResults {
     }
 }
 
-fn longest_pause(times: &[Instant], after: Instant) -> Option<Duration> {
-    times
-        .windows(2)
-        .filter(|pair| pair[1] > after)
-        .map(|pair| pair[1] - pair[0])
-        .max()
-}
-
 /// Running test clients that create accounts. They stop when this value is dropped.
 pub(super) struct DemoAccountCreationTasks {
     tasks: JoinSet<()>,
-    written: Arc<Mutex<DemoAccountCreationResults>>,
-    count: watch::Receiver<usize>,
+    written: watch::Sender<DemoAccountCreationResults>,
     stop: watch::Sender<bool>,
 }
 
@@ -79,44 +71,30 @@ impl DemoAccountCreationTasks {
     /// Starts one task for each client. It creates one account after the other, with at least
     /// `pace` between two.
     pub(super) fn start(clients: Vec<Client>, prefix: &str, pace: Duration) -> Self {
-        let written = Arc::new(Mutex::new(DemoAccountCreationResults::default()));
-        let (counted, count) = watch::channel(0);
-        let (stop, stopped) = watch::channel(false);
-        let counted = Arc::new(counted);
+        let (written, stop) = (watch::Sender::default(), watch::Sender::new(false));
         let mut tasks = JoinSet::new();
         for (client, number) in clients.into_iter().zip(1..) {
-            tasks.spawn(write(
-                client,
-                format!("{prefix}-{number}"),
-                pace,
-                Arc::clone(&written),
-                Arc::clone(&counted),
-                stopped.clone(),
-            ));
+            let (prefix, stopped) = (format!("{prefix}-{number}"), stop.subscribe());
+            tasks.spawn(write(client, prefix, pace, written.clone(), stopped));
         }
         Self {
             tasks,
             written,
-            count,
             stop,
         }
     }
 
-    /// Number of accounts whose creation was acknowledged so far.
-    pub(super) fn count(&self) -> usize {
-        *self.count.borrow()
-    }
-
     /// Waits until the creation of `wanted` more accounts is acknowledged.
-    pub(super) async fn more(&mut self, wanted: usize, patience: Duration) -> LabResult {
-        let until = self.count() + wanted;
-        let reached = self.count.wait_for(|count| *count >= until);
-        if let Ok(Ok(_)) = timeout(patience, reached).await {
+    pub(super) async fn more(&self, wanted: usize) -> LabResult {
+        let mut results = self.written.subscribe();
+        let until = results.borrow().acknowledged.len() + wanted;
+        let reached = results.wait_for(|it| it.acknowledged.len() >= until);
+        if timeout(PATIENCE, reached).await.is_ok() {
             return Ok(());
         }
-        let written = lock(&self.written);
+        let written = self.written.borrow();
         Err(DemoOrLoadTestError::WritesStandStill(format!(
-            "of {wanted} creates, {} were acknowledged within {patience:?}; {}",
+            "of {wanted} creates, {} were acknowledged within {PATIENCE:?}; {}",
             (written.acknowledged.len() + wanted).saturating_sub(until),
             written.errors()
         )))
@@ -124,18 +102,15 @@ impl DemoAccountCreationTasks {
 
     /// Stops the test clients, and waits until each has completed its last request. Returns their
     /// results.
-    pub(super) async fn finish(
-        mut self,
-        patience: Duration,
-    ) -> LabResult<DemoAccountCreationResults> {
+    pub(super) async fn finish(mut self) -> LabResult<DemoAccountCreationResults> {
         self.stop.send_replace(true);
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(patience, all_ended).await.is_err() {
+        if timeout(PATIENCE, all_ended).await.is_err() {
             return Err(DemoOrLoadTestError::WritesStandStill(format!(
-                "some creates got no answer within {patience:?}"
+                "some creates got no answer within {PATIENCE:?}"
             )));
         }
-        Ok(std::mem::take(&mut *lock(&self.written)))
+        Ok(self.written.send_replace(Default::default()))
     }
 }
 
@@ -143,8 +118,7 @@ async fn write(
     client: Client,
     prefix: String,
     pace: Duration,
-    written: Arc<Mutex<DemoAccountCreationResults>>,
-    counted: Arc<watch::Sender<usize>>,
+    written: watch::Sender<DemoAccountCreationResults>,
     stopped: watch::Receiver<bool>,
 ) {
     let mut turns = interval(pace);
@@ -160,34 +134,20 @@ async fn write(
             real_name: format!("Account {number} of client {prefix}"),
             ..NewAccount::default()
         };
-        let created = client.create_account(new).await;
-        let mut written = lock(&written);
-        match created {
-            Ok(account) => {
-                written.acknowledged.push(AcknowledgedAccountCreation {
-                    at: Instant::now(),
-                    id: account.id,
-                    login_name,
-                });
-                counted.send_modify(|count| *count += 1);
-            }
+        match client.create_account(new).await {
+            Ok(Account { id, .. }) => written.send_modify(|written| {
+                let at = Instant::now();
+                let created = AcknowledgedAccountCreation { at, id, login_name };
+                written.acknowledged.push(created);
+            }),
             Err(error) => {
-                let fatal = !matches!(error, Error::Unavailable(_));
-                written.failed.push((login_name, error.to_string()));
-                if fatal {
+                written.send_modify(|it| it.failed.push((login_name, error.to_string())));
+                if !matches!(error, Error::Unavailable(_)) {
                     return;
                 }
             }
         }
     }
-}
-
-/// Locks the results of the test clients. Poisoning is ignored, because no code that can panic runs
-/// under this lock.
-fn lock(
-    written: &Mutex<DemoAccountCreationResults>,
-) -> std::sync::MutexGuard<'_, DemoAccountCreationResults> {
-    written.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

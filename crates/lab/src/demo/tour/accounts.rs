@@ -45,7 +45,11 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
     let said = match tour.cluster.command() {
         None => tour.show(&["import", &file.to_string_lossy()]).await?,
         // The `quorid` command runs on another machine, which does not have the import file.
-        Some(_) => tour.show_on(&["import", "-"], &file).await?,
+        Some(_) => {
+            let said = tour.commands.run_on(&["import", "-"], &file).await?;
+            tour.narrator.command(&said.line, &said.text)?;
+            said
+        }
     };
     let client = tour.cluster.operator()?;
     let accounts: Vec<Account> = client.accounts(Read::Linearizable).try_collect().await?;
@@ -93,14 +97,12 @@ async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
 async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
     let new_name = format!("{}.renamed", account.login_name);
     let client = tour.cluster.operator()?;
-    let id = account.id.parse().map_err(|_| {
+    let id = account.id.parse().map(AccountName::Id).map_err(|_| {
         DemoOrLoadTestError::fault(format!("a server gave the malformed UUID `{}`", account.id))
     })?;
     tour.show(&["modify", &account.login_name, &new_name])
         .await?;
-    let found = client
-        .get_account(&AccountName::Id(id), Read::Linearizable)
-        .await?;
+    let found = client.get_account(&id, Read::Linearizable).await?;
     let old = tour.show(&["lookup", &account.login_name]).await?;
     tour.ledger.rename(&account.id, &new_name);
     tour.narrator.check(
@@ -116,9 +118,7 @@ async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> L
         format!("{new_name} can be restored for 30 days"),
     )?;
     tour.show(&["restore", &new_name]).await?;
-    let back = client
-        .get_account(&AccountName::Id(id), Read::Linearizable)
-        .await?;
+    let back = client.get_account(&id, Read::Linearizable).await?;
     tour.narrator.check(
         back.login_name == new_name && back.create_time == found.create_time,
         "a restored account is the one that was deleted",

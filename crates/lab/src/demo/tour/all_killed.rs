@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
+use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
 use crate::{demo::narrator::ms, error::LabResult};
 
 const KINDS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
@@ -21,37 +21,21 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          which are executed after the restart, each of them once.",
     )?;
     tour.cluster.wait_ready(PATIENCE).await?;
-    let mut writers = tour.writers("dark", PACE)?;
-    writers.more(CREATES, PATIENCE).await?;
+    let writers = tour.start_writers("dark", PACE, CREATES).await?;
     let killed = WallAndMonotonicTime::now();
     tour.cluster.kill9_all().await?;
     tour.cluster.start_all().await?;
-    writers.more(CREATES, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
-    tour.ledger.add(&written);
+    let written = tour.stop_writers(writers, CREATES).await?;
     let leader = tour.cluster.leader(PATIENCE).await?;
 
     let events = tour.logged_events(killed, &KINDS)?;
-    let mut moments = tour.moments(&events, killed);
-    moments.insert(
-        0,
-        moment(
-            0,
-            "tour",
-            "kill",
-            "all servers are killed with -9, and started again",
-        ),
-    );
+    let mut timeline = DemoTimeline::new(tour.cluster, killed, &events);
+    timeline.begin_with("kill", "all servers are killed with -9, and started again");
     if let Some(resumed) = written.resumed(killed.process) {
         let what = "the first create is acknowledged again";
-        moments.push(moment(
-            killed.ms_until(resumed),
-            "client",
-            "acknowledged",
-            what,
-        ));
+        timeline.add(resumed, "client", "acknowledged", what);
     }
-    tour.narrator.timeline(moments)?;
+    tour.narrator.timeline(timeline.events)?;
     let term = tour.cluster.status(leader).await?.term;
     let pause = written.longest_pause(killed.process);
     tour.narrator.figures(json!({

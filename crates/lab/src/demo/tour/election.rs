@@ -3,7 +3,7 @@
 use crate::testbed::Testbed;
 use serde_json::json;
 
-use super::{DemoTourState, PATIENCE, WallAndMonotonicTime};
+use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime};
 use crate::{demo::narrator::DemoTourPrinter, error::LabResult};
 
 const KINDS: [&str; 6] = [
@@ -34,12 +34,12 @@ pub(super) async fn start(
 }
 
 pub(super) async fn tell(tour: &mut DemoTourState<'_>, began: WallAndMonotonicTime) -> LabResult {
-    let heard = tour.watcher.leader_since(began.process, PATIENCE).await?;
+    let heard = tour.watcher.leader_since(began.process, None).await?;
     let leader = tour.cluster.wait_ready(PATIENCE).await?;
     let events = tour.logged_events(began, &KINDS)?;
-    let mut moments = tour.moments(&events, began);
-    moments.push(super::heard_moment(began.ms_until(heard.at), &heard));
-    tour.narrator.timeline(moments)?;
+    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
+    timeline.add_leader_report(&heard);
+    tour.narrator.timeline(timeline.events)?;
     let statuses = tour.cluster.statuses().await;
     let leaders: Vec<_> = statuses
         .iter()

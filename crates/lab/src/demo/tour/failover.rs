@@ -3,7 +3,7 @@
 use crate::testbed::ParsedServerLogLine;
 use serde_json::json;
 
-use super::{DemoTourState, PAUSE_MAX, WallAndMonotonicTime, heard_moment, moment, whole_ms};
+use super::{DemoTimeline, DemoTourState, PAUSE_MAX, WallAndMonotonicTime, whole_ms};
 use crate::{
     demo::{narrator::ms, watcher::TimestampedClusterView, writers::DemoAccountCreationResults},
     error::LabResult,
@@ -32,17 +32,15 @@ impl DemoFailoverMeasurement {
         tour: &mut DemoTourState<'_>,
         written: &DemoAccountCreationResults,
     ) -> LabResult {
-        let mut moments = tour.moments(&self.events, self.began);
+        let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
         let harm = format!("{} {}, the leader", tour.name(self.old), self.harmed);
-        moments.insert(0, moment(0, "tour", self.harm, harm));
-        let told = self.began.ms_until(self.heard.at);
-        moments.push(heard_moment(told, &self.heard));
+        timeline.begin_with(self.harm, &harm);
+        timeline.add_leader_report(&self.heard);
         if let Some(resumed) = written.resumed(self.began.process) {
             let what = "the first create is acknowledged by the new leader";
-            let resumed = self.began.ms_until(resumed);
-            moments.push(moment(resumed, "client", "acknowledged", what));
+            timeline.add(resumed, "client", "acknowledged", what);
         }
-        tour.narrator.timeline(moments)?;
+        tour.narrator.timeline(timeline.events)?;
         let acknowledged = written.acknowledged.iter();
         let acknowledged = acknowledged.map(|each| self.began.millis_until(each.at));
         tour.narrator.acknowledged(acknowledged);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
+use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
 use crate::{
     demo::narrator::ms,
     error::{DemoOrLoadTestError, LabResult},
@@ -34,13 +34,9 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          later log entries.",
     )?;
     let leader = tour.cluster.wait_ready(PATIENCE).await?;
-    let follower = (0..tour.cluster.len())
-        .rev()
-        .find(|server| *server != leader);
-    let follower = follower.expect("the tour has three servers");
+    let follower = tour.follower_of(leader);
     let name = tour.name(follower);
-    let mut writers = tour.writers("away", PACE)?;
-    writers.more(CREATES, PATIENCE).await?;
+    let writers = tour.start_writers("away", PACE, CREATES).await?;
     let killed = Instant::now();
     tour.cluster.kill9(follower).await?;
     // The leader's last log index is an upper bound for that of the killed follower.
@@ -50,16 +46,13 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
 
     let began = WallAndMonotonicTime::now();
     tour.cluster.start(follower).await?;
-    let installed = tour.cluster.wait_event(began.wall, PATIENCE, |event| {
-        event.server == follower && event.is("snapshot_installed")
-    });
-    let installed = installed.await?;
+    let installed = tour
+        .wait_event(follower, "snapshot_installed", began)
+        .await?;
     let goal = tour.cluster.status(leader).await?.applied_index;
     let status = tour.cluster.wait_applied(follower, goal, PATIENCE).await?;
     let caught_up = began.process.elapsed();
-    writers.more(CREATES, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
-    tour.ledger.add(&written);
+    let written = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(began, &KINDS)?;
     events.retain(|event| event.server == follower);
@@ -75,21 +68,12 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
             format!("the leader removed its log entries up to {purged}"),
         ),
     ])?;
-    let mut moments = tour.moments(&events, began);
-    moments.insert(
-        0,
-        moment(0, "tour", "started", format!("{name} is started again")),
-    );
-    moments.push(moment(
-        began.ms_until(began.process + caught_up),
-        &name,
-        "caught_up",
-        format!(
-            "has applied revision {}, as the leader had",
-            status.applied_index
-        ),
-    ));
-    tour.narrator.timeline(moments)?;
+    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
+    timeline.begin_with("started", &format!("{name} is started again"));
+    let revision = status.applied_index;
+    let what = format!("has applied revision {revision}, as the leader had");
+    timeline.add(began.process + caught_up, &name, "caught_up", &what);
+    tour.narrator.timeline(timeline.events)?;
     tour.narrator.figures(json!({
         "server": name,
         "away_ms": whole_ms(away),
@@ -103,8 +87,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         installed.number("revision").unwrap_or(0) >= purged && status.applied_index >= goal,
         "a follower that was away for too long catches up by snapshot",
         format!(
-            "{name} from revision {had} to {}, {} after its start",
-            status.applied_index,
+            "{name} from revision {had} to {revision}, {} after its start",
             ms(caught_up)
         ),
     )?;

@@ -6,7 +6,7 @@ use crate::testbed::{ParsedServerLogLine, TestbedNetworkPartitionKind};
 use serde_json::json;
 
 use super::{
-    DemoTourState, NETWORK_EVENTS, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms,
+    DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WallAndMonotonicTime, ledger, whole_ms,
 };
 use crate::{demo::narrator::ms, error::LabResult};
 
@@ -27,69 +27,43 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          back. It only receives the log entries that it missed.",
     )?;
     let leader = tour.cluster.wait_ready(PATIENCE).await?;
-    let others = (0..tour.cluster.len()).rev();
-    let follower = others.clone().find(|server| *server != leader);
-    let follower = follower.expect("the tour has three servers");
+    let follower = tour.follower_of(leader);
     let name = tour.name(follower);
-    let mut writers = tour.writers("unplugged", PACE)?;
-    writers.more(CREATES, PATIENCE).await?;
+    let writers = tour.start_writers("unplugged", PACE, CREATES).await?;
 
     let cut = WallAndMonotonicTime::now();
     let term = tour.cluster.status(leader).await?.term;
     tour.cluster
         .cut(follower, TestbedNetworkPartitionKind::All)
         .await?;
-    let lost = tour.cluster.wait_event(cut.wall, PATIENCE, |event| {
-        event.server == follower && event.is("leader_lost")
-    });
-    lost.await?;
-    writers.more(CREATES, PATIENCE).await?;
+    tour.wait_event(follower, "leader_lost", cut).await?;
+    writers.more(CREATES).await?;
     let healed = WallAndMonotonicTime::now();
     tour.cluster.heal().await?;
     let goal = tour.cluster.status(leader).await?.applied_index;
     let status = tour.cluster.wait_applied(follower, goal, PATIENCE).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(PATIENCE).await?;
-    writers.more(CREATES, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
-    tour.ledger.add(&written);
+    let written = tour.stop_writers(writers, CREATES).await?;
 
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
     let follows = |event: &ParsedServerLogLine| event.server == follower && event.is("follows");
     let follows_again = events
         .iter()
         .any(|event| event.at >= healed.wall && follows(event));
-    let mut moments = tour.moments(&events, cut);
-    moments.insert(
-        0,
-        moment(
-            0,
-            "tour",
-            "cut",
-            format!("{name} is cut off from everybody"),
-        ),
-    );
-    let back = cut.ms_until(healed.process);
-    moments.push(moment(
-        back,
-        "tour",
-        "healed",
-        format!("the connection of {name} is restored"),
-    ));
-    moments.push(moment(
-        cut.ms_until(healed.process + caught_up),
-        &name,
-        "caught_up",
-        format!("has applied revision {}", status.applied_index),
-    ));
-    tour.narrator.timeline(moments)?;
+    let mut timeline = DemoTimeline::new(tour.cluster, cut, &events);
+    timeline.begin_with("cut", &format!("{name} is cut off from everybody"));
+    let restored = format!("the connection of {name} is restored");
+    timeline.add(healed.process, "tour", "healed", &restored);
+    timeline.add_catch_up(healed.process + caught_up, &name, &status);
+    tour.narrator.timeline(timeline.events)?;
     let now = tour.cluster.leader(PATIENCE).await?;
     let term_now = tour.cluster.status(now).await?.term;
     tour.narrator.figures(json!({
         "server": name,
         "leader": tour.name(now),
         "term": term_now,
-        "away_ms": back,
+        "away_ms": cut.ms_until(healed.process),
         "caught_up_ms": whole_ms(caught_up),
     }));
     tour.narrator.check(
@@ -101,8 +75,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         follows_again,
         "the follower follows again, and caught up",
         format!(
-            "{name} has revision {}, {} after the connection was restored",
-            goal,
+            "{name} has revision {goal}, {} after the connection was restored",
             ms(caught_up)
         ),
     )?;

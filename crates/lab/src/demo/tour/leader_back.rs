@@ -1,8 +1,9 @@
 //! A chapter in the tour of `quorid demo`: the killed leader restarts as a follower.
 
 use serde_json::json;
+use tokio::time::Instant;
 
-use super::{DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, moment, whole_ms};
+use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
 use crate::error::LabResult;
 
 const KINDS: [&str; 5] = [
@@ -27,24 +28,16 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
     let began = WallAndMonotonicTime::now();
     tour.cluster.start(old).await?;
     let status = tour.cluster.wait_applied(old, goal, PATIENCE).await?;
-    let caught_up = whole_ms(began.process.elapsed());
+    let caught_up_at = Instant::now();
+    let caught_up = whole_ms(caught_up_at - began.process);
     tour.cluster.wait_ready(PATIENCE).await?;
 
     let mut events = tour.logged_events(began, &KINDS)?;
     events.retain(|event| event.server == old);
-    let mut moments = tour.moments(&events, began);
-    moments.insert(
-        0,
-        moment(0, "tour", "started", format!("{name} is started again")),
-    );
-    let reached = format!("has applied revision {}", status.applied_index);
-    moments.push(moment(
-        i64::try_from(caught_up).unwrap_or(i64::MAX),
-        &name,
-        "caught_up",
-        reached,
-    ));
-    tour.narrator.timeline(moments)?;
+    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
+    timeline.begin_with("started", &format!("{name} is started again"));
+    timeline.add_catch_up(caught_up_at, &name, &status);
+    tour.narrator.timeline(timeline.events)?;
 
     let had = events
         .iter()

@@ -6,8 +6,8 @@ use crate::testbed::TestbedNetworkPartitionKind;
 use serde_json::json;
 
 use super::{
-    DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS, WallAndMonotonicTime,
-    failover::DemoFailoverMeasurement, ledger, moment, whole_ms,
+    DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS, WallAndMonotonicTime,
+    failover::DemoFailoverMeasurement, ledger, whole_ms,
 };
 use crate::error::LabResult;
 
@@ -28,41 +28,28 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          the time, {WRITERS} clients create accounts."
     ))?;
     let old = tour.cluster.wait_ready(PATIENCE).await?;
-    let mut writers = tour.writers("cut", PACE)?;
-    writers.more(CREATES, PATIENCE).await?;
+    let writers = tour.start_writers("cut", PACE, CREATES).await?;
 
     let cut = WallAndMonotonicTime::now();
     tour.cluster
         .cut(old, TestbedNetworkPartitionKind::All)
         .await?;
-    let old_name = tour.name(old);
-    let heard = tour
-        .watcher
-        .other_leader_since(cut.process, &old_name, PATIENCE);
-    let heard = heard.await?;
+    let name = tour.name(old);
+    let heard = tour.watcher.leader_since(cut.process, Some(&name)).await?;
     let new = tour.cluster.leader(PATIENCE).await?;
-    let lost = tour.cluster.wait_event(cut.wall, PATIENCE, |event| {
-        event.server == old && event.is("majority_lost")
-    });
-    let lost = lost.await?;
-    writers.more(CREATES, PATIENCE).await?;
+    let lost = tour.wait_event(old, "majority_lost", cut).await?;
+    writers.more(CREATES).await?;
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
 
     let healed = WallAndMonotonicTime::now();
     tour.cluster.heal().await?;
-    let stepped_down = tour.cluster.wait_event(healed.wall, PATIENCE, |event| {
-        event.server == old && event.is("stepped_down")
-    });
-    let stepped_down = stepped_down.await?;
+    let stepped_down = tour.wait_event(old, "stepped_down", healed).await?;
     let goal = tour.cluster.status(new).await?.applied_index;
     let status = tour.cluster.wait_applied(old, goal, PATIENCE).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(PATIENCE).await?;
-    writers.more(CREATES, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
-    tour.ledger.add(&written);
+    let written = tour.stop_writers(writers, CREATES).await?;
 
-    let name = tour.name(old);
     let failover = DemoFailoverMeasurement {
         began: cut,
         harm: "cut",
@@ -84,23 +71,11 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         "The connection is restored. {name} learns of the higher term and steps down. It removes \
          log entries that never reached a majority, and receives those that it missed."
     ))?;
-    let mut moments = tour.moments(&tour.logged_events(healed, &NETWORK_EVENTS)?, healed);
-    moments.insert(
-        0,
-        moment(
-            0,
-            "tour",
-            "healed",
-            format!("the connection of {name} is restored"),
-        ),
-    );
-    moments.push(moment(
-        healed.ms_until(healed.process + caught_up),
-        &name,
-        "caught_up",
-        format!("has applied revision {}", status.applied_index),
-    ));
-    tour.narrator.timeline(moments)?;
+    let events = tour.logged_events(healed, &NETWORK_EVENTS)?;
+    let mut timeline = DemoTimeline::new(tour.cluster, healed, &events);
+    timeline.begin_with("healed", &format!("the connection of {name} is restored"));
+    timeline.add_catch_up(healed.process + caught_up, &name, &status);
+    tour.narrator.timeline(timeline.events)?;
     let leader = tour.cluster.leader(PATIENCE).await?;
     tour.narrator.figures(json!({
         "stopped_ms": cut.ms_until_wall(lost.at),

@@ -32,20 +32,15 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
          their requests with the same request ids, so nothing is done twice."
     ))?;
     let old = tour.cluster.wait_ready(PATIENCE).await?;
-    let mut writers = tour.writers("killed", PACE)?;
-    writers.more(CREATES, PATIENCE).await?;
+    let writers = tour.start_writers("killed", PACE, CREATES).await?;
 
     let killed = WallAndMonotonicTime::now();
     tour.cluster.kill9(old).await?;
     let old_name = tour.name(old);
-    let heard = tour
-        .watcher
-        .other_leader_since(killed.process, &old_name, PATIENCE);
+    let heard = tour.watcher.leader_since(killed.process, Some(&old_name));
     let heard = heard.await?;
     let new = tour.cluster.leader(PATIENCE).await?;
-    writers.more(CREATES, PATIENCE).await?;
-    let written = writers.finish(PATIENCE).await?;
-    tour.ledger.add(&written);
+    let written = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(killed, &KINDS)?;
     events.retain(|event| event.server != old);
