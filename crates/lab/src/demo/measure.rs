@@ -8,6 +8,7 @@ use std::{
 };
 
 use crate::testbed::{Testbed, TestbedBuilder};
+use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -19,84 +20,46 @@ use crate::{
 };
 
 /// Duration of each benchmark in seconds, unless the number of its requests is given.
-const SECONDS: &str = "5";
+const SECONDS: u32 = 5;
 /// Number of times that the benchmark kills the leader.
 const KILLS: usize = 5;
 /// Time for which clients send requests before the leader is killed. They continue until
 /// `LOAD_SECONDS` have passed.
 const BEFORE_KILL: Duration = Duration::from_secs(2);
-const LOAD_SECONDS: &str = "6";
+const LOAD_SECONDS: u32 = 6;
 
-/// Parameters of one benchmark, which becomes one row of the table of results.
-struct DemoBenchmarkParameters {
-    what: &'static str,
-    /// Arguments of the `quorid bench` command that runs this row's benchmark.
-    args: &'static [&'static str],
-    clients: &'static str,
-    connections: &'static str,
-}
+/// Description of a load in the table of results, and the arguments of `quorid bench` that make it.
+type DemoLoad = (&'static str, &'static str);
 
-const CREATES: DemoBenchmarkParameters = DemoBenchmarkParameters {
-    what: "creates",
-    args: &["create"],
-    clients: "64",
-    connections: "4",
-};
-const LOOKUPS: DemoBenchmarkParameters = DemoBenchmarkParameters {
-    what: "lookups, linearizable",
-    args: &["lookup", "--consistency", "linearizable"],
-    ..CREATES
-};
+const CREATES: DemoLoad = ("creates", "create");
+const LOOKUPS: DemoLoad = ("lookups, linearizable", "lookup --consistency linearizable");
+const STALE_LOOKUPS: DemoLoad = ("lookups, stale, any server", "lookup --consistency stale");
+const MIXED: DemoLoad = ("95 lookups to 5 creates", "mixed --reads 95");
+
+/// A load, its number of clients, and the number of connections that they share.
+type DemoBenchmarkParameters = (DemoLoad, u32, u32);
+
+/// Benchmark that fills the directory, and that runs while the leader is killed.
+const USUAL_CREATES: DemoBenchmarkParameters = (CREATES, 64, 4);
 /// Benchmarks to run. A single client shows the latency of a request, many clients show the
 /// throughput. The clients share a few connections, like the threads of one program, or have one
 /// each.
 const ROWS: [DemoBenchmarkParameters; 11] = [
-    DemoBenchmarkParameters {
-        clients: "1",
-        connections: "1",
-        ..CREATES
-    },
-    DemoBenchmarkParameters {
-        connections: "1",
-        ..CREATES
-    },
-    CREATES,
-    DemoBenchmarkParameters {
-        connections: "64",
-        ..CREATES
-    },
-    DemoBenchmarkParameters {
-        clients: "256",
-        connections: "16",
-        ..CREATES
-    },
-    DemoBenchmarkParameters {
-        clients: "1",
-        connections: "1",
-        ..LOOKUPS
-    },
-    DemoBenchmarkParameters {
-        connections: "1",
-        ..LOOKUPS
-    },
-    LOOKUPS,
-    DemoBenchmarkParameters {
-        connections: "64",
-        ..LOOKUPS
-    },
-    DemoBenchmarkParameters {
-        what: "lookups, stale, any server",
-        args: &["lookup", "--consistency", "stale"],
-        ..CREATES
-    },
-    DemoBenchmarkParameters {
-        what: "95 lookups to 5 creates",
-        args: &["mixed", "--reads", "95"],
-        ..CREATES
-    },
+    (CREATES, 1, 1),
+    (CREATES, 64, 1),
+    (CREATES, 64, 4),
+    (CREATES, 64, 64),
+    (CREATES, 256, 16),
+    (LOOKUPS, 1, 1),
+    (LOOKUPS, 64, 1),
+    (LOOKUPS, 64, 4),
+    (LOOKUPS, 64, 64),
+    (STALE_LOOKUPS, 64, 4),
+    (MIXED, 64, 4),
 ];
 
 /// Result of one run of `quorid bench`.
+#[derive(Serialize)]
 struct DemoBenchmarkResult {
     what: &'static str,
     found: Value,
@@ -133,14 +96,13 @@ pub(super) async fn run(
     let commands = DemoCliRunner::new(program, &cluster);
     let bench = DemoBenchmarkRunner { commands, out };
     out.note(&format!("creating {accounts} accounts"));
-    let count = accounts.to_string();
-    let mut runs = vec![bench.load(&CREATES, &["--count", &count]).await?];
-    for row in &ROWS {
+    let count = format!("--count {accounts}");
+    let mut runs = vec![bench.load(USUAL_CREATES, &count).await?];
+    for row @ ((what, _), clients, connections) in ROWS {
         out.note(&format!(
-            "{}, clients: {}, connections: {}",
-            row.what, row.clients, row.connections
+            "{what}, clients: {clients}, connections: {connections}"
         ));
-        let more = ["--seconds", SECONDS, "--names", &count];
+        let more = format!("--seconds {SECONDS} --names {accounts}");
         runs.push(bench.load(row, &more).await?);
     }
     let servers = footprint(&cluster).await?;
@@ -154,17 +116,11 @@ pub(super) async fn run(
     let mut comparisons = Vec::new();
     for kind in ["member", "groups", "mail", "title"] {
         out.note(&format!("{kind}: comparing two kinds of requests"));
-        let args = [kind, "--names", &count];
+        let args = format!("{kind} --names {accounts}");
         comparisons.push(bench.run(kind, &args).await?);
     }
-    let figures = DemoBenchmarkReport {
-        runs: &runs,
-        servers: &servers,
-        restarts: [after_stop, after_kill],
-        gaps: &gaps,
-        comparisons: &comparisons,
-    };
-    report(&figures, out)
+    let restarts = [after_stop, after_kill];
+    report(&runs, &servers, restarts, &gaps, &comparisons, out)
 }
 
 struct DemoBenchmarkRunner {
@@ -175,17 +131,17 @@ struct DemoBenchmarkRunner {
 impl DemoBenchmarkRunner {
     async fn load(
         &self,
-        row: &DemoBenchmarkParameters,
-        more: &[&str],
+        row: DemoBenchmarkParameters,
+        more: &str,
     ) -> LabResult<DemoBenchmarkResult> {
-        let clients = ["--clients", row.clients, "--connections", row.connections];
-        let args = [row.args, more, &clients].concat();
-        self.run(row.what, &args).await
+        let ((what, load), clients, connections) = row;
+        let args = format!("{load} {more} --clients {clients} --connections {connections}");
+        self.run(what, &args).await
     }
 
-    async fn run(&self, what: &'static str, args: &[&str]) -> LabResult<DemoBenchmarkResult> {
-        let args = [&["bench"], args, &["--output", "json"]].concat();
-        let said = self.commands.run(&args).await?;
+    async fn run(&self, what: &'static str, args: &str) -> LabResult<DemoBenchmarkResult> {
+        let line = format!("bench {args} --output json");
+        let said = self.commands.run(&Vec::from_iter(line.split(' '))).await?;
         match serde_json::from_str(&said.text) {
             Ok(found) if said.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
             Ok(_) | Err(_) => Err(DemoOrLoadTestError::fault(format!(
@@ -203,7 +159,8 @@ impl DemoBenchmarkRunner {
             let leader = cluster.wait_ready(PATIENCE).await?;
             self.out
                 .note(&format!("killing the leader under load, {kill} of {KILLS}"));
-            let load = self.load(&CREATES, &["--seconds", LOAD_SECONDS]);
+            let seconds = format!("--seconds {LOAD_SECONDS}");
+            let load = self.load(USUAL_CREATES, &seconds);
             let process = cluster.process_id(leader);
             let kill = async {
                 // This sleep waits for no event. The clients have to create accounts for a while
@@ -241,6 +198,7 @@ async fn restart(cluster: &mut Testbed) -> LabResult<Duration> {
 }
 
 /// Memory and disk space that one server uses.
+#[derive(Serialize)]
 struct ServerMemoryAndDiskUsage {
     name: String,
     leads: bool,
@@ -253,16 +211,11 @@ async fn footprint(cluster: &Testbed) -> LabResult<Vec<ServerMemoryAndDiskUsage>
     let mut all = Vec::new();
     for server in 0..cluster.len() {
         let status = cluster.status(server).await?;
+        let memory_bytes = cluster.process_id(server).and_then(resident_bytes);
         all.push(ServerMemoryAndDiskUsage {
             name: cluster.name(server).to_owned(),
-            leads: status
-                .server
-                .as_ref()
-                .is_some_and(|this| this.id == status.leader_id),
-            memory_bytes: cluster
-                .process_id(server)
-                .and_then(resident_bytes)
-                .unwrap_or(0),
+            leads: status.server.is_some_and(|it| it.id == status.leader_id),
+            memory_bytes: memory_bytes.unwrap_or(0),
             disk_bytes: status.disk_bytes,
             accounts: status.accounts,
         });
@@ -280,44 +233,22 @@ fn resident_bytes(process: u32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// All results of `quorid demo --bench`.
-struct DemoBenchmarkReport<'f> {
-    runs: &'f [DemoBenchmarkResult],
-    servers: &'f [ServerMemoryAndDiskUsage],
-    restarts: [Duration; 2],
-    /// Longest time without an acknowledged create for each kill of the leader, in ms, sorted with
-    /// the shortest first.
-    gaps: &'f [f64],
-    /// Results of the benchmarks that compare two kinds of requests.
-    comparisons: &'f [DemoBenchmarkResult],
-}
-
-fn report(figures: &DemoBenchmarkReport<'_>, out: TextOrJsonPrinter) -> LabResult {
-    let DemoBenchmarkReport {
-        runs,
-        servers,
-        restarts: [after_stop, after_kill],
-        gaps,
-        comparisons,
-    } = *figures;
+/// Prints all results. `gaps` has the longest time without an acknowledged create for each kill of the leader, in ms,
+/// the shortest first. `comparisons` are the benchmarks that compare two kinds of requests.
+fn report(
+    runs: &[DemoBenchmarkResult],
+    servers: &[ServerMemoryAndDiskUsage],
+    [after_stop, after_kill]: [Duration; 2],
+    gaps: &[f64],
+    comparisons: &[DemoBenchmarkResult],
+    out: TextOrJsonPrinter,
+) -> LabResult {
     let median = gaps.get(gaps.len() / 2).copied().unwrap_or(f64::NAN);
     let worst = gaps.last().copied().unwrap_or(f64::NAN);
     if out.json {
-        let runs = runs
-            .iter()
-            .map(|run| json!({ "what": run.what, "found": run.found }));
-        let servers = servers.iter().map(|server| {
-            json!({
-                "name": server.name,
-                "leads": server.leads,
-                "memory_bytes": server.memory_bytes,
-                "disk_bytes": server.disk_bytes,
-                "accounts": server.accounts,
-            })
-        });
         return out.write_json(&json!({
-            "runs": runs.collect::<Vec<_>>(),
-            "servers": servers.collect::<Vec<_>>(),
+            "runs": runs,
+            "servers": servers,
             "serves_after_restart_ms": after_stop.as_millis(),
             "serves_after_kill_of_all_ms": after_kill.as_millis(),
             "failover_ms": gaps,
