@@ -13,7 +13,7 @@ use std::{
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use http::{Request, Response, StatusCode, header};
+use http::{HeaderName, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -143,11 +143,7 @@ impl DemoSsoWebApp {
                     escape(&error.to_string())
                 )),
             },
-            _ => response(
-                StatusCode::NOT_FOUND,
-                &[],
-                "There is no such page.\n".to_owned(),
-            ),
+            _ => response(StatusCode::NOT_FOUND, &[], "There is no such page.\n"),
         })
     }
 
@@ -171,12 +167,7 @@ impl DemoSsoWebApp {
             "{}/oauth2/authorize?client_id={CLIENT_ID}&response_type=code&scope=openid%20profile&redirect_uri={}/callback&state={state}",
             self.issuer, self.address
         );
-        let cookie = format!("{COOKIE}-state={state}; Path=/; HttpOnly; SameSite=Lax");
-        response(
-            StatusCode::SEE_OTHER,
-            &[(header::LOCATION, location), (header::SET_COOKIE, cookie)],
-            String::new(),
-        )
+        redirect(&location, &format!("{COOKIE}-state={state}"))
     }
 
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
@@ -190,7 +181,8 @@ impl DemoSsoWebApp {
             "grant_type=authorization_code&code={code}&redirect_uri={}/callback&client_id={CLIENT_ID}&client_secret={}",
             self.address, self.secret
         );
-        let answer = self.post("/oauth2/token", form).await?;
+        let answer = self.post("/oauth2/token", form).await;
+        let answer = answer.or_fail("cannot ask Quorid for the tokens")?;
         let token = answer["id_token"]
             .as_str()
             .and_then(|token| token.split('.').nth(1));
@@ -207,50 +199,28 @@ impl DemoSsoWebApp {
         name.ok_or_else(|| DemoOrLoadTestError::fault(format!("Quorid answered {answer}")))
     }
 
-    async fn post(&self, path: &str, form: String) -> LabResult<Json> {
-        let what = "cannot ask Quorid for the tokens";
-        let failed = |error: hyper::Error| io::Error::other(error);
+    async fn post(&self, path: &str, form: String) -> io::Result<Json> {
         let authority = self.issuer.trim_start_matches("https://");
-        let stream = TcpStream::connect(authority).await.or_fail(what)?;
-        let host = Ipv4Addr::LOCALHOST.into();
-        let stream = self.tls.connect(host, stream).await.or_fail(what)?;
+        let stream = TcpStream::connect(authority).await?;
+        let stream = self.tls.connect(Ipv4Addr::LOCALHOST.into(), stream).await?;
         let connected = client::conn::http1::handshake(TokioIo::new(stream)).await;
-        let (mut sender, connection) = connected.map_err(failed).or_fail(what)?;
+        let (mut sender, connection) = connected.map_err(io::Error::other)?;
         tokio::spawn(connection);
         let request = Request::post(path)
             .header(header::HOST, authority)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from(form)))
             .expect("a path and two headers without control characters");
-        let answer = sender
-            .send_request(request)
-            .await
-            .map_err(failed)
-            .or_fail(what)?;
-        let body = answer
-            .into_body()
-            .collect()
-            .await
-            .map_err(failed)
-            .or_fail(what)?;
-        serde_json::from_slice(&body.to_bytes())
-            .map_err(io::Error::from)
-            .or_fail(what)
+        let body = async { sender.send_request(request).await?.collect().await };
+        let body = body.await.map_err(io::Error::other)?;
+        Ok(serde_json::from_slice(&body.to_bytes())?)
     }
 
     fn log_in(&self, person: String) -> Response<Full<Bytes>> {
         let id = random_id();
         let mut people = self.people.lock().unwrap_or_else(PoisonError::into_inner);
         people.insert(id.clone(), person);
-        let cookie = format!("{COOKIE}={id}; Path=/; HttpOnly; SameSite=Lax");
-        response(
-            StatusCode::SEE_OTHER,
-            &[
-                (header::LOCATION, "/".to_owned()),
-                (header::SET_COOKIE, cookie),
-            ],
-            String::new(),
-        )
+        redirect("/", &format!("{COOKIE}={id}"))
     }
 }
 
@@ -301,23 +271,27 @@ fn page(content: &str) -> Response<Full<Bytes>> {
          <title>Demo app</title><style>body {{ font: 1.1rem/1.5 system-ui; max-width: 32rem; margin: 15vh auto; \
          padding: 0 1rem; color-scheme: light dark }}</style>{content}</html>\n"
     );
-    response(
-        StatusCode::OK,
-        &[(header::CONTENT_TYPE, "text/html; charset=utf-8".to_owned())],
-        html,
-    )
+    let content_type = (header::CONTENT_TYPE, "text/html; charset=utf-8");
+    response(StatusCode::OK, &[content_type], &html)
+}
+
+/// Sends the browser to another address, and sets a cookie, given as `name=value`.
+fn redirect(location: &str, cookie: &str) -> Response<Full<Bytes>> {
+    let cookie = format!("{cookie}; Path=/; HttpOnly; SameSite=Lax");
+    let headers = [(header::LOCATION, location), (header::SET_COOKIE, &cookie)];
+    response(StatusCode::SEE_OTHER, &headers, "")
 }
 
 fn response(
     status: StatusCode,
-    headers: &[(header::HeaderName, String)],
-    body: String,
+    headers: &[(HeaderName, &str)],
+    body: &str,
 ) -> Response<Full<Bytes>> {
     let mut builder = Response::builder().status(status);
     for (name, value) in headers {
-        builder = builder.header(name, value);
+        builder = builder.header(name, *value);
     }
     builder
-        .body(Full::new(Bytes::from(body)))
+        .body(Full::from(body.to_owned()))
         .expect("headers without control characters")
 }

@@ -36,6 +36,13 @@ const PRINTED_EVENTS: [&str; 7] = [
     "fault",
 ];
 
+/// Commands that the demonstration suggests to try first.
+const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new account's UUID
+  quorid lookup ana
+  quorid get users
+  quorid cluster status            shows the status of each server
+  quorid cluster leader --watch    prints each new leader";
+
 pub(super) async fn run(
     builder: TestbedBuilder,
     program: &Path,
@@ -112,19 +119,15 @@ fn print_usage(
             "directory": cluster.directory(),
         }));
     }
-    let heading = |text: &str| format!("{STRONG}{text}{STRONG:#}");
-    let servers = if cluster.len() == 1 {
+    let (count, name) = (cluster.len(), cluster.name(leader));
+    let servers = if count == 1 {
         "server runs"
     } else {
         "servers run"
     };
-    out.line(heading(&format!(
-        "{} {servers} on this machine. The leader is {}.",
-        cluster.len(),
-        cluster.name(leader)
-    )))?;
-    out.line("")?;
-    for server in 0..cluster.len() {
+    let running = format!("{count} {servers} on this machine. The leader is {name}.");
+    print_heading(&running, out)?;
+    for server in 0..count {
         out.line(format!(
             "  {}  {}  process {}  log {}",
             cluster.name(server),
@@ -134,46 +137,32 @@ fn print_usage(
         ))?;
     }
     out.line("")?;
-    out.line(heading(
+    print_heading(
         "To use the cluster as an operator, run in another terminal:",
-    ))?;
-    out.line("")?;
+        out,
+    )?;
     if let Some(dir) = dir_to_add(program) {
-        out.line(format!(
-            "  export PATH={}:\"$PATH\"",
-            quoted(&dir.to_string_lossy())
-        ))?;
+        let dir = quoted(&dir.to_string_lossy());
+        out.line(format!("  export PATH={dir}:\"$PATH\""))?;
     }
     for (name, value) in variables(cluster) {
         out.line(format!("  export {name}={}", quoted(&value)))?;
     }
     out.line("")?;
-    for (command, what) in [
-        (
-            "quorid create ana 'Ana Lima'",
-            "prints the new account's UUID",
-        ),
-        ("quorid lookup ana", ""),
-        ("quorid get users", ""),
-        ("quorid cluster status", "shows the status of each server"),
-        ("quorid cluster leader --watch", "prints each new leader"),
-    ] {
-        out.line(format!("  {command:<32} {what}").trim_end())?;
-    }
     let process = cluster.process_id(leader).unwrap_or(0);
     let kill = format!("kill -9 {process}");
     out.line(format!(
-        "  {kill:<32} kills the leader; this terminal shows the election"
-    ))?;
-    out.line("")?;
-    Ok(())
+        "{FIRST_COMMANDS}\n  {kill:<32} kills the leader; this terminal shows the election\n"
+    ))
+}
+
+fn print_heading(text: &str, out: TextOrJsonPrinter) -> LabResult {
+    out.line(format!("{STRONG}{text}{STRONG:#}\n"))
 }
 
 fn print_address(text: &str, address: &str, out: TextOrJsonPrinter) -> LabResult {
-    out.line(format!("{STRONG}{text}{STRONG:#}"))?;
-    out.line("")?;
-    out.line(format!("  {}", escape(address)))?;
-    out.line("")
+    print_heading(text, out)?;
+    out.line(format!("  {}\n", escape(address)))
 }
 
 fn print_exit_notice(cluster: &Testbed, kept: bool, out: TextOrJsonPrinter) -> LabResult {
@@ -183,10 +172,9 @@ fn print_exit_notice(cluster: &Testbed, kept: bool, out: TextOrJsonPrinter) -> L
     let dir = cluster.directory().to_string_lossy().into_owned();
     let fate = if kept { "keeps" } else { "removes" };
     out.line(format!(
-        "Ctrl-C stops the servers and {fate} {}. Events of the servers:",
+        "Ctrl-C stops the servers and {fate} {}. Events of the servers:\n",
         escape(&dir)
-    ))?;
-    out.line("")
+    ))
 }
 
 /// Directory of this program, which the user has to add to `PATH`. None if a shell already finds the program by its
