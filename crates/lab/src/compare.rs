@@ -19,7 +19,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 use self::{request::BenchmarkedRequest, test_data::ComparisonBenchmarkData};
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::LabResult,
     load::{LoadTestConnections, LoadTestResult, micros},
 };
 
@@ -154,13 +154,11 @@ pub async fn run(
         sessions: &sessions,
     };
     let set_up = ComparisonBenchmarkData::make(options, &requester, &progress).await?;
-    let measuring = match options.pair {
-        BenchmarkComparisonKind::Groups => BenchmarkedRequestSender {
+    let measuring = match options.pair == BenchmarkComparisonKind::Groups {
+        true => BenchmarkedRequestSender {
             sessions: sessions.get(..1).unwrap_or_default(),
         },
-        BenchmarkComparisonKind::Member
-        | BenchmarkComparisonKind::Mail
-        | BenchmarkComparisonKind::Title => requester,
+        false => requester,
     };
     let mut sides = [LoadTestResult::new()?, LoadTestResult::new()?];
     let mut ratios = Vec::new();
@@ -205,9 +203,7 @@ impl BenchmarkedRequestSender<'_> {
         }
         let mut all = LoadTestResult::new()?;
         while let Some(done) = tasks.join_next().await {
-            let done = done
-                .map_err(|error| DemoOrLoadTestError::fault(format!("a task ended: {error}")))??;
-            all.add(done)?;
+            all.add(done??)?;
         }
         all.elapsed = began.elapsed();
         Ok(all)

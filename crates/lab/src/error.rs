@@ -2,6 +2,8 @@
 
 use std::{fmt, io, path::PathBuf, time::Duration};
 
+use tokio::task::JoinError;
+
 use crate::testbed::TestbedError;
 
 /// Result of a step of a demonstration or a load test.
@@ -86,6 +88,12 @@ impl DemoOrLoadTestError {
 
     pub(crate) fn fault(message: impl Into<String>) -> Self {
         Self::Fault(message.into())
+    }
+}
+
+impl From<JoinError> for DemoOrLoadTestError {
+    fn from(error: JoinError) -> Self {
+        Self::fault(format!("a task ended: {error}"))
     }
 }
 

@@ -102,14 +102,11 @@ pub struct PreparedLoadTest<S> {
 }
 
 struct LoadTestPlan {
-    kind: LoadTestRequestKind,
-    reads_percent: u8,
+    options: LoadTestOptions,
     /// Prefix of the login names that the load test creates: `<prefix>-<run>`.
     name: String,
     /// Login names of existing accounts, from which lookups choose.
     known: Vec<String>,
-    duration: Option<Duration>,
-    count: Option<u64>,
     pace: LoadTestProgress,
 }
 
@@ -212,7 +209,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
     /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups choose from the login
     /// names in `known`.
     pub fn new(
-        options: LoadTestOptions,
+        mut options: LoadTestOptions,
         sessions: Vec<(S, Handle)>,
         threads: LoadTestThreads,
         known: Vec<String>,
@@ -220,20 +217,15 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         if known.is_empty() && options.kind == LoadTestRequestKind::Lookup {
             return Err(DemoOrLoadTestError::NoAccounts);
         }
-        let duration = match (options.duration, options.count) {
-            (Some(duration), _) => Some(duration),
-            (None, Some(_)) => None,
-            (None, None) => Some(USUAL_DURATION),
-        };
+        if options.count.is_none() {
+            options.duration.get_or_insert(USUAL_DURATION);
+        }
         Ok(Self {
             sessions,
             plan: Arc::new(LoadTestPlan {
-                kind: options.kind,
-                reads_percent: options.reads_percent,
                 name: format!("{}-{:08x}", options.prefix, rand::random::<u32>()),
                 known,
-                duration,
-                count: options.count,
+                options,
                 pace: LoadTestProgress::default(),
             }),
             _threads: threads,
@@ -253,10 +245,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         loop {
             tokio::select! {
                 done = tasks.join_next() => match done {
-                    Some(Ok(measured)) => all.add(measured?)?,
-                    Some(Err(error)) => {
-                        return Err(DemoOrLoadTestError::fault(format!("a task ended: {error}")));
-                    }
+                    Some(measured) => all.add(measured??)?,
                     None => break,
                 },
                 _ = tick.tick() => {
@@ -281,15 +270,10 @@ async fn work(
     let mut measured = LoadTestResult::new()?;
     // Login names of accounts that this client has created. Mixed lookups choose from them, too.
     let mut made: Vec<String> = Vec::new();
-    loop {
-        if plan
-            .duration
-            .is_some_and(|duration| began.elapsed() >= duration)
-        {
-            break;
-        }
+    let options = &plan.options;
+    while options.duration.is_none_or(|it| began.elapsed() < it) {
         let number = plan.pace.started.fetch_add(1, Ordering::Relaxed);
-        if plan.count.is_some_and(|count| number >= count) {
+        if options.count.is_some_and(|count| number >= count) {
             break;
         }
         let lookup = plan.next_lookup(&made);
@@ -301,7 +285,7 @@ async fn work(
                 let created = session
                     .create(name.clone(), format!("Bench {number}"))
                     .await;
-                if created.is_ok() && plan.kind == LoadTestRequestKind::Mixed {
+                if created.is_ok() && options.kind == LoadTestRequestKind::Mixed {
                     made.push(name);
                 }
                 created
@@ -325,10 +309,10 @@ impl LoadTestPlan {
     /// Login name of the account to look up next. `None` if the next request creates an account.
     fn next_lookup(&self, made: &[String]) -> Option<String> {
         let mut random = rand::rng();
-        let reads = match self.kind {
+        let reads = match self.options.kind {
             LoadTestRequestKind::Create => false,
             LoadTestRequestKind::Lookup => true,
-            LoadTestRequestKind::Mixed => random.random_range(0..100) < self.reads_percent,
+            LoadTestRequestKind::Mixed => random.random_range(0..100) < self.options.reads_percent,
         };
         let choices = self.known.len() + made.len();
         if !reads || choices == 0 {

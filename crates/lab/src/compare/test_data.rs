@@ -25,8 +25,6 @@ pub(super) struct ComparisonBenchmarkData {
     pair: BenchmarkComparisonKind,
     read: Read,
     requests: usize,
-    /// Prefix of all account and group names that this run of the benchmark creates.
-    run: String,
     /// Name of the test group to which the measured requests add members.
     group: String,
     /// Login names of the accounts that the measured requests change or look up.
@@ -47,7 +45,6 @@ impl ComparisonBenchmarkData {
             read: options.read,
             requests: options.requests,
             group: format!("{run}-group"),
-            run: run.clone(),
             names: Vec::new(),
             setting: String::new(),
         };
@@ -60,7 +57,7 @@ impl ComparisonBenchmarkData {
                 requester.all(set_up.members(&members, true)).await?;
                 set_up.setting = format!("a group of {} members", members.len());
                 set_up.names = numbered(&run, options.requests);
-                requester.all(set_up.new_accounts()).await?;
+                requester.all(set_up.new_accounts(None)).await?;
             }
             BenchmarkComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
@@ -68,15 +65,15 @@ impl ComparisonBenchmarkData {
                 set_up.join_groups(requester).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
-            BenchmarkComparisonKind::Mail => {
-                set_up
-                    .found_by("mail", options, requester, progress)
-                    .await?
-            }
-            BenchmarkComparisonKind::Title => {
-                set_up
-                    .found_by("title", options, requester, progress)
-                    .await?
+            BenchmarkComparisonKind::Mail | BenchmarkComparisonKind::Title => {
+                let (attribute, values) = match options.pair == BenchmarkComparisonKind::Mail {
+                    true => ("mail", "mail addresses"),
+                    false => ("title", "titles"),
+                };
+                set_up.setting = format!("{} accounts with {values}", options.accounts);
+                progress(set_up.setting.clone());
+                set_up.names = numbered(&run, options.accounts);
+                requester.all(set_up.new_accounts(Some(attribute))).await?;
             }
         }
         Ok(set_up)
@@ -84,14 +81,9 @@ impl ComparisonBenchmarkData {
 
     /// Removes the group members that the last round of the comparison added.
     pub(super) async fn reset(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
-        match self.pair {
-            BenchmarkComparisonKind::Member => {
-                requester.all(self.members(&self.names, false)).await?
-            }
-            BenchmarkComparisonKind::Groups
-            | BenchmarkComparisonKind::Mail
-            | BenchmarkComparisonKind::Title => return Ok(()),
-        };
+        if self.pair == BenchmarkComparisonKind::Member {
+            requester.all(self.members(&self.names, false)).await?;
+        }
         Ok(())
     }
 
@@ -100,17 +92,12 @@ impl ComparisonBenchmarkData {
     pub(super) fn requests(&self, side: usize, round: u32) -> Vec<BenchmarkedRequest> {
         let mut random = rand::rng();
         let requests = (0..self.requests).map(|number| {
-            let login_name = match self.pair {
-                // In a round of the comparison, each account is added to the large group or changed
-                // only once.
-                BenchmarkComparisonKind::Member => self.names[number].clone(),
-                BenchmarkComparisonKind::Groups
-                | BenchmarkComparisonKind::Mail
-                | BenchmarkComparisonKind::Title => {
-                    self.names[random.random_range(0..self.names.len())].clone()
-                }
+            // In a round of the comparison, each account is added to the large group or changed only once.
+            let index = match self.pair == BenchmarkComparisonKind::Member {
+                true => number,
+                false => random.random_range(0..self.names.len()),
             };
-            let read = self.read;
+            let (login_name, read) = (self.names[index].clone(), self.read);
             match (self.pair, side) {
                 (BenchmarkComparisonKind::Member, 0) => BenchmarkedRequest::Set {
                     login_name,
@@ -122,12 +109,7 @@ impl ComparisonBenchmarkData {
                     add: vec![account(&login_name)],
                     remove: Vec::new(),
                 },
-                (
-                    BenchmarkComparisonKind::Groups
-                    | BenchmarkComparisonKind::Mail
-                    | BenchmarkComparisonKind::Title,
-                    0,
-                ) => BenchmarkedRequest::Get { login_name, read },
+                (_, 0) => BenchmarkedRequest::Get { login_name, read },
                 (BenchmarkComparisonKind::Groups, _) => BenchmarkedRequest::GetWithGroups {
                     login_name,
                     groups: GROUPS,
@@ -140,36 +122,14 @@ impl ComparisonBenchmarkData {
         requests.collect()
     }
 
-    /// Creates the test accounts. Each has its own value of the attribute by which the measured
-    /// requests search.
-    async fn found_by(
-        &mut self,
-        attribute: &'static str,
-        options: &ComparisonBenchmarkOptions,
-        requester: &BenchmarkedRequestSender<'_>,
-        progress: &impl Fn(String),
-    ) -> LabResult {
-        let values = match attribute {
-            "mail" => "mail addresses",
-            _ => "titles",
-        };
-        self.setting = format!("{} accounts with {values}", options.accounts);
-        progress(self.setting.clone());
-        self.names = numbered(&self.run, options.accounts);
+    /// Returns requests that create the test accounts, each with its own value of `attribute` if one is given.
+    fn new_accounts(&self, attribute: Option<&str>) -> Vec<BenchmarkedRequest> {
         let new = self.names.iter().map(|name| BenchmarkedRequest::Create {
             login_name: name.clone(),
-            attributes: vec![Attribute {
+            attributes: Vec::from_iter(attribute.map(|attribute| Attribute {
                 name: attribute.to_owned(),
                 values: vec![own(attribute, name)],
-            }],
-        });
-        requester.all(new.collect()).await.map(drop)
-    }
-
-    fn new_accounts(&self) -> Vec<BenchmarkedRequest> {
-        let new = self.names.iter().map(|name| BenchmarkedRequest::Create {
-            login_name: name.clone(),
-            attributes: Vec::new(),
+            })),
         });
         new.collect()
     }
@@ -194,7 +154,7 @@ impl ComparisonBenchmarkData {
     /// Adds the test account to the innermost of the nested test groups, and each group to a group
     /// at the next nesting level.
     async fn join_groups(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
-        requester.all(self.new_accounts()).await?;
+        requester.all(self.new_accounts(None)).await?;
         let groups = numbered(&self.group, GROUPS);
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
         requester.all(new.collect()).await?;

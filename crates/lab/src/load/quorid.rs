@@ -1,6 +1,6 @@
 //! Load tests of a Quorid cluster.
 
-use futures_util::{StreamExt as _, TryStreamExt as _, future, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Client, Error, NewAccount, Read};
 use tokio::runtime::Handle;
 
@@ -8,7 +8,7 @@ use super::{
     FailedLoadTestRequest, LoadTestClient, LoadTestOptions, LoadTestRequestKind, LoadTestThreads,
     PreparedLoadTest,
 };
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::error::LabResult;
 
 /// Parameters of the lookups in a load test.
 #[derive(Clone, Copy, Debug)]
@@ -47,14 +47,13 @@ impl LoadTestConnections {
     pub(crate) async fn open(&self) -> LabResult {
         let opening = self.clients.iter().map(|(client, thread)| {
             let client = client.clone();
-            Ok(thread.spawn(async move { client.cluster().await }))
+            thread.spawn(async move { client.cluster().await })
         });
-        let opening = stream::iter(opening).try_buffer_unordered(OPENED_AT_ONCE);
-        let opened =
-            opening.map_err(|error| DemoOrLoadTestError::fault(format!("a task ended: {error}")));
-        opened
-            .try_for_each(|found| future::ready(found.map(drop).map_err(DemoOrLoadTestError::from)))
-            .await
+        let mut opening = stream::iter(opening).buffer_unordered(OPENED_AT_ONCE);
+        while let Some(opened) = opening.next().await {
+            opened??;
+        }
+        Ok(())
     }
 
     /// Creates new client sessions and distributes them over the connections. Returns each with the thread of its
