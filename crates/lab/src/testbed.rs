@@ -39,6 +39,7 @@ mod process;
 mod server;
 mod stage;
 mod this_machine;
+mod wait;
 
 use std::{
     io,
@@ -49,7 +50,6 @@ use std::{
 
 use quorid_api::Client;
 use rustix::process::Signal;
-use tokio::time::{Instant, sleep};
 
 pub use self::{
     builder::TestbedBuilder,
@@ -60,12 +60,10 @@ pub use self::{
 };
 use self::{
     error::IntoTestbedIoError, server::TestbedServerDescription, stage::RemoteTestbedServers,
-    this_machine::LocalTestbedServers,
+    this_machine::LocalTestbedServers, wait::ConditionWait,
 };
 use quorid_server::certs::CertificateAndKeyPaths;
 
-/// Interval at which the testbed checks a condition that it waits for.
-const POLL: Duration = Duration::from_millis(10);
 /// Time limit for a started cluster to become ready.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 /// Time limit for a server to end after SIGTERM. It is longer than the server's own limit.
@@ -112,7 +110,7 @@ impl LocalOrRemoteTestbedServers {
     fn is_running(&self, server: usize) -> bool {
         match self {
             Self::Here(here) => here.is_running(server),
-            Self::Stage(stage) => stage.is_running(server),
+            Self::Stage(stage) => stage.running[server],
         }
     }
 }
@@ -131,13 +129,8 @@ impl Testbed {
     /// Creates a testbed from a stage file, which lists servers on other hosts or in containers.
     /// None of these servers may be running yet.
     pub fn on_stage(file: &Path) -> TestbedResult<Self> {
-        Self::new(LocalOrRemoteTestbedServers::Stage(
-            RemoteTestbedServers::open(file)?,
-        ))
-    }
-
-    fn on_this_machine(here: LocalTestbedServers) -> TestbedResult<Self> {
-        Self::new(LocalOrRemoteTestbedServers::Here(here))
+        let stage = RemoteTestbedServers::open(file)?;
+        Self::new(LocalOrRemoteTestbedServers::Stage(stage))
     }
 
     fn new(machines: LocalOrRemoteTestbedServers) -> TestbedResult<Self> {
@@ -161,7 +154,7 @@ impl Testbed {
     pub fn what(&self) -> &str {
         match &self.machines {
             LocalOrRemoteTestbedServers::Here(_) => "process",
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.what(),
+            LocalOrRemoteTestbedServers::Stage(stage) => &stage.what,
         }
     }
 
@@ -219,8 +212,8 @@ impl Testbed {
     /// certificates and data.
     pub fn directory(&self) -> &Path {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.directory(),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.directory(),
+            LocalOrRemoteTestbedServers::Here(here) => here.layout.path(),
+            LocalOrRemoteTestbedServers::Stage(stage) => stage.directory.path(),
         }
     }
 
@@ -228,7 +221,7 @@ impl Testbed {
     pub fn keep_directory(&mut self) {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => here.layout.keep(),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.keep_directory(),
+            LocalOrRemoteTestbedServers::Stage(stage) => stage.directory.disable_cleanup(true),
         }
     }
 
@@ -258,10 +251,7 @@ impl Testbed {
 
     /// Data directory of a server, if it is visible on this machine.
     pub fn data_dir(&self, server: usize) -> Option<PathBuf> {
-        match &self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => Some(here.data_dir(server)),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.data_dir(server),
-        }
+        self.place(server).data_dir.clone()
     }
 
     /// Process id of a server that runs on this machine.
@@ -309,7 +299,7 @@ impl Testbed {
     pub fn set_program(&mut self, server: usize, program: impl Into<PathBuf>) -> TestbedResult {
         match &mut self.machines {
             LocalOrRemoteTestbedServers::Here(here) => {
-                here.set_program(server, program.into());
+                here.programs[server] = program.into();
                 Ok(())
             }
             LocalOrRemoteTestbedServers::Stage(_) => Err(TestbedError::ProgramOfStage),
@@ -393,15 +383,6 @@ impl Testbed {
         }
     }
 
-    /// Removes the content of a stopped server's data directory.
-    pub async fn wipe(&mut self, server: usize) -> TestbedResult {
-        self.refuse_running(server)?;
-        match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.wipe(server),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.drive("wipe", server).await,
-        }
-    }
-
     /// Cuts a server off from the network. `cut` selects which traffic is dropped.
     pub async fn cut(&mut self, server: usize, cut: TestbedNetworkPartitionKind) -> TestbedResult {
         self.stage()?.cut(server, cut).await
@@ -448,21 +429,14 @@ impl Testbed {
         patience: Duration,
         wanted: impl Fn(&ParsedServerLogLine) -> bool,
     ) -> TestbedResult<ParsedServerLogLine> {
-        let deadline = Instant::now() + patience;
+        let wait = ConditionWait::begin("an event in the servers' logs", patience);
         loop {
             let events = self.events_since(since)?;
             if let Some(event) = events.iter().find(|event| wanted(event)) {
                 return Ok(event.clone());
             }
-            if Instant::now() >= deadline {
-                let last = events.last().map(|event| event.message.clone());
-                return Err(TestbedError::TimedOut {
-                    what: "an event in the servers' logs".to_owned(),
-                    waited: patience,
-                    last: last.unwrap_or_else(|| "nothing".to_owned()),
-                });
-            }
-            sleep(POLL).await;
+            let last = events.last().map_or("nothing", |event| &event.message);
+            wait.pause(last.to_owned()).await?;
         }
     }
 

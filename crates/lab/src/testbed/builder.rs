@@ -3,9 +3,7 @@
 use std::path::PathBuf;
 
 use super::{
-    IntoTestbedIoError as _, Testbed, TestbedResult,
-    layout::{PORTS, TestbedFolderLayout},
-    ports::ReservedLoopbackPorts,
+    LocalOrRemoteTestbedServers, Testbed, TestbedResult, layout::TestbedFolderLayout,
     this_machine::LocalTestbedServers,
 };
 
@@ -74,20 +72,9 @@ impl TestbedBuilder {
     /// Creates the cluster's certificates and directories without starting the servers.
     pub fn create(self) -> TestbedResult<Testbed> {
         assert!(self.servers > 0, "a cluster has at least one server");
-        let mut layout = TestbedFolderLayout::open(self.directory, self.servers, self.settings)?;
-        let mut ports = None;
-        if !layout.existed {
-            let reserved = ReservedLoopbackPorts::reserve(PORTS * self.servers)
-                .or_cannot("find free ports for", layout.path())?;
-            layout.give_addresses(&reserved)?;
-            ports = Some(reserved);
-        }
-        Testbed::on_this_machine(LocalTestbedServers::new(
-            self.program,
-            layout,
-            ports,
-            self.log_filter,
-        ))
+        let layout = TestbedFolderLayout::open(self.directory, self.servers, self.settings)?;
+        let here = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
+        Testbed::new(LocalOrRemoteTestbedServers::Here(here))
     }
 
     /// Creates and starts a cluster, and waits until it answers requests.

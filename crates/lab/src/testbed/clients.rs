@@ -2,15 +2,18 @@
 
 use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
-use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
+use futures_util::{
+    StreamExt as _, TryStreamExt as _,
+    future::{BoxFuture, join_all},
+    stream,
+};
 use quorid_api::{
     Account, BoxedIo, Client, ClientConfig, ClientTlsFiles, Connector, Endpoint, Read,
     ServerStatus, SettingChange, TcpConnector, tls,
 };
-use tokio::time::{Instant, sleep};
 
 use super::{
-    LocalOrRemoteTestbedServers, POLL, Testbed, TestbedError, TestbedResult,
+    ConditionWait, LocalOrRemoteTestbedServers, Testbed, TestbedError, TestbedResult,
     server::TestbedServerDescription,
 };
 use quorid_server::certs::CertificateAndKeyPaths;
@@ -80,10 +83,7 @@ pub(super) fn config(
     machines: &LocalOrRemoteTestbedServers,
     certificate: Option<CertificateAndKeyPaths>,
 ) -> TestbedResult<ClientConfig> {
-    let (cert, key) = match certificate {
-        Some(files) => (Some(files.certificate), Some(files.key)),
-        None => (None, None),
-    };
+    let (cert, key) = certificate.map(|it| (it.certificate, it.key)).unzip();
     let ca = machines.authority();
     let tls = tls::load(&ClientTlsFiles { ca, cert, key }).map_err(quorid_api::Error::from)?;
     let places = machines.places();
@@ -157,17 +157,9 @@ impl Testbed {
 
     /// Returns the status of each reachable server that answers.
     pub async fn statuses(&self) -> Vec<(usize, ServerStatus)> {
-        let asked = self.reachable().map(|server| async move {
-            let status = self.status(server).await.ok()?;
-            Some((server, status))
-        });
-        let mut answers: Vec<_> = stream::iter(asked)
-            .buffer_unordered(self.len())
-            .filter_map(std::future::ready)
-            .collect()
-            .await;
-        answers.sort_by_key(|(server, _)| *server);
-        answers
+        let ask = |server| async move { Some((server, self.status(server).await.ok()?)) };
+        let answers = join_all(self.reachable().map(ask)).await;
+        answers.into_iter().flatten().collect()
     }
 
     /// Waits until a server has applied a revision of the directory, and returns the server's
@@ -178,33 +170,26 @@ impl Testbed {
         revision: u64,
         patience: Duration,
     ) -> TestbedResult<ServerStatus> {
-        let deadline = Instant::now() + patience;
+        let condition = format!("{} at revision {revision}", self.name(server));
+        let wait = ConditionWait::begin(condition, patience);
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let asked = self.ask(server, false, revision, left.min(QUESTION)).await;
-            let last = match asked {
+            let left = wait.time_left().min(QUESTION);
+            let last = match self.ask(server, false, revision, left).await {
                 Ok(status) if status.applied_index >= revision => return Ok(status),
                 Ok(status) => format!("it has {}", status.applied_index),
                 Err(error) => error.to_string(),
             };
-            if Instant::now() >= deadline {
-                return Err(TestbedError::TimedOut {
-                    what: format!("{} at revision {revision}", self.name(server)),
-                    waited: patience,
-                    last,
-                });
-            }
-            sleep(POLL).await;
+            wait.pause(last).await?;
         }
     }
 
     /// Returns the digests of all reachable servers at the same revision. The requests are repeated
     /// until the servers answer for the same revision, which takes longer while clients write.
     pub async fn digests(&self, patience: Duration) -> TestbedResult<StateDigestsByServer> {
-        let deadline = Instant::now() + patience;
+        let wait = ConditionWait::begin("digests of all servers at one revision", patience);
         let mut revision = 0;
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
+            let left = wait.time_left();
             let asked = self.reachable().map(|server| async move {
                 let status = self.ask(server, true, revision, left).await?;
                 Ok::<_, TestbedError>((server, status))
@@ -226,14 +211,7 @@ impl Testbed {
                 }
                 Err(error) => error.to_string(),
             };
-            if Instant::now() >= deadline {
-                return Err(TestbedError::TimedOut {
-                    what: "digests of all servers at one revision".to_owned(),
-                    waited: patience,
-                    last,
-                });
-            }
-            sleep(POLL).await;
+            wait.pause(last).await?;
         }
     }
 

@@ -29,7 +29,7 @@ use quorid_server::{
 const OPERATOR: &str = "operator";
 const HOST: &str = "127.0.0.1";
 /// Number of ports per server: for clients, for other servers, and for LDAP.
-pub(super) const PORTS: usize = 3;
+const PORTS: usize = 3;
 
 /// The directory of a test cluster on this machine, with its servers and settings.
 pub(super) struct TestbedFolderLayout {
@@ -57,10 +57,7 @@ impl TestbedFolderLayout {
                 (None, made.or_cannot("make", path)?)
             }
             None => {
-                let temporary = tempfile::Builder::new().prefix("quorid-").tempdir();
-                let parent = std::env::temp_dir();
-                let made = temporary.or_cannot("make a directory in", parent);
-                let made = made?;
+                let made = temporary_directory()?;
                 let path = made.path().to_owned();
                 (Some(made), path)
             }
@@ -101,8 +98,10 @@ impl TestbedFolderLayout {
         CertificateAndKeyPaths::named(&self.certs(), OPERATOR)
     }
 
-    /// Assigns new addresses to all servers, and removes their data and logs.
-    pub(super) fn give_addresses(&mut self, ports: &ReservedLoopbackPorts) -> TestbedResult {
+    /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved ports.
+    pub(super) fn give_addresses(&mut self) -> TestbedResult<ReservedLoopbackPorts> {
+        let ports = ReservedLoopbackPorts::reserve(PORTS * self.places.len())
+            .or_cannot("find free ports for", &self.path)?;
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
         for (place, own) in self.places.iter_mut().zip(numbers.chunks(PORTS)) {
@@ -114,7 +113,8 @@ impl TestbedFolderLayout {
                 fs::remove_file(&place.log).or_cannot("remove", &place.log)?;
             }
         }
-        self.write_configs()
+        self.write_configs()?;
+        Ok(ports)
     }
 
     /// Whether the servers offer LDAP and the settings contain no address for it, so that the
@@ -221,25 +221,18 @@ impl TestbedFolderLayout {
         {
             ldap.insert("listen".to_owned(), vec![address.clone()].into());
         }
-        config.extend([
-            ("name".to_owned(), place.server.name.clone().into()),
-            (
-                "data_dir".to_owned(),
-                text(&self.data_dir(&place.server.name)),
-            ),
-            (
-                "client_listen".to_owned(),
-                place.server.client_address.clone().into(),
-            ),
-            (
-                "peer_listen".to_owned(),
-                place.server.peer_address.clone().into(),
-            ),
-            ("initial_servers".to_owned(), initial_servers.into()),
-            ("form_alone".to_owned(), (self.places.len() == 1).into()),
-            ("log_format".to_owned(), "json".into()),
-            ("tls".to_owned(), tls.into()),
-        ]);
+        let server = &place.server;
+        let own: [(&str, toml::Value); 8] = [
+            ("name", server.name.as_str().into()),
+            ("data_dir", text(&self.data_dir(&server.name))),
+            ("client_listen", server.client_address.as_str().into()),
+            ("peer_listen", server.peer_address.as_str().into()),
+            ("initial_servers", initial_servers.into()),
+            ("form_alone", (self.places.len() == 1).into()),
+            ("log_format", "json".into()),
+            ("tls", tls.into()),
+        ];
+        config.extend(own.map(|(key, value)| (key.to_owned(), value)));
         config
     }
 }
@@ -263,11 +256,18 @@ pub(super) fn wipe(data_dir: &Path) -> TestbedResult {
         .or_cannot("remove what is in", data_dir)
 }
 
+/// Creates a directory for the files of a test cluster, which is removed when the result is dropped.
+pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
+    let made = tempfile::Builder::new().prefix("quorid-").tempdir();
+    made.or_cannot("make a directory in", std::env::temp_dir())
+}
+
 fn place(directory: &Path, number: usize) -> TestbedServerDescription {
     let name = format!("s{number}");
     TestbedServerDescription {
         reach: None,
         ldap: None,
+        data_dir: Some(directory.join(&name)),
         log: directory.join(format!("{name}.log")),
         server: ServerNameAndAddresses {
             name,
@@ -309,8 +309,7 @@ mod tests {
     fn every_server_gets_a_valid_configuration() {
         let dir = tempfile::tempdir().expect("directory");
         let mut layout = open(dir.path(), 3).expect("made");
-        let ports = ReservedLoopbackPorts::reserve(3 * PORTS).expect("ports");
-        layout.give_addresses(&ports).expect("written");
+        layout.give_addresses().expect("written");
         for place in &layout.places {
             let args = ServeArgs {
                 config: Some(layout.config(&place.server.name)),
@@ -331,8 +330,7 @@ mod tests {
     fn only_the_server_of_a_cluster_of_one_may_form_it_alone() {
         let dir = tempfile::tempdir().expect("directory");
         let mut layout = open(dir.path(), 1).expect("made");
-        let ports = ReservedLoopbackPorts::reserve(PORTS).expect("ports");
-        layout.give_addresses(&ports).expect("written");
+        layout.give_addresses().expect("written");
         let args = ServeArgs {
             config: Some(layout.config("s1")),
             ..ServeArgs::default()
@@ -348,9 +346,7 @@ mod tests {
     fn a_directory_that_was_used_before_keeps_its_addresses() {
         let dir = tempfile::tempdir().expect("directory");
         let mut before = open(dir.path(), 3).expect("made");
-        before
-            .give_addresses(&ReservedLoopbackPorts::reserve(3 * PORTS).expect("ports"))
-            .expect("written");
+        before.give_addresses().expect("written");
         let after = open(dir.path(), 3).expect("found");
         assert!(after.existed);
         assert_eq!(after.places[2].server, before.places[2].server);

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use quorid_api::{Read, ServerRole};
-use tokio::time::{Instant, sleep};
 
-use super::{POLL, Testbed, TestbedError, TestbedResult};
+use super::{ConditionWait, Testbed, TestbedResult};
 
 impl Testbed {
     /// Waits until all reachable servers follow one leader and the leader answers linearizable reads. Returns the
@@ -23,13 +22,12 @@ impl Testbed {
     }
 
     async fn wait_led(&mut self, needed: usize, patience: Duration) -> TestbedResult<usize> {
-        let deadline = Instant::now() + patience;
+        let wait = ConditionWait::begin(format!("a leader that {needed} servers follow"), patience);
         loop {
             self.refuse_ended()?;
             let last = match self.led_by(needed).await {
                 Ok(leader) => {
-                    let left = deadline.saturating_duration_since(Instant::now());
-                    let client = self.operator.with_deadline(left);
+                    let client = self.operator.with_deadline(wait.time_left());
                     match client.list_accounts(1, "", Read::Linearizable).await {
                         Ok(_) => return Ok(leader),
                         Err(error) => error.to_string(),
@@ -37,14 +35,7 @@ impl Testbed {
                 }
                 Err(last) => last,
             };
-            if Instant::now() >= deadline {
-                return Err(TestbedError::TimedOut {
-                    what: format!("a leader that {needed} servers follow"),
-                    waited: patience,
-                    last,
-                });
-            }
-            sleep(POLL).await;
+            wait.pause(last).await?;
         }
     }
 

@@ -20,7 +20,7 @@ const POLL: Duration = Duration::from_millis(2);
 /// is closed and the server ends.
 #[derive(Debug)]
 pub(super) struct TestbedServerProcess {
-    child: Child,
+    pub(super) child: Child,
 }
 
 impl TestbedServerProcess {
@@ -56,31 +56,15 @@ impl TestbedServerProcess {
         Ok(Self { child })
     }
 
-    pub(super) fn id(&self) -> u32 {
-        self.child.id()
-    }
-
-    /// Exit status of the server process; `None` while it runs.
-    pub(super) fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
-        self.child.try_wait()
-    }
-
-    /// Sends SIGKILL to the server without waiting until its process has ended.
-    pub(super) fn kill(&mut self) -> io::Result<()> {
-        self.child.kill()
-    }
-
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        let pid = pid.ok_or_else(|| io::Error::other("a process without an id"))?;
-        Ok(kill_process(pid, signal)?)
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
     /// Waits until the server process has ended. Returns its exit status, or `None` if it still runs after `patience`.
     pub(super) async fn wait(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {
-            let ended = self.ended()?;
+            let ended = self.child.try_wait()?;
             if ended.is_some() || Instant::now() >= deadline {
                 return Ok(ended);
             }

@@ -16,4 +16,6 @@ pub(super) struct TestbedServerDescription {
     pub(super) ldap: Option<String>,
     /// Path of the server's log file, in JSON lines.
     pub(super) log: PathBuf,
+    /// Data directory of the server, if it is visible on this machine.
+    pub(super) data_dir: Option<PathBuf>,
 }

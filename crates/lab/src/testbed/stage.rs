@@ -6,7 +6,7 @@
 use std::{
     fs::{self, OpenOptions},
     path::{Path, PathBuf},
-    process::{Output, Stdio},
+    process::Stdio,
     time::Duration,
 };
 
@@ -18,7 +18,8 @@ use tokio::{
 };
 
 use super::{
-    IntoTestbedIoError as _, TestbedError, TestbedResult, server::TestbedServerDescription,
+    IntoTestbedIoError as _, TestbedError, TestbedResult, layout::temporary_directory,
+    server::TestbedServerDescription,
 };
 use quorid_server::{certs::CertificateAndKeyPaths, named_server::ServerNameAndAddresses};
 
@@ -79,10 +80,10 @@ impl TestbedNetworkPartitionKind {
 /// Servers on hosts or in containers, and the driver program that controls them.
 pub(super) struct RemoteTestbedServers {
     driver: Vec<String>,
-    what: String,
+    /// Platform of the servers, such as `host` or `container`, for the texts of the tour.
+    pub(super) what: String,
     pub(super) places: Vec<TestbedServerDescription>,
-    data_dirs: Vec<Option<PathBuf>>,
-    running: Vec<bool>,
+    pub(super) running: Vec<bool>,
     /// Whether each server is cut off from all other servers and from the clients in this process.
     unreachable: Vec<bool>,
     /// Processes that copy the servers' logs to this machine.
@@ -90,7 +91,7 @@ pub(super) struct RemoteTestbedServers {
     pub(super) authority: PathBuf,
     pub(super) operator: CertificateAndKeyPaths,
     pub(super) command: Option<Vec<String>>,
-    directory: TempDir,
+    pub(super) directory: TempDir,
 }
 
 impl RemoteTestbedServers {
@@ -107,11 +108,7 @@ impl RemoteTestbedServers {
         if stage.driver.is_empty() || stage.servers.is_empty() {
             return Err(unusable("it has no driver, or no servers".to_owned()));
         }
-        let parent = std::env::temp_dir();
-        let directory = tempfile::Builder::new()
-            .prefix("quorid-")
-            .tempdir()
-            .or_cannot("make a directory in", parent)?;
+        let directory = temporary_directory()?;
         let place = |server: RemoteTestbedServerConfig| TestbedServerDescription {
             ldap: None,
             log: directory.path().join(format!("{}.log", server.name)),
@@ -121,9 +118,8 @@ impl RemoteTestbedServers {
                 peer_address: server.peer_address,
             },
             reach: server.reach,
+            data_dir: server.data_dir,
         };
-        let data_dirs = stage.servers.iter();
-        let data_dirs = data_dirs.map(|server| server.data_dir.clone()).collect();
         let places: Vec<_> = stage.servers.into_iter().map(place).collect();
         Ok(Self {
             driver: stage.driver,
@@ -132,7 +128,6 @@ impl RemoteTestbedServers {
             unreachable: vec![false; places.len()],
             logs: places.iter().map(|_| None).collect(),
             places,
-            data_dirs,
             authority: stage.ca,
             operator: CertificateAndKeyPaths {
                 certificate: stage.cert,
@@ -141,28 +136,6 @@ impl RemoteTestbedServers {
             command: stage.command,
             directory,
         })
-    }
-
-    /// Platform of the servers, such as `host` or `container`, for the texts of the tour.
-    pub(super) fn what(&self) -> &str {
-        &self.what
-    }
-
-    pub(super) fn directory(&self) -> &Path {
-        self.directory.path()
-    }
-
-    /// Data directory of a server, if the file that describes the hosts or containers states one.
-    pub(super) fn data_dir(&self, server: usize) -> Option<PathBuf> {
-        self.data_dirs[server].clone()
-    }
-
-    pub(super) fn keep_directory(&mut self) {
-        self.directory.disable_cleanup(true);
-    }
-
-    pub(super) fn is_running(&self, server: usize) -> bool {
-        self.running[server]
     }
 
     pub(super) async fn start(&mut self, server: usize) -> TestbedResult {
@@ -192,9 +165,7 @@ impl RemoteTestbedServers {
     /// Runs a command of the program that controls the servers on hosts or in containers. The
     /// command's only argument is the name of a server.
     pub(super) async fn drive(&self, verb: &str, server: usize) -> TestbedResult {
-        self.call(&[verb, &self.places[server].server.name])
-            .await
-            .map(drop)
+        self.call(&[verb, self.name(server)]).await.map(drop)
     }
 
     pub(super) fn is_reachable(&self, server: usize) -> bool {
@@ -207,14 +178,13 @@ impl RemoteTestbedServers {
         cut: TestbedNetworkPartitionKind,
     ) -> TestbedResult {
         self.unreachable[server] |= cut == TestbedNetworkPartitionKind::All;
-        self.call(&["cut", &self.places[server].server.name, cut.as_str()])
-            .await
-            .map(drop)
+        self.call(&["cut", self.name(server), cut.as_str()]).await?;
+        Ok(())
     }
 
     pub(super) async fn part(&self, one: usize, other: usize) -> TestbedResult {
-        let name = |server: usize| self.places[server].server.name.as_str();
-        self.call(&["part", name(one), name(other)]).await.map(drop)
+        let (one, other) = (self.name(one), self.name(other));
+        self.call(&["part", one, other]).await.map(drop)
     }
 
     pub(super) async fn heal(&mut self) -> TestbedResult {
@@ -226,12 +196,7 @@ impl RemoteTestbedServers {
     pub(super) async fn clear(&mut self) -> TestbedResult {
         self.heal().await?;
         for server in 0..self.places.len() {
-            if self
-                .call(&["state", &self.places[server].server.name])
-                .await?
-                .trim()
-                != "stopped"
-            {
+            if self.call(&["state", self.name(server)]).await?.trim() != "stopped" {
                 self.end("kill", server).await?;
             }
             self.drive("wipe", server).await?;
@@ -252,18 +217,14 @@ impl RemoteTestbedServers {
                 last: "it still runs".to_owned(),
             });
         };
-        let Output {
-            status,
-            stdout,
-            stderr,
-        } = ended.or_cannot("run", &self.driver[0])?;
-        if status.success() {
-            return Ok(String::from_utf8_lossy(&stdout).into_owned());
+        let output = ended.or_cannot("run", &self.driver[0])?;
+        if output.status.success() {
+            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
         }
         Err(TestbedError::Driver {
             line: line(),
-            status: status.to_string(),
-            said: String::from_utf8_lossy(&stderr).trim().to_owned(),
+            status: output.status.to_string(),
+            said: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
         })
     }
 
@@ -285,6 +246,10 @@ impl RemoteTestbedServers {
             .or_cannot("run", &self.driver[0])?;
         self.logs[server] = Some(follower);
         Ok(())
+    }
+
+    fn name(&self, server: usize) -> &str {
+        &self.places[server].server.name
     }
 
     fn command_line(&self, arguments: &[&str]) -> Command {

@@ -1,16 +1,12 @@
 //! Servers that run as processes on this machine, on the loopback address.
 
-use std::{
-    path::{Path, PathBuf},
-    process::ExitStatus,
-    time::Duration,
-};
+use std::{path::PathBuf, process::ExitStatus, time::Duration};
 
 use rustix::process::Signal;
 
 use super::{
     IntoTestbedIoError as _, TestbedError, TestbedResult,
-    layout::{self, PORTS, TestbedFolderLayout},
+    layout::{self, TestbedFolderLayout},
     log_events,
     ports::ReservedLoopbackPorts,
     process::TestbedServerProcess,
@@ -20,7 +16,7 @@ use super::{
 /// The server processes of a test cluster, and the cluster's directory.
 pub(super) struct LocalTestbedServers {
     /// Path of the `quorid` program that each server runs.
-    programs: Vec<PathBuf>,
+    pub(super) programs: Vec<PathBuf>,
     // The field `processes` is before `layout`, so that the servers end before their files are removed.
     processes: Vec<Option<TestbedServerProcess>>,
     /// Ports that are reserved for the servers until they start for the first time.
@@ -32,27 +28,22 @@ pub(super) struct LocalTestbedServers {
 impl LocalTestbedServers {
     pub(super) fn new(
         program: PathBuf,
-        layout: TestbedFolderLayout,
-        ports: Option<ReservedLoopbackPorts>,
+        mut layout: TestbedFolderLayout,
         log_filter: Option<String>,
-    ) -> Self {
-        Self {
+    ) -> TestbedResult<Self> {
+        Ok(Self {
             programs: vec![program; layout.places.len()],
             processes: layout.places.iter().map(|_| None).collect(),
-            ports,
+            ports: (!layout.existed)
+                .then(|| layout.give_addresses())
+                .transpose()?,
             log_filter,
             layout,
-        }
-    }
-
-    pub(super) fn set_program(&mut self, server: usize, program: PathBuf) {
-        self.programs[server] = program;
+        })
     }
 
     pub(super) fn process_id(&self, server: usize) -> Option<u32> {
-        self.processes[server]
-            .as_ref()
-            .map(TestbedServerProcess::id)
+        Some(self.processes[server].as_ref()?.child.id())
     }
 
     pub(super) fn is_running(&self, server: usize) -> bool {
@@ -65,22 +56,15 @@ impl LocalTestbedServers {
         self.ports.is_some()
     }
 
-    /// Releases the reserved ports, so that the servers can listen on them.
-    pub(super) fn release_ports(&mut self) {
-        self.ports = None;
-    }
-
     pub(super) fn give_other_ports(&mut self) -> TestbedResult {
         self.kill9_all()?;
-        let ports = ReservedLoopbackPorts::reserve(PORTS * self.processes.len())
-            .or_cannot("find free ports for", self.layout.path())?;
-        self.layout.give_addresses(&ports)?;
-        self.ports = Some(ports);
+        self.ports = Some(self.layout.give_addresses()?);
         Ok(())
     }
 
     pub(super) fn start(&mut self, server: usize) -> TestbedResult {
-        self.release_ports();
+        // Release the reserved ports, so that the servers can listen on them.
+        self.ports = None;
         let place = self.place(server);
         let config = self.layout.config(&place.server.name);
         let filter = self.log_filter.as_deref();
@@ -98,7 +82,7 @@ impl LocalTestbedServers {
     pub(super) fn kill9_all(&mut self) -> TestbedResult {
         for (process, program) in self.processes.iter_mut().zip(&self.programs) {
             if let Some(process) = process {
-                process.kill().or_cannot("kill", program)?;
+                process.child.kill().or_cannot("kill", program)?;
             }
         }
         self.processes.fill_with(|| None);
@@ -141,28 +125,23 @@ impl LocalTestbedServers {
     }
 
     pub(super) fn wipe(&self, server: usize) -> TestbedResult {
-        layout::wipe(&self.data_dir(server))
-    }
-
-    pub(super) fn data_dir(&self, server: usize) -> PathBuf {
-        self.layout.data_dir(&self.place(server).server.name)
+        layout::wipe(&self.layout.data_dir(&self.place(server).server.name))
     }
 
     pub(super) fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
         let mut all = Vec::new();
         for (server, process) in self.processes.iter_mut().enumerate() {
             let Some(running) = process else { continue };
-            let ended = running.ended().or_cannot("watch", &self.programs[server])?;
+            let ended = running
+                .child
+                .try_wait()
+                .or_cannot("watch", &self.programs[server])?;
             if let Some(status) = ended {
                 *process = None;
                 all.push((server, status));
             }
         }
         Ok(all)
-    }
-
-    pub(super) fn directory(&self) -> &Path {
-        self.layout.path()
     }
 
     fn process(&mut self, server: usize) -> TestbedResult<&mut TestbedServerProcess> {
