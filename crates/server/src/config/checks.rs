@@ -6,6 +6,7 @@ use super::{
     BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, LdapListenerSettings,
     MailConfigSection, PasswordConfigSection, RaftHeartbeatAndElectionTiming,
     ReverseProxyPortSettings, ScheduledBackupSettings, ServerConfigError, TlsConfigSection,
+    settings::variable_of,
 };
 use crate::{
     frontend::ldap::LdapTreeLayout,
@@ -29,10 +30,12 @@ const THREADS_PRESET_MAX: u64 = 8;
 const THREADS_MAX: u64 = 64;
 
 pub(super) fn missing(key: &'static str) -> ServerConfigError {
+    let flag = key.replace(['_', '.'], "-");
+    let variable = variable_of(&flag);
     ServerConfigError::Missing {
         key,
-        flag: key.replace(['_', '.'], "-"),
-        variable: format!("QUORID_{}", key.replace('.', "_").to_uppercase()),
+        flag,
+        variable,
     }
 }
 
