@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use self::checks::{
     advertised, backup, check_initial_servers, check_timing, console_address, http, ldap, mail,
-    missing, networks, of, password, server_threads, tls, traces, within,
+    missing, of, parse_all, password, server_threads, tls, traces, within,
 };
 pub use self::error::ServerConfigError;
 pub use self::file::parse;
@@ -42,7 +42,9 @@ pub const INITIAL_SERVERS_MAX: usize = 7;
 
 const CLIENT_LISTEN: &str = "0.0.0.0:7400";
 const PEER_LISTEN: &str = "0.0.0.0:7401";
-const MEBIBYTE: u64 = 1024 * 1024;
+const MEBIBYTE: u64 = 1 << 20;
+const GIBIBYTE: u64 = 1 << 30;
+const TEBIBYTE: u64 = 1 << 40;
 
 /// Preset for the Raft heartbeat interval and election time-outs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
@@ -294,32 +296,16 @@ impl ValidatedServerConfig {
             console_address: console_address(settings.console_address, &client_address)?,
             timing,
             checkpoint_interval_ms: bounded!(checkpoint_interval_ms, 1000, 10..=60_000),
-            checkpoint_bytes: bounded!(
-                checkpoint_bytes,
-                16 * MEBIBYTE,
-                MEBIBYTE / 16..=1024 * MEBIBYTE
-            ),
+            checkpoint_bytes: bounded!(checkpoint_bytes, 16 * MEBIBYTE, MEBIBYTE / 16..=GIBIBYTE),
             log_keep_entries: bounded!(log_keep_entries, 200_000, 0..=1_000_000_000),
             snapshot_after_entries: bounded!(snapshot_after_entries, 100_000, 1..=1_000_000_000),
-            disk_reserve_bytes: bounded!(
-                disk_reserve_bytes,
-                256 * MEBIBYTE,
-                0..=1024 * 1024 * MEBIBYTE
-            ),
+            disk_reserve_bytes: bounded!(disk_reserve_bytes, 256 * MEBIBYTE, 0..=TEBIBYTE),
             connections_max: bounded!(connections_max, 350, 16..=1_000_000),
-            proxy_protocol_from: networks("proxy_protocol_from", &settings.proxy_protocol_from)?,
+            proxy_protocol_from: parse_all("proxy_protocol_from", &settings.proxy_protocol_from)?,
             http: http(settings.http_listen, settings.http_proxies)?,
             server_threads: server_threads(settings.server_threads)?,
-            cache_bytes: bounded!(
-                cache_bytes,
-                16 * MEBIBYTE,
-                MEBIBYTE..=1024 * 1024 * MEBIBYTE
-            ),
-            log_cache_bytes: bounded!(
-                log_cache_bytes,
-                4 * MEBIBYTE,
-                MEBIBYTE..=1024 * 1024 * MEBIBYTE
-            ),
+            cache_bytes: bounded!(cache_bytes, 16 * MEBIBYTE, MEBIBYTE..=TEBIBYTE),
+            log_cache_bytes: bounded!(log_cache_bytes, 4 * MEBIBYTE, MEBIBYTE..=TEBIBYTE),
             password: password(&settings.password)?,
             backup: backup(settings.backup)?,
             ldap: ldap(settings.ldap)?,

@@ -1,6 +1,6 @@
 //! Validation of a server's settings, each for itself and in combination with others.
 
-use std::{collections::BTreeSet, fmt::Display};
+use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr};
 
 use super::{
     BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, LdapListenerSettings,
@@ -16,7 +16,6 @@ use crate::{
         ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX,
         PasswordHashAndLengthSettings,
     },
-    source::IpNetwork,
     tls::{PubliclyTrustedCertificatePaths, ServerTlsFilePaths},
     traces::TraceExportSettings,
 };
@@ -155,12 +154,7 @@ pub(super) fn check_timing(
         election_min_ms,
         election_max_ms,
     } = timing;
-    if !(10..=10_000).contains(&heartbeat_ms) {
-        return Err(invalid(
-            "heartbeat_ms",
-            format!("{heartbeat_ms} is out of bounds; between 10 and 10000"),
-        ));
-    }
+    within("heartbeat_ms", heartbeat_ms, 10..=10_000)?;
     if election_min_ms <= heartbeat_ms * 2 {
         return Err(invalid(
             "election_min_ms",
@@ -188,11 +182,11 @@ pub(super) fn check_timing(
     Ok(())
 }
 
-pub(super) fn within(
+pub(super) fn within<T: PartialOrd + Display>(
     key: &'static str,
-    value: u64,
-    bounds: std::ops::RangeInclusive<u64>,
-) -> Result<u64, ServerConfigError> {
+    value: T,
+    bounds: RangeInclusive<T>,
+) -> Result<T, ServerConfigError> {
     if bounds.contains(&value) {
         return Ok(value);
     }
@@ -216,13 +210,13 @@ pub(super) fn server_threads(given: Option<u64>) -> Result<usize, ServerConfigEr
     Ok(usize::try_from(threads).unwrap_or(1))
 }
 
-pub(super) fn networks(
+/// Parses each value of a setting that is a list. A missing setting is an empty list.
+pub(super) fn parse_all<T: FromStr<Err: Display>>(
     key: &'static str,
     given: &Option<Vec<String>>,
-) -> Result<Vec<IpNetwork>, ServerConfigError> {
+) -> Result<Vec<T>, ServerConfigError> {
     let given = given.iter().flatten();
-    let networks: Result<_, _> = given.map(|it| it.parse()).collect();
-    networks.map_err(of(key))
+    given.map(|it| it.parse().map_err(of(key))).collect()
 }
 
 pub(super) fn tls(flags: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
@@ -261,7 +255,7 @@ pub(super) fn http(
     }
     Ok(Some(ReverseProxyPortSettings {
         listen,
-        proxies: networks(PROXIES, &Some(proxies))?,
+        proxies: parse_all(PROXIES, &Some(proxies))?,
     }))
 }
 
@@ -289,34 +283,21 @@ pub(super) fn ldap(
 }
 
 pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, ServerConfigError> {
-    let MailConfigSection {
-        server,
-        from,
-        tls,
-        user,
-        password_file,
-        authorities,
-    } = flags;
-    let Some(server) = server else {
-        let others = [&password_file, &authorities]
-            .into_iter()
-            .any(Option::is_some);
-        return match others || from.is_some() || tls.is_some() || user.is_some() {
-            true => Err(missing("mail.server")),
-            false => Ok(None),
-        };
-    };
+    if flags == MailConfigSection::default() {
+        return Ok(None);
+    }
+    let server = flags.server.ok_or_else(|| missing("mail.server"))?;
     check_reachable(&server).map_err(of("mail.server"))?;
     let address = server.rsplit_once(':');
     let address = address.and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let (host, port) = address.ok_or_else(|| invalid("mail.server", "it has no port"))?;
-    if user.is_some() != password_file.is_some() {
-        return Err(missing(match user {
+    if flags.user.is_some() != flags.password_file.is_some() {
+        return Err(missing(match flags.user {
             Some(_) => "mail.password_file",
             None => "mail.user",
         }));
     }
-    let from = from.ok_or_else(|| missing("mail.from"))?;
+    let from = flags.from.ok_or_else(|| missing("mail.from"))?;
     Ok(Some(MailSettings {
         host: host.to_owned(),
         port,
@@ -324,10 +305,10 @@ pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, Ser
             let why = format!("`{from}` is no mail address: {why}; try: id@example.org");
             invalid("mail.from", why)
         })?,
-        tls: tls.unwrap_or_default(),
-        user,
-        password_file,
-        authorities,
+        tls: flags.tls.unwrap_or_default(),
+        user: flags.user,
+        password_file: flags.password_file,
+        authorities: flags.authorities,
     }))
 }
 
@@ -337,7 +318,7 @@ pub(super) fn password(
     let preset = PasswordHashAndLengthSettings::for_cores(cores());
     let nist = flags.nist.unwrap_or(preset.nist);
     let (length_default, length_lowest) = match nist {
-        true => (NIST_LENGTH_MIN, NIST_LENGTH_MIN as u64),
+        true => (NIST_LENGTH_MIN, NIST_LENGTH_MIN),
         false => (preset.length_min, 1),
     };
     let settings = PasswordHashAndLengthSettings {
@@ -348,29 +329,17 @@ pub(super) fn password(
         queue: flags.queue.unwrap_or(preset.queue),
         length_min: flags.length_min.unwrap_or(length_default),
         nist,
-        shared_networks: networks("password.shared_networks", &flags.shared_networks)?,
+        shared_networks: parse_all("password.shared_networks", &flags.shared_networks)?,
     };
-    let lanes = u64::from(settings.parallelism);
-    within("password.parallelism", lanes, 1..=PARALLELISM_MAX.into())?;
+    let (lanes, memory) = (settings.parallelism, settings.memory_kib);
+    within("password.parallelism", lanes, 1..=PARALLELISM_MAX)?;
     // Argon2 needs at least eight blocks of 1 KiB for each lane (degree of parallelism).
-    let memory_kib = u64::from(settings.memory_kib);
-    within(
-        "password.memory_kib",
-        memory_kib,
-        8 * lanes..=MEMORY_KIB_MAX.into(),
-    )?;
-    within(
-        "password.iterations",
-        settings.iterations.into(),
-        1..=ITERATIONS_MAX.into(),
-    )?;
-    within("password.threads", settings.threads as u64, 1..=256)?;
-    within("password.queue", settings.queue as u64, 0..=65_536)?;
-    within(
-        "password.length_min",
-        settings.length_min as u64,
-        length_lowest..=64,
-    )?;
+    within("password.memory_kib", memory, 8 * lanes..=MEMORY_KIB_MAX)?;
+    let (iterations, length_min) = (settings.iterations, settings.length_min);
+    within("password.iterations", iterations, 1..=ITERATIONS_MAX)?;
+    within("password.threads", settings.threads, 1..=256)?;
+    within("password.queue", settings.queue, 0..=65_536)?;
+    within("password.length_min", length_min, length_lowest..=64)?;
     Ok(settings)
 }
 
@@ -393,32 +362,16 @@ pub(super) fn traces(
 pub(super) fn backup(
     flags: BackupConfigSection,
 ) -> Result<Option<ScheduledBackupSettings>, ServerConfigError> {
-    let BackupConfigSection {
-        directory,
-        every_minutes,
-        keep,
-        recipients,
-    } = flags;
-    let Some(directory) = directory else {
-        let others = every_minutes.is_some() || keep.is_some() || recipients.is_some();
-        return match others {
-            true => Err(missing("backup.directory")),
-            false => Ok(None),
-        };
-    };
-    let recipients = recipients.unwrap_or_default();
-    let recipients = recipients.iter().map(|recipient| recipient.parse());
-    let keep = within("backup.keep", keep.unwrap_or(7), 1..=100_000)?;
+    if flags == BackupConfigSection::default() {
+        return Ok(None);
+    }
+    let directory = flags.directory.ok_or_else(|| missing("backup.directory"))?;
+    let keep = within("backup.keep", flags.keep.unwrap_or(7), 1..=100_000)?;
+    let minutes = flags.every_minutes.unwrap_or(24 * 60);
     Ok(Some(ScheduledBackupSettings {
         directory,
-        every_minutes: within(
-            "backup.every_minutes",
-            every_minutes.unwrap_or(24 * 60),
-            1..=366 * 24 * 60,
-        )?,
+        every_minutes: within("backup.every_minutes", minutes, 1..=366 * 24 * 60)?,
         keep: usize::try_from(keep).unwrap_or(usize::MAX),
-        recipients: recipients
-            .collect::<Result<_, _>>()
-            .map_err(of("backup.recipients"))?,
+        recipients: parse_all("backup.recipients", &flags.recipients)?,
     }))
 }

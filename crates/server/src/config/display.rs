@@ -3,7 +3,6 @@
 use std::{fmt, path::Path};
 
 use super::{LogMessageFormat, ValidatedServerConfig};
-use crate::source::IpNetwork;
 
 /// Prints the listed settings as TOML lines, with each field's name as the key.
 macro_rules! lines {
@@ -15,12 +14,7 @@ macro_rules! lines {
 /// Writes the effective settings of a server as a configuration file that can be loaded again.
 impl fmt::Display for ValidatedServerConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let quoted = |text: &str| toml::Value::from(text).to_string();
-        let networks = |networks: &[IpNetwork]| {
-            let networks: Vec<_> = networks.iter().map(|it| quoted(&it.to_string())).collect();
-            networks.join(", ")
-        };
-        let path = |path: &Path| quoted(&path.to_string_lossy());
+        let path = |path: &Path| quoted(path.display());
         writeln!(f, "name = {}", quoted(&self.own.name))?;
         writeln!(f, "data_dir = {}", path(&self.data_dir))?;
         writeln!(f, "client_listen = {}", quoted(&self.client_listen))?;
@@ -29,7 +23,7 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "peer_address = {}", quoted(&self.own.peer_address))?;
         writeln!(f, "initial_servers = [")?;
         for server in &self.initial_servers {
-            writeln!(f, "  {},", quoted(&server.to_string()))?;
+            writeln!(f, "  {},", quoted(server))?;
         }
         writeln!(f, "]")?;
         lines!(f, self => join, form_alone, certificate_warning_days);
@@ -42,25 +36,21 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => disk_reserve_bytes, connections_max);
         writeln!(
             f,
-            "proxy_protocol_from = [{}]",
-            networks(&self.proxy_protocol_from)
+            "proxy_protocol_from = {}",
+            list(&self.proxy_protocol_from)
         )?;
         if let Some(http) = &self.http {
             writeln!(f, "http_listen = {}", quoted(&http.listen))?;
-            writeln!(f, "http_proxies = [{}]", networks(&http.proxies))?;
+            writeln!(f, "http_proxies = {}", list(&http.proxies))?;
         }
         lines!(f, self => server_threads);
         lines!(f, self => cache_bytes, log_cache_bytes);
         if let Some(traces) = &self.traces {
-            writeln!(
-                f,
-                "trace_collector = {}",
-                quoted(&traces.collector.to_string())
-            )?;
+            writeln!(f, "trace_collector = {}", quoted(&traces.collector))?;
             writeln!(f, "trace_one_in = {}", traces.one_in)?;
         }
         if let Some(audit_log) = &self.audit_log {
-            writeln!(f, "audit_log = {}", quoted(&audit_log.to_string()))?;
+            writeln!(f, "audit_log = {}", quoted(audit_log))?;
         }
         let log_format = match self.log_format {
             LogMessageFormat::Human => "human",
@@ -69,10 +59,9 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "log_format = \"{log_format}\"")?;
         lines!(f, self => verbose);
         if let Some(ldap) = &self.ldap {
-            let listen: Vec<_> = ldap.listen.iter().map(|it| quoted(it)).collect();
             writeln!(f, "\n[ldap]")?;
-            writeln!(f, "listen = [{}]", listen.join(", "))?;
-            writeln!(f, "base = {}", quoted(&ldap.tree.to_string()))?;
+            writeln!(f, "listen = {}", list(&ldap.listen))?;
+            writeln!(f, "base = {}", quoted(&ldap.tree))?;
             lines!(f, ldap => without_tls, stale_reads);
         }
         writeln!(f, "\n[sso]")?;
@@ -81,7 +70,7 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "\n[mail]")?;
             let server = format!("{}:{}", mail.host, mail.port);
             writeln!(f, "server = {}", quoted(&server))?;
-            writeln!(f, "from = {}", quoted(&mail.from.to_string()))?;
+            writeln!(f, "from = {}", quoted(&mail.from))?;
             writeln!(f, "tls = \"{}\"", mail.tls.as_str())?;
             if let Some(user) = &mail.user {
                 writeln!(f, "user = {}", quoted(user))?;
@@ -108,8 +97,8 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self.password => length_min, nist);
         write!(
             f,
-            "shared_networks = [{}]",
-            networks(&self.password.shared_networks)
+            "shared_networks = {}",
+            list(&self.password.shared_networks)
         )?;
         let Some(backup) = &self.backup else {
             return Ok(());
@@ -117,8 +106,17 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "\n\n[backup]")?;
         writeln!(f, "directory = {}", path(&backup.directory))?;
         lines!(f, backup => every_minutes, keep);
-        let recipients = backup.recipients.iter();
-        let recipients: Vec<_> = recipients.map(|it| quoted(&it.to_string())).collect();
-        write!(f, "recipients = [{}]", recipients.join(", "))
+        write!(f, "recipients = {}", list(&backup.recipients))
     }
+}
+
+/// Formats a value as a TOML string.
+fn quoted(value: impl fmt::Display) -> String {
+    toml::Value::from(value.to_string()).to_string()
+}
+
+/// Formats values as a TOML array of strings, on one line.
+fn list(values: &[impl fmt::Display]) -> String {
+    let values: Vec<_> = values.iter().map(quoted).collect();
+    format!("[{}]", values.join(", "))
 }
