@@ -105,7 +105,7 @@ impl std::fmt::Display for TlsCertificateHolderRole {
 /// valid.
 #[must_use]
 pub fn holder_of(certificate: &CertificateDer<'_>) -> TlsCertificateHolderRole {
-    let Ok((_, parsed)) = X509Certificate::from_der(certificate) else {
+    let Some(parsed) = parse(certificate) else {
         return TlsCertificateHolderRole::Other;
     };
     let subject = parsed.subject();
@@ -135,9 +135,8 @@ pub fn issued(certificate: &CertificateDer<'_>) -> Option<CertificateHolderAndIs
         }
         TlsCertificateHolderRole::Other => return None,
     };
-    let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
-    let valid_from = u64::try_from(parsed.validity().not_before.timestamp()).unwrap_or(0);
-    let at = Time((valid_from + CLOCK_SKEW.as_secs()).saturating_mul(1_000));
+    let valid_from = time_of(parse(certificate)?.validity().not_before.timestamp());
+    let at = Time(valid_from.0.saturating_add(CLOCK_SKEW.as_secs() * 1_000));
     Some(CertificateHolderAndIssueTime { holder, at })
 }
 
@@ -161,11 +160,25 @@ pub fn peer_server_name(name: &str) -> String {
     format!("{name}{PEER_DOMAIN}")
 }
 
-fn unit_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
+fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+    Some(X509Certificate::from_der(certificate).ok()?.1)
+}
+
+/// Whether a certificate names this authority as its issuer. Does not verify the signature.
+fn has_issued(authority: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
+    authority.subject().as_raw() == certificate.issuer().as_raw()
+}
+
+/// Converts a time in a certificate, in seconds since 1970.
+fn time_of(seconds: i64) -> Time {
+    Time(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000))
+}
+
+pub(crate) fn unit_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
     subject.iter_organizational_unit().next()?.as_str().ok()
 }
 
-fn name_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
+pub(crate) fn name_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
     subject.iter_common_name().next()?.as_str().ok()
 }
 
@@ -350,13 +363,8 @@ impl ServerTls {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(public_authorities);
         roots.add_parsable_certificates(self.loaded().authorities.iter().cloned());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| TlsSetupError::Refused(error.to_string()))?;
-        Ok(Arc::new(
-            config.with_root_certificates(roots).with_no_client_auth(),
-        ))
+        let config = self.loaded().client_trusting(Arc::new(roots))?;
+        Ok(Arc::new(config.with_no_client_auth()))
     }
 
     fn loaded(&self) -> Arc<LoadedCertificates> {

@@ -4,12 +4,10 @@ use std::path::Path;
 
 use quorid_api::pem::{self, PemError};
 use sha2::{Digest as _, Sha256};
-use x509_parser::{
-    certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _, x509::X509Name,
-};
+use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
 
 use super::CertificateFileError;
-use crate::tls::{OPERATOR_UNIT, SERVER_UNIT};
+use crate::tls::{OPERATOR_UNIT, SERVER_UNIT, name_of, unit_of};
 
 /// Purpose of a certificate, by its organisational unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,40 +67,24 @@ pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertificateFileEr
 /// Parses a certificate in DER encoding. The error text describes why the certificate is invalid.
 pub fn facts(der: &[u8]) -> Result<CertificateDetails, String> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
-    let unit = certificate
-        .subject()
-        .iter_organizational_unit()
-        .next()
-        .and_then(|unit| unit.as_str().ok());
-    let purpose = match unit {
+    let purpose = match unit_of(certificate.subject()) {
         _ if certificate.is_ca() => CertificatePurpose::Authority,
         Some(SERVER_UNIT) => CertificatePurpose::Server,
         Some(OPERATOR_UNIT) => CertificatePurpose::Operator,
         Some(_) | None => CertificatePurpose::Other,
     };
     Ok(CertificateDetails {
-        name: common_name(certificate.subject()),
+        name: name_of(certificate.subject())
+            .unwrap_or_default()
+            .to_owned(),
         purpose,
         hosts: hosts(&certificate),
-        issuer: common_name(certificate.issuer()),
+        issuer: name_of(certificate.issuer()).unwrap_or_default().to_owned(),
         not_before: certificate.validity().not_before.timestamp(),
         not_after: certificate.validity().not_after.timestamp(),
         fingerprint: fingerprint(der),
-        public_key: certificate
-            .public_key()
-            .subject_public_key
-            .data
-            .clone()
-            .into_owned(),
+        public_key: certificate.public_key().subject_public_key.data.to_vec(),
     })
-}
-
-fn common_name(name: &X509Name<'_>) -> String {
-    name.iter_common_name()
-        .next()
-        .and_then(|name| name.as_str().ok())
-        .unwrap_or_default()
-        .to_owned()
 }
 
 fn hosts(certificate: &X509Certificate<'_>) -> Vec<String> {

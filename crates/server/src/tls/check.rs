@@ -56,25 +56,17 @@ impl LoadedCertificates {
 
     /// Verifies the server's certificate as a client would that connects to `host`.
     fn check_server(&self, own: &ServerNameAndAddresses, host: &str) -> Result<(), TlsSetupError> {
-        let verifier = WebPkiServerVerifier::builder_with_provider(
-            Arc::clone(&self.roots),
-            Arc::clone(&self.provider),
-        )
-        .build()
-        .map_err(refused)?;
+        let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
+        let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider);
+        let verifier = verifier.build().map_err(refused)?;
         let server_name = ServerName::try_from(host).map_err(|_| {
             let reason =
                 format!("cannot be verified: `{host}` is neither a host name nor an address");
             self.unfit(reason, self.remedy(own))
         })?;
+        let (leaf, intermediates) = (&self.chain[0], &self.chain[1..]);
         verifier
-            .verify_server_cert(
-                &self.chain[0],
-                &self.chain[1..],
-                &server_name,
-                &[],
-                UnixTime::now(),
-            )
+            .verify_server_cert(leaf, intermediates, &server_name, &[], UnixTime::now())
             .map(drop)
             .map_err(|error| self.explained(&error, own, TlsServerOrClientRole::Server(host)))
     }

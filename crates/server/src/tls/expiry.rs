@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use prost_types::Timestamp;
 use quorid_directory::Time;
-use rustls_pki_types::CertificateDer;
 use tokio::sync::watch;
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::X509Certificate;
 
-use super::loaded::LoadedCertificates;
+use super::{has_issued, loaded::LoadedCertificates, parse, time_of};
 use crate::{named_server::ServerNameAndAddresses, seams::Clock};
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -143,32 +142,14 @@ impl CertificateExpiryMonitor {
 impl LoadedCertificates {
     /// Returns the expiry times of the server's certificate chain and of its authority.
     fn ends(&self) -> (Time, Time) {
-        let shown: Vec<_> = self.chain.iter().filter_map(parsed).collect();
-        let certificate = shown.iter().map(|it| it.end).min().unwrap_or_default();
-        let issued =
-            |it: &ParsedCertificateFields| shown.iter().any(|shown| shown.issuer == it.subject);
-        let authorities = self.authorities.iter().filter_map(parsed).filter(issued);
+        let end = |it: &X509Certificate<'_>| time_of(it.validity().not_after.timestamp());
+        let shown: Vec<_> = self.chain.iter().filter_map(parse).collect();
+        let certificate = shown.iter().map(end).min().unwrap_or_default();
+        let authorities = self.authorities.iter().filter_map(parse);
+        let authorities = authorities.filter(|it| shown.iter().any(|shown| has_issued(it, shown)));
         // After a renewal of the certificate authority, the list may have two certificates of
         // authorities with the same name.
-        let authority = authorities.map(|it| it.end).max();
+        let authority = authorities.map(|it| end(&it)).max();
         (certificate, authority.unwrap_or(certificate))
     }
-}
-
-/// Fields of a certificate that are needed to find out when its chain expires. The names are in DER
-/// encoding.
-struct ParsedCertificateFields {
-    subject: Vec<u8>,
-    issuer: Vec<u8>,
-    end: Time,
-}
-
-fn parsed(certificate: &CertificateDer<'_>) -> Option<ParsedCertificateFields> {
-    let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
-    let end = u64::try_from(parsed.validity().not_after.timestamp()).unwrap_or(0);
-    Some(ParsedCertificateFields {
-        subject: parsed.subject().as_raw().to_vec(),
-        issuer: parsed.issuer().as_raw().to_vec(),
-        end: Time(end.saturating_mul(1_000)),
-    })
 }

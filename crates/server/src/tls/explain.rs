@@ -8,54 +8,25 @@ use std::{io, path::Path};
 pub fn handshake_failure(error: &io::Error) -> String {
     use rustls::{AlertDescription as Alert, CertificateError as E, Error};
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
-    if let Some(Error::InvalidCertificate(E::Other(reason))) = inner {
-        return reason.to_string();
-    }
-    let known = [
-        (
-            matches!(
-                inner,
-                Some(Error::InvalidCertificate(
-                    E::Expired | E::ExpiredContext { .. }
-                ))
-            ),
-            "its certificate has expired",
-        ),
-        (
-            matches!(inner, Some(Error::InvalidCertificate(E::Revoked))),
-            "its certificate was revoked",
-        ),
-        (
-            matches!(
-                inner,
-                Some(Error::InvalidCertificate(
-                    E::UnknownIssuer | E::BadSignature
-                ))
-            ),
-            "its certificate wasn't issued by the CA of this cluster",
-        ),
-        (
-            matches!(inner, Some(Error::NoCertificatesPresented)),
-            "it showed no certificate",
-        ),
-        (
-            matches!(inner, Some(Error::AlertReceived(Alert::CertificateRevoked))),
-            "it says that this server's certificate was revoked",
-        ),
-        (
-            matches!(
-                inner,
-                Some(Error::AlertReceived(
-                    Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown
-                ))
-            ),
-            "it doesn't trust this server's certificate; has it the CA of this cluster?",
-        ),
-    ];
-    match known.iter().find(|(applies, _)| *applies) {
-        Some((_, reason)) => (*reason).to_owned(),
-        None => format!("TLS handshake: {error}"),
-    }
+    let reason = match inner {
+        Some(Error::InvalidCertificate(E::Other(reason))) => return reason.to_string(),
+        Some(Error::InvalidCertificate(E::Expired | E::ExpiredContext { .. })) => {
+            "its certificate has expired"
+        }
+        Some(Error::InvalidCertificate(E::Revoked)) => "its certificate was revoked",
+        Some(Error::InvalidCertificate(E::UnknownIssuer | E::BadSignature)) => {
+            "its certificate wasn't issued by the CA of this cluster"
+        }
+        Some(Error::NoCertificatesPresented) => "it showed no certificate",
+        Some(Error::AlertReceived(Alert::CertificateRevoked)) => {
+            "it says that this server's certificate was revoked"
+        }
+        Some(Error::AlertReceived(
+            Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown,
+        )) => "it doesn't trust this server's certificate; has it the CA of this cluster?",
+        Some(_) | None => return format!("TLS handshake: {error}"),
+    };
+    reason.to_owned()
 }
 
 /// Returns true if a connection failed only because the server's certificate is not valid for the
@@ -97,6 +68,7 @@ pub(super) fn explain(
     ca: &Path,
     end: TlsServerOrClientRole<'_>,
 ) -> CertificateProblemAndRemedy {
+    use TlsServerOrClientRole::{Client, Server};
     use rustls::CertificateError as E;
     let another_one = |reason: String| CertificateProblemAndRemedy {
         reason,
@@ -105,39 +77,31 @@ pub(super) fn explain(
     let rustls::Error::InvalidCertificate(verdict) = error else {
         return another_one(format!("was refused: {error}"));
     };
-    if matches!(verdict, E::Expired | E::ExpiredContext { .. }) {
-        return another_one("has expired".to_owned());
-    }
-    if matches!(verdict, E::NotValidYet | E::NotValidYetContext { .. }) {
-        return CertificateProblemAndRemedy {
+    let ca = ca.display();
+    match (verdict, end) {
+        (E::Expired | E::ExpiredContext { .. }, _) => another_one("has expired".to_owned()),
+        (E::NotValidYet | E::NotValidYetContext { .. }, _) => CertificateProblemAndRemedy {
             reason: "isn't valid yet; is the clock of this machine right?".to_owned(),
             remedy: Some("timedatectl".to_owned()),
-        };
-    }
-    if matches!(verdict, E::UnknownIssuer | E::BadSignature) {
-        let ca = ca.display();
-        return CertificateProblemAndRemedy {
+        },
+        (E::UnknownIssuer | E::BadSignature, _) => CertificateProblemAndRemedy {
             reason: format!("wasn't issued by the CA {ca}"),
             remedy: Some(format!(
                 "add the certificate of a new CA to {ca} before it issues any"
             )),
-        };
+        },
+        (E::NotValidForName | E::NotValidForNameContext { .. }, Server(host)) => {
+            another_one(format!("doesn't have the host {host}"))
+        }
+        (E::InvalidPurpose | E::InvalidPurposeContext { .. }, _) => {
+            let (purpose, usage) = match end {
+                Server(_) => ("answer connections", "serverAuth"),
+                Client => ("connect to other servers", "clientAuth"),
+            };
+            another_one(format!(
+                "isn't made to {purpose}: it lacks the extended key usage {usage}"
+            ))
+        }
+        _ => another_one(format!("was refused: {error}")),
     }
-    if matches!(
-        verdict,
-        E::NotValidForName | E::NotValidForNameContext { .. }
-    ) && let TlsServerOrClientRole::Server(host) = end
-    {
-        return another_one(format!("doesn't have the host {host}"));
-    }
-    if matches!(verdict, E::InvalidPurpose | E::InvalidPurposeContext { .. }) {
-        let (purpose, usage) = match end {
-            TlsServerOrClientRole::Server(_) => ("answer connections", "serverAuth"),
-            TlsServerOrClientRole::Client => ("connect to other servers", "clientAuth"),
-        };
-        return another_one(format!(
-            "isn't made to {purpose}: it lacks the extended key usage {usage}"
-        ));
-    }
-    another_one(format!("was refused: {error}"))
 }

@@ -8,16 +8,16 @@ use std::{
 
 use quorid_api::pem;
 use rustls::{
-    ClientConfig, RootCertStore, ServerConfig,
+    ClientConfig, ConfigBuilder, RootCertStore, ServerConfig,
+    client::WantsClientCert,
     crypto::CryptoProvider,
-    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
+    server::{ClientCertVerifierBuilder, WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::{
     ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, ServerTlsFilePaths, TlsCertificateHolderRole,
-    TlsSetupError, holder_of, issued,
+    TlsSetupError, has_issued, holder_of, issued, parse,
     public::{PubliclyTrustedCertificate, SniCertificateResolver},
 };
 use crate::{
@@ -99,15 +99,9 @@ impl LoadedCertificates {
         &self,
         revoked: &CertificateRevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        let verifier = WebPkiClientVerifier::builder_with_provider(
-            Arc::clone(&self.roots),
-            Arc::clone(&self.provider),
-        )
-        .allow_unauthenticated()
-        .build()
-        .map_err(refused)?;
+        let optional = self.client_verifier_builder().allow_unauthenticated();
         let verifier = ClientCertificateVerifier {
-            of_authority: verifier,
+            of_authority: optional.build().map_err(refused)?,
             servers_only: false,
             revoked: revoked.clone(),
         };
@@ -141,19 +135,27 @@ impl LoadedCertificates {
 
     /// Creates a verifier that requires a client certificate of the cluster's authority.
     pub(super) fn client_verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, TlsSetupError> {
-        WebPkiClientVerifier::builder_with_provider(
-            Arc::clone(&self.roots),
-            Arc::clone(&self.provider),
-        )
-        .build()
-        .map_err(refused)
+        self.client_verifier_builder().build().map_err(refused)
+    }
+
+    fn client_verifier_builder(&self) -> ClientCertVerifierBuilder {
+        let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
+        WebPkiClientVerifier::builder_with_provider(roots, provider)
+    }
+
+    /// Begins the TLS configuration of a client that trusts these authorities.
+    pub(super) fn client_trusting(
+        &self,
+        roots: Arc<RootCertStore>,
+    ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsSetupError> {
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&self.provider));
+        let builder = builder.with_safe_default_protocol_versions();
+        Ok(builder.map_err(refused)?.with_root_certificates(roots))
     }
 
     pub(super) fn config_to_peers(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
-        let mut config = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
-            .with_safe_default_protocol_versions()
-            .map_err(refused)?
-            .with_root_certificates(Arc::clone(&self.roots))
+        let mut config = self
+            .client_trusting(Arc::clone(&self.roots))?
             .with_client_auth_cert(self.chain.clone(), self.key.clone_key())
             .map_err(|error| self.key_refused(&error))?;
         config.alpn_protocols = vec![ALPN_H2.to_vec()];
@@ -161,10 +163,8 @@ impl LoadedCertificates {
     }
 
     pub(super) fn config_to_itself(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
-        let mut config = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
-            .with_safe_default_protocol_versions()
-            .map_err(refused)?
-            .with_root_certificates(Arc::clone(&self.roots))
+        let mut config = self
+            .client_trusting(Arc::clone(&self.roots))?
             .with_no_client_auth();
         config.alpn_protocols = vec![ALPN_HTTP1.to_vec()];
         Ok(Arc::new(config))
@@ -212,14 +212,8 @@ pub(super) fn mode_of(file: &Path) -> u32 {
 }
 
 fn is_issuer(authority: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
-    let parsed = (
-        X509Certificate::from_der(authority),
-        X509Certificate::from_der(of),
-    );
-    let (Ok((_, authority)), Ok((_, issued))) = parsed else {
-        return false;
-    };
-    authority.subject().as_raw() == issued.issuer().as_raw()
+    let both = parse(authority).zip(parse(of));
+    both.is_some_and(|(authority, issued)| has_issued(&authority, &issued))
 }
 
 /// Returns the directory of the authority's certificate if the authority's private key is there

@@ -17,7 +17,7 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 
-use super::{ALPN_HTTP1, TlsSetupError, loaded::mode_of};
+use super::{ALPN_HTTP1, TlsSetupError, loaded::mode_of, time_of};
 use crate::certs::facts;
 
 /// Paths of a publicly trusted certificate and its private key, in PEM format.
@@ -74,9 +74,7 @@ impl PubliclyTrustedCertificate {
             let reason = format!("cannot be read: {error}");
             unfit(&files.cert, reason, "the file fullchain.pem of certbot")
         })?;
-        let (leaf, time) = (&facts[0], |seconds: i64| {
-            Time(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000))
-        });
+        let leaf = &facts[0];
         if leaf.hosts.is_empty() {
             let remedy = "a certificate with the name that browsers use";
             return Err(unfit(&files.cert, "names no host".to_owned(), remedy));
@@ -84,8 +82,8 @@ impl PubliclyTrustedCertificate {
         Ok(Self {
             certified: Arc::new(certified),
             hosts: leaf.hosts.clone(),
-            begins: time(leaf.not_before),
-            expires: time(facts.iter().map(|it| it.not_after).min().unwrap_or(0)),
+            begins: time_of(leaf.not_before),
+            expires: time_of(facts.iter().map(|it| it.not_after).min().unwrap_or(0)),
             key_file: (files.key.clone(), mode_of(&files.key)),
             chain,
             key,
