@@ -1,7 +1,7 @@
 //! Classification of failed tries of a call: whether and where the client retries, and whether the
 //! outcome is unknown.
 
-use std::{collections::BTreeMap, error::Error as _};
+use std::{collections::BTreeMap, error::Error as _, iter};
 
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
@@ -176,13 +176,9 @@ fn rejected(status: &Status) -> Rejected {
 }
 
 fn chain(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut text = error.to_string();
-    let mut next = error.source();
-    while let Some(error) = next {
-        text = format!("{text}: {error}");
-        next = error.source();
-    }
-    text
+    let errors = iter::successors(Some(error), |error| (*error).source());
+    let texts: Vec<_> = errors.map(ToString::to_string).collect();
+    texts.join(": ")
 }
 
 #[cfg(test)]

@@ -68,32 +68,20 @@ pub fn parts(
 }
 
 fn rows_of(chunk: SnapshotChunk) -> BackupRows {
-    let SnapshotChunk {
-        table,
-        keys,
-        values,
-        crc32,
-    } = chunk;
     BackupRows {
-        table,
-        keys,
-        values,
-        crc32,
+        table: chunk.table,
+        keys: chunk.keys,
+        values: chunk.values,
+        crc32: chunk.crc32,
     }
 }
 
 fn chunk_of(rows: BackupRows) -> SnapshotChunk {
-    let BackupRows {
-        table,
-        keys,
-        values,
-        crc32,
-    } = rows;
     SnapshotChunk {
-        table,
-        keys,
-        values,
-        crc32,
+        table: rows.table,
+        keys: rows.keys,
+        values: rows.values,
+        crc32: rows.crc32,
     }
 }
 

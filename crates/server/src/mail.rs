@@ -114,14 +114,9 @@ impl MailError {
 }
 
 /// Formats an error of the mail library with all its causes, which the library's own text omits.
-fn whole(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
+fn whole(error: &(dyn std::error::Error + 'static)) -> String {
+    let texts: Vec<_> = anyhow::Chain::new(error).map(ToString::to_string).collect();
+    texts.join(": ")
 }
 
 /// Client that sends mails through the configured mail server.

@@ -84,10 +84,7 @@ impl ClusterRecoveryError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Directory(error) => Some(error.hint()),
-            Self::Nobody(_) => {
-                Some("the data directory of another survivor, or a backup: quorid restore")
-            }
-            Self::NoAddress(_) => {
+            Self::Nobody(_) | Self::NoAddress(_) => {
                 Some("the data directory of another survivor, or a backup: quorid restore")
             }
             Self::Level { .. } => Some("the version of quorid that the servers ran"),

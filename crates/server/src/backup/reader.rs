@@ -71,8 +71,9 @@ impl BackupFileError {
                 Some("--identity FILE, with the file that age-keygen made for a recipient")
             }
             Self::Truncated | Self::Damaged(_) => Some("another copy of it, or an earlier backup"),
-            Self::Format { .. } => Some("the version of quorid that made it, or a newer one"),
-            Self::Level { .. } => Some("the version of quorid that made it, or a newer one"),
+            Self::Format { .. } | Self::Level { .. } => {
+                Some("the version of quorid that made it, or a newer one")
+            }
             Self::Foreign | Self::Io(_) => None,
         }
     }
