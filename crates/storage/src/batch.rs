@@ -153,7 +153,7 @@ pub(crate) fn counts_in_row_sum(table: &StateTable) -> bool {
 }
 
 /// Inserts a row. Returns the hash of the row that it replaced, if that row counted in the checksum over all rows.
-fn insert<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static>(
+fn insert<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
@@ -168,7 +168,7 @@ fn insert<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static>(
 }
 
 /// Removes a row from a table. Returns the row's hash, if the row counted in the checksum over all rows.
-fn remove<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static>(
+fn remove<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
@@ -180,7 +180,7 @@ fn remove<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static>(
     Ok(in_sum(table, key, removed))
 }
 
-fn in_sum<V: RedbKeyOrValue + 'static>(
+fn in_sum<V: RedbKeyOrValue>(
     table: &StateTable,
     key: &[u8],
     row: Option<AccessGuard<'_, V>>,

@@ -49,13 +49,10 @@ impl StateDatabase {
         options: &StateStoreOptions,
         damage: StateFileCorruptionReporter,
     ) -> Result<Self, Fault> {
-        let disk_error = LastDiskError::default();
         let file = ChecksummedFile::open(file, damage.clone()).or_fault("opening the state")?;
         let is_doubtful = file.may_be_outdated();
-        let backend = RedbChecksummedFileBackend {
-            file,
-            disk_error: disk_error.clone(),
-        };
+        let backend = RedbFileBackend::new(file);
+        let disk_error = backend.disk_error.clone();
         let database = Builder::new()
             .set_cache_size(options.cache_bytes)
             .set_check_integrity_on_open(is_doubtful)
@@ -118,14 +115,21 @@ fn create_tables(database: &Database, tables: StateTableDefinitions) -> Result<(
     transaction.commit().or_fault("making the tables")
 }
 
-/// Adapter from a file with checksums to the storage interface of `redb`, which takes ownership of its backend.
+/// Adapter from a state file to the storage interface of `redb`, which takes ownership of its backend.
 #[derive(Debug)]
-struct RedbChecksummedFileBackend {
-    file: ChecksummedFile,
+pub(super) struct RedbFileBackend<F> {
+    file: F,
     disk_error: LastDiskError,
 }
 
-impl StorageBackend for RedbChecksummedFileBackend {
+impl<F> RedbFileBackend<F> {
+    pub(super) fn new(file: F) -> Self {
+        let disk_error = LastDiskError::default();
+        Self { file, disk_error }
+    }
+}
+
+impl<F: RandomAccessStateFile> StorageBackend for RedbFileBackend<F> {
     fn len(&self) -> io::Result<u64> {
         self.disk_error.noted(self.file.size())
     }

@@ -134,6 +134,22 @@ pub enum DataDirectoryError {
 }
 
 impl DataDirectoryError {
+    /// Creates the error for a failed `action` in the data directory at `path`.
+    pub(super) fn io(
+        path: &Path,
+        action: &'static str,
+        error: io::Error,
+        remedy: &'static str,
+    ) -> Self {
+        let path = path.display().to_string();
+        Self::Io {
+            path,
+            action,
+            error,
+            remedy,
+        }
+    }
+
     /// Advice for the operator on how to fix the problem with the data directory.
     #[must_use]
     pub fn hint(&self) -> &'static str {
@@ -266,14 +282,14 @@ impl DataDirectory {
             .recursive(true)
             .mode(0o700)
             .create(path.join(LOG))
-            .map_err(failed(path, "make the folder of the log", ACCESS_ADVICE))?;
+            .map_err(inaccessible(path, "make the folder of the log"))?;
         let directory = Self {
             path: path.to_owned(),
             lock,
         };
-        directory
-            .check_room()
-            .map_err(failed(path, "write to it", FULL_DISK_ADVICE))?;
+        directory.check_room().map_err(|error| {
+            DataDirectoryError::io(path, "write to it", error, FULL_DISK_ADVICE)
+        })?;
         check_identity(path)?;
         Ok(directory)
     }
@@ -311,17 +327,9 @@ pub(super) fn sync(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-fn failed<'a>(
-    path: &'a Path,
-    action: &'static str,
-    remedy: &'static str,
-) -> impl FnOnce(io::Error) -> DataDirectoryError + 'a {
-    move |error| DataDirectoryError::Io {
-        path: path.display().to_string(),
-        action,
-        error,
-        remedy,
-    }
+/// Converts the error of an action that needs access to the data directory itself.
+fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> DataDirectoryError {
+    move |error| DataDirectoryError::io(path, action, error, ACCESS_ADVICE)
 }
 
 /// Creates a data directory if it does not exist, and locks it. If an earlier process was interrupted while it replaced
@@ -331,20 +339,13 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirectoryError> {
         .recursive(true)
         .mode(0o700)
         .create(path)
-        .map_err(failed(path, "make it", ACCESS_ADVICE))?;
-    fs::set_permissions(path, Permissions::from_mode(0o700)).map_err(failed(
-        path,
-        "set its mode to 0700",
-        ACCESS_ADVICE,
-    ))?;
+        .map_err(inaccessible(path, "make it"))?;
+    fs::set_permissions(path, Permissions::from_mode(0o700))
+        .map_err(inaccessible(path, "set its mode to 0700"))?;
     let lock = private().create(true).truncate(false).open(path.join(LOCK));
-    let lock = lock.map_err(failed(path, "open its lock file", ACCESS_ADVICE))?;
+    let lock = lock.map_err(inaccessible(path, "open its lock file"))?;
     lock_directory(path, &lock)?;
-    replacement::complete(path).map_err(failed(
-        path,
-        "put its new content in place",
-        ACCESS_ADVICE,
-    ))?;
+    replacement::complete(path).map_err(inaccessible(path, "put its new content in place"))?;
     Ok(lock)
 }
 
@@ -362,29 +363,21 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
         true => DataDirectoryError::Foreign {
             path: path.display().to_string(),
         },
-        false => failed(path, "open its lock file", ACCESS_ADVICE)(error),
+        false => inaccessible(path, "open its lock file")(error),
     })?;
     lock_directory(path, &lock)?;
-    replacement::complete(path).map_err(failed(
-        path,
-        "put its new content in place",
-        ACCESS_ADVICE,
-    ))?;
+    replacement::complete(path).map_err(inaccessible(path, "put its new content in place"))?;
     check_identity(path)?;
     Ok(lock)
 }
 
 pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirectoryError> {
-    let path = path.display().to_string();
     match lock.try_lock() {
         Ok(()) => Ok(()),
-        Err(TryLockError::WouldBlock) => Err(DataDirectoryError::Locked { path }),
-        Err(TryLockError::Error(error)) => Err(DataDirectoryError::Io {
-            path,
-            action: "lock it",
-            error,
-            remedy: ACCESS_ADVICE,
+        Err(TryLockError::WouldBlock) => Err(DataDirectoryError::Locked {
+            path: path.display().to_string(),
         }),
+        Err(TryLockError::Error(error)) => Err(inaccessible(path, "lock it")(error)),
     }
 }
 

@@ -10,10 +10,11 @@ use std::{
 };
 
 use raft_log::{RaftLogAction, WALRecord};
-use redb::{Builder, Database, StorageBackend};
+use redb::{Builder, Database};
 
 use super::{
     Fault, IntoStorageFault as _,
+    database::RedbFileBackend,
     disk::{self, DataDirectoryError, LOCK, LOG},
     inspect::CopyOnWriteStateFile,
     log::{RaftLogEntryPayload, RaftLogPosition},
@@ -89,21 +90,6 @@ impl FormatV1DataDirectory {
     }
 }
 
-fn error(
-    path: &Path,
-    action: &'static str,
-    error: io::Error,
-    remedy: &'static str,
-) -> DataDirectoryError {
-    let path = path.display().to_string();
-    DataDirectoryError::Io {
-        path,
-        action,
-        error,
-        remedy,
-    }
-}
-
 /// Error for a part of the data directory that cannot be read.
 fn unreadable<E: Into<io::Error>>(
     path: &Path,
@@ -116,7 +102,7 @@ fn unreadable<E: Into<io::Error>>(
         } else {
             OTHER_COPY
         };
-        error(path, action, why, remedy)
+        DataDirectoryError::io(path, action, why, remedy)
     }
 }
 
@@ -132,7 +118,12 @@ fn check_version(path: &Path) -> Result<(), DataDirectoryError> {
             let why =
                 format!("it has format version {found}, and only version {VERSION} is restored");
             let remedy = "start a server with it, and restore a backup of that: quorid backup FILE";
-            Err(error(path, "restore it", io::Error::other(why), remedy))
+            Err(DataDirectoryError::io(
+                path,
+                "restore it",
+                io::Error::other(why),
+                remedy,
+            ))
         }
     }
 }
@@ -161,7 +152,7 @@ fn open_state(path: &Path) -> io::Result<Database> {
     let opened = Builder::new()
         .set_cache_size(CACHE_BYTES)
         .set_check_integrity_on_open(true)
-        .create_with_backend(RedbPlainFileBackend(file));
+        .create_with_backend(RedbFileBackend::new(file));
     Ok(opened.or_fault(STATE)?)
 }
 
@@ -173,7 +164,12 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         .map_err(unreadable(path, "read its state"))?;
     let Some(applied) = applied else {
         let why = "its server was never taken into a cluster";
-        return Err(error(path, "restore it", io::Error::other(why), OTHER_COPY));
+        return Err(DataDirectoryError::io(
+            path,
+            "restore it",
+            io::Error::other(why),
+            OTHER_COPY,
+        ));
     };
     let mut lacking = BTreeSet::new();
     let log = torn_tail::read_each(&path.join(LOG), |record| match record {
@@ -195,7 +191,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
     let log = log.map_err(unreadable(path, "read its log"))?;
     let refused = |why: String, remedy| {
         let why = io::Error::new(io::ErrorKind::InvalidData, why);
-        Err(error(path, "restore it", why, remedy))
+        Err(DataDirectoryError::io(path, "restore it", why, remedy))
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
         let why =
@@ -211,31 +207,4 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         return refused(why, START_ONCE);
     }
     Ok(applied)
-}
-
-/// Adapter from a state file without checksums to the storage interface of `redb`, which takes ownership of its
-/// backend.
-#[derive(Debug)]
-struct RedbPlainFileBackend(CopyOnWriteStateFile);
-
-impl StorageBackend for RedbPlainFileBackend {
-    fn len(&self) -> io::Result<u64> {
-        self.0.size()
-    }
-
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
-    }
-
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_size(len)
-    }
-
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
-    }
-
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
-    }
 }

@@ -50,24 +50,22 @@ impl DataDirectoryReplacement {
             path: path.to_owned(),
             _lock: lock,
         };
-        let failed = |error| DataDirectoryError::Io {
-            path: path.display().to_string(),
-            action: "make a folder for its new content",
-            error,
-            remedy: "check that the directory belongs to this user and that its disk has room",
-        };
         if fs::symlink_metadata(path.join(REPLACED)).is_ok() {
-            return Err(DataDirectoryError::Io {
-                path: path.display().to_string(),
-                action: "replace its content",
-                error: io::Error::new(
-                    io::ErrorKind::AlreadyExists,
-                    format!("`{REPLACED}` in it still has the content from an earlier replacement"),
-                ),
-                remedy: "move that folder elsewhere, or remove it if nobody needs it",
-            });
+            let why =
+                format!("`{REPLACED}` in it still has the content from an earlier replacement");
+            let error = io::Error::new(io::ErrorKind::AlreadyExists, why);
+            let remedy = "move that folder elsewhere, or remove it if nobody needs it";
+            return Err(DataDirectoryError::io(
+                path,
+                "replace its content",
+                error,
+                remedy,
+            ));
         }
-        make_folder(&begun.partial()).map_err(failed)?;
+        make_folder(&begun.partial()).map_err(|error| {
+            let remedy = "check that the directory belongs to this user and that its disk has room";
+            DataDirectoryError::io(path, "make a folder for its new content", error, remedy)
+        })?;
         Ok(begun)
     }
 

@@ -111,29 +111,21 @@ pub(crate) use for_any;
 macro_rules! open_with {
     ($transaction:expr, $table:expr) => {{
         let table: &StateTable = $table;
-        let name = table.name;
-        Ok(match table.shape {
-            TableKeyValueTypes::IdToBytes => OpenRedbTable::IdToBytes(
-                $transaction
-                    .open_table(TableDefinition::new(name))
-                    .or_fault(table.operation("opening"))?,
-            ),
-            TableKeyValueTypes::BytesToId => OpenRedbTable::BytesToId(
-                $transaction
-                    .open_table(TableDefinition::new(name))
-                    .or_fault(table.operation("opening"))?,
-            ),
-            TableKeyValueTypes::TextToBytes => OpenRedbTable::TextToBytes(
-                $transaction
-                    .open_table(TableDefinition::new(name))
-                    .or_fault(table.operation("opening"))?,
-            ),
-            TableKeyValueTypes::BytesToBytes => OpenRedbTable::BytesToBytes(
-                $transaction
-                    .open_table(TableDefinition::new(name))
-                    .or_fault(table.operation("opening"))?,
-            ),
-        })
+        let opened = match table.shape {
+            TableKeyValueTypes::IdToBytes => $transaction
+                .open_table(TableDefinition::new(table.name))
+                .map(OpenRedbTable::IdToBytes),
+            TableKeyValueTypes::BytesToId => $transaction
+                .open_table(TableDefinition::new(table.name))
+                .map(OpenRedbTable::BytesToId),
+            TableKeyValueTypes::TextToBytes => $transaction
+                .open_table(TableDefinition::new(table.name))
+                .map(OpenRedbTable::TextToBytes),
+            TableKeyValueTypes::BytesToBytes => $transaction
+                .open_table(TableDefinition::new(table.name))
+                .map(OpenRedbTable::BytesToBytes),
+        };
+        opened.or_fault(table.operation("opening"))
     }};
 }
 
@@ -152,68 +144,46 @@ pub(crate) fn open_to_write<'t>(
 }
 
 /// The key or the value of a table row in the representation of `redb`.
-pub(crate) trait RedbKeyOrValue: Value {
+pub(crate) trait RedbKeyOrValue: Value + 'static {
     /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb` panics when it reads back
     /// invalid keys or values, so they must be refused here.
-    fn of<'b>(bytes: &'b [u8]) -> Result<Self::SelfType<'b>, String>
-    where
-        Self: 'b;
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String>;
 
-    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8]
-    where
-        Self: 'b;
+    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8];
 }
 
 impl RedbKeyOrValue for RedbIdBytes {
-    fn of<'b>(bytes: &'b [u8]) -> Result<Self::SelfType<'b>, String>
-    where
-        Self: 'b,
-    {
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         let wrong = |_| format!("{} bytes, not 16", bytes.len());
         bytes.try_into().map_err(wrong)
     }
 
-    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8]
-    where
-        Self: 'b,
-    {
+    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {
         cell
     }
 }
 
 impl RedbKeyOrValue for RedbByteSlice {
-    fn of<'b>(bytes: &'b [u8]) -> Result<Self::SelfType<'b>, String>
-    where
-        Self: 'b,
-    {
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         Ok(bytes)
     }
 
-    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8]
-    where
-        Self: 'b,
-    {
+    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {
         cell
     }
 }
 
 impl RedbKeyOrValue for RedbTextKey {
-    fn of<'b>(bytes: &'b [u8]) -> Result<Self::SelfType<'b>, String>
-    where
-        Self: 'b,
-    {
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         str::from_utf8(bytes).map_err(|error| error.to_string())
     }
 
-    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8]
-    where
-        Self: 'b,
-    {
+    fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {
         cell.as_bytes()
     }
 }
 
-pub(crate) fn get<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static, T>(
+pub(crate) fn get<K: Key + RedbKeyOrValue, V: RedbKeyOrValue, T>(
     opened: &impl ReadableTable<K, V>,
     table: &StateTable,
     key: &[u8],
@@ -227,7 +197,7 @@ pub(crate) fn get<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static
 }
 
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.
-pub(crate) fn scan<K: Key + RedbKeyOrValue + 'static, V: RedbKeyOrValue + 'static>(
+pub(crate) fn scan<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
     opened: &impl ReadableTable<K, V>,
     table: &StateTable,
     after: Option<&[u8]>,
