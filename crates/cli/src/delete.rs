@@ -6,8 +6,8 @@ use quorid_api::{AccountName, DeleteAccount};
 use super::{
     context::CliClientAndOutput,
     errors::CommandResult,
-    modify::{needs_password, read_current_password},
-    password::{PasswordInputCliOptions, PasswordInputSource},
+    modify::{read_current_password, with_current_password},
+    password::PasswordInputCliOptions,
     terminal::escape,
 };
 
@@ -44,36 +44,24 @@ impl DeleteAccountArgs {
 }
 
 pub(crate) async fn run(args: DeleteAccountArgs, context: &CliClientAndOutput) -> CommandResult {
-    let mut removal = DeleteAccount::of(AccountName::meant_by(&args.login_name));
-    removal.etag = args.etag;
-    removal.current_password = args
-        .password
-        .source()
-        .map(|source| read_current_password(source, &args.login_name, context))
-        .transpose()?;
-    let client = context.client(args.dry_run);
-    match client.delete_account(removal.clone()).await {
-        Err(error) if needs_password(&error, &removal.current_password) => {
-            removal.current_password = Some(read_current_password(
-                PasswordInputSource::Ask,
-                &args.login_name,
-                context,
-            )?);
-            client.delete_account(removal).await?;
-        }
-        result => result?,
-    }
+    let (name, client) = (&args.login_name, context.client(args.dry_run));
+    let source = args.password.source();
+    let password = source.map(|source| read_current_password(source, name, context));
+    let send = async |password| {
+        let mut removal = DeleteAccount::of(AccountName::meant_by(name));
+        removal.etag = args.etag.clone();
+        removal.current_password = password;
+        client.delete_account(removal).await
+    };
+    with_current_password(password.transpose()?, name, context, send).await?;
     deleted(&args.login_name, args.dry_run, context)
 }
 
 /// Prints that an account or a group was deleted, or would be deleted.
 pub(crate) fn deleted(name: &str, dry_run: bool, context: &CliClientAndOutput) -> CommandResult {
-    match dry_run {
-        true => context.report(
-            "would_delete",
-            name,
-            format!("would delete {}", escape(name)),
-        ),
-        false => context.report("deleted", name, format!("deleted {}", escape(name))),
-    }
+    let (key, done) = match dry_run {
+        true => ("would_delete", "would delete"),
+        false => ("deleted", "deleted"),
+    };
+    context.report(key, name, format!("{done} {}", escape(name)))
 }

@@ -78,31 +78,36 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -
     change.edits = edits;
     change.password = password;
     change.etag = args.etag;
-    change.current_password = current_password;
     let scope = LoginRequirementScope::App(change.account.clone());
     let warnings = LoginRequirementWarnings::of_edits(context, &change.edits, scope).await;
     let client = context.client(args.dry_run);
-    let result = client.update_account(change.clone()).await;
-    let account = match result {
-        Err(error) if needs_password(&error, &change.current_password) => {
-            change.current_password = Some(read_current_password(
-                PasswordInputSource::Ask,
-                &args.old_login_name,
-                context,
-            )?);
-            client.update_account(change).await?
-        }
-        result => result?,
+    let send = async |password| {
+        let mut change = change.clone();
+        change.current_password = password;
+        client.update_account(change).await
     };
+    let account =
+        with_current_password(current_password, &args.old_login_name, context, send).await?;
     warnings.print(context.out);
     AccountCliOutput::from(account).show(context)
 }
 
-/// Whether the server requires the account's password, none was given, and there is a terminal to ask for it.
-pub(crate) fn needs_password(error: &Error, given: &Option<Password>) -> bool {
-    matches!(error, Error::Rejected(rejected) if rejected.reason == Reason::PasswordNeeded)
-        && given.is_none()
-        && password::can_ask()
+/// Sends a change of an account with its current password, if one is given. If the server requires the password and
+/// there is a terminal, asks for it and sends the change again.
+pub(crate) async fn with_current_password<T>(
+    given: Option<Password>,
+    login_name: &str,
+    context: &CliClientAndOutput,
+    send: impl AsyncFn(Option<Password>) -> Result<T, Error>,
+) -> CommandResult<T> {
+    let may_ask = given.is_none() && password::can_ask();
+    match send(given).await {
+        Err(Error::Rejected(why)) if may_ask && why.reason == Reason::PasswordNeeded => {
+            let password = read_current_password(PasswordInputSource::Ask, login_name, context)?;
+            Ok(send(Some(password)).await?)
+        }
+        result => Ok(result?),
+    }
 }
 
 /// Reads the account's current password from the given source.
