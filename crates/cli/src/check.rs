@@ -114,16 +114,11 @@ fn to_json(report: &DataDirectoryCheckReport) -> Value {
             "digest": state.digest,
         })
     });
-    let problems: Vec<_> = report
-        .problems
-        .iter()
-        .map(|problem| json!({"what": problem.what, "remedy": problem.remedy}))
-        .collect();
     json!({
         "whole": report.problems.is_empty(),
         "identity": identity,
         "log": log,
         "state": state,
-        "problems": problems,
+        "problems": report.problems,
     })
 }

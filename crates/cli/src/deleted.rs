@@ -5,7 +5,8 @@ use std::{io::IsTerminal as _, path::Path};
 use clap::Args;
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, Client, DeletedObject, Error, GroupName, HistoryOf, Read, Reason, ReservedName,
+    Account, AccountName, Client, DeletedObject, Error, GroupName, HistoryOf, Read, Reason,
+    ReservedName,
     proto::{deleted_object, restore_response},
 };
 use serde::Serialize;
@@ -183,23 +184,25 @@ enum AccountOrGroupOutput {
 
 impl From<DeletedObject> for DeletedObjectJson {
     fn from(deleted: DeletedObject) -> Self {
+        let of_account = |account: Account| {
+            let name = account.login_name.clone();
+            (
+                "account",
+                name,
+                AccountOrGroupOutput::Account(Box::new(account.into())),
+            )
+        };
         let (object_kind, name, object) = match deleted.object {
-            Some(deleted_object::Object::Group(group)) => (
-                "group",
-                group.group_name.clone(),
-                AccountOrGroupOutput::Group(Box::new(GroupCliOutput::from(group))),
-            ),
-            account => {
-                let account = match account {
-                    Some(deleted_object::Object::Account(account)) => account,
-                    Some(deleted_object::Object::Group(_)) | None => Default::default(),
-                };
+            Some(deleted_object::Object::Group(group)) => {
+                let name = group.group_name.clone();
                 (
-                    "account",
-                    account.login_name.clone(),
-                    AccountOrGroupOutput::Account(Box::new(AccountCliOutput::from(account))),
+                    "group",
+                    name,
+                    AccountOrGroupOutput::Group(Box::new(group.into())),
                 )
             }
+            Some(deleted_object::Object::Account(account)) => of_account(account),
+            None => of_account(Account::default()),
         };
         Self {
             object_kind,

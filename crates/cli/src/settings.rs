@@ -115,16 +115,14 @@ impl ResolvedCliClientSettings {
             .and_then(Path::parent)
             .unwrap_or(Path::new(""));
         let of_file = |path: Option<PathBuf>| path.map(|path| file_dir.join(path));
-        let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?) {
-            (Some(timeout), _) => Some(timeout),
-            (None, Some(text)) => Some(duration(&text, "QUORID_TIMEOUT")?),
-            (None, None) => match &file.timeout {
-                Some(span) => {
-                    let source = "`timeout` in the configuration file";
-                    Some(duration(&span.text(), source)?)
-                }
-                None => None,
-            },
+        let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?, &file.timeout) {
+            (Some(timeout), _, _) => Some(timeout),
+            (None, Some(text), _) => Some(duration(&text, "QUORID_TIMEOUT")?),
+            (None, None, Some(span)) => Some(duration(
+                &span.text(),
+                "`timeout` in the configuration file",
+            )?),
+            (None, None, None) => None,
         };
         let user_password = if let Some(path) = options.user_password_file {
             CliLoginPasswordSource::File(path)
@@ -293,18 +291,17 @@ fn duration(text: &str, source: &str) -> CommandResult<Duration> {
 pub(super) struct EnvironmentVariables<'a>(pub(super) EnvironmentVariableLookup<'a>);
 
 impl EnvironmentVariables<'_> {
+    fn get(&self, name: &str) -> Option<OsString> {
+        (self.0)(name).filter(|value| !value.is_empty())
+    }
+
     fn path(&self, name: &str) -> Option<PathBuf> {
-        (self.0)(name)
-            .filter(|value| !value.is_empty())
-            .map(PathBuf::from)
+        self.get(name).map(PathBuf::from)
     }
 
     fn text(&self, name: &str) -> CommandResult<Option<String>> {
-        (self.0)(name)
-            .filter(|value| !value.is_empty())
-            .map(OsString::into_string)
-            .transpose()
-            .map_err(|_| CommandFailure::usage(format!("{name} is not valid UTF-8")))
+        let text = self.get(name).map(OsString::into_string).transpose();
+        text.map_err(|_| CommandFailure::usage(format!("{name} is not valid UTF-8")))
     }
 
     fn switch(&self, name: &str) -> CommandResult<Option<bool>> {

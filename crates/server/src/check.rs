@@ -7,6 +7,7 @@ use quorid_storage::{
     RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
     ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
 };
+use serde::Serialize;
 
 pub use quorid_storage::RaftLogPosition;
 
@@ -44,7 +45,7 @@ pub struct OnDiskStateSummary {
 }
 
 /// A problem in a data directory: damage, or files that contradict each other.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DataDirectoryProblem {
     /// Description of the problem in the data directory.
     pub what: String,

@@ -1,5 +1,6 @@
 //! Configuration file of a newly installed server.
 
+use clap::ValueEnum as _;
 use quorid_api::proto::SharedSettings;
 use quorid_server::{
     config::{RaftHeartbeatAndElectionTiming, RaftTimingPreset},
@@ -8,6 +9,7 @@ use quorid_server::{
 };
 
 use super::{LocalServerInstallation, ServerInstallOptions};
+use crate::options::value_name;
 
 impl LocalServerInstallation {
     /// Text of the server's configuration file. `beginning` is the line for a new cluster (`initial_servers`) or for
@@ -106,20 +108,14 @@ fn timing(shared: &SharedSettings) -> String {
         election_min_ms: shared.election_min_ms,
         election_max_ms: shared.election_max_ms,
     };
-    if timing == RaftTimingPreset::Lan.timing() {
-        return "timing = \"lan\"\n".to_owned();
+    let mut presets = RaftTimingPreset::value_variants().iter();
+    match presets.find(|preset| preset.timing() == timing) {
+        Some(preset) => format!("timing = \"{}\"\n", value_name(preset)),
+        None => format!(
+            "heartbeat_ms = {}\nelection_min_ms = {}\nelection_max_ms = {}\n",
+            timing.heartbeat_ms, timing.election_min_ms, timing.election_max_ms
+        ),
     }
-    if timing == RaftTimingPreset::Wan.timing() {
-        return "timing = \"wan\"\n".to_owned();
-    }
-    let RaftHeartbeatAndElectionTiming {
-        heartbeat_ms,
-        election_min_ms,
-        election_max_ms,
-    } = timing;
-    format!(
-        "heartbeat_ms = {heartbeat_ms}\nelection_min_ms = {election_min_ms}\nelection_max_ms = {election_max_ms}\n"
-    )
 }
 
 #[cfg(test)]

@@ -177,6 +177,10 @@ fn step(us: f64, who: &str, what: &str) -> Value {
     json!({"us": us, "who": who, "what": what})
 }
 
+fn moment(ms: f64, who: &str, event: &str, what: &str) -> Value {
+    json!({"ms": ms, "who": who, "event": event, "what": what})
+}
+
 fn micros(duration: Duration) -> f64 {
     duration.as_nanos() as f64 / 1e3
 }
@@ -224,27 +228,17 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     events.retain(|event| event.server != old && FAILOVER.contains(&event.event.as_str()));
     let term = events.iter().rev().find(|event| event.is("elected"));
     let term = term.and_then(|event| event.number("term")).unwrap_or(0);
-    let name = |server: usize| cluster.name(server);
-    let mut told = vec![json!({
-        "ms": 0.0,
-        "who": name(old),
-        "event": "killed",
-        "what": format!("{} is killed with -9, the leader", name(old)),
-    })];
+    let kill = format!("{old_name} is killed with -9, the leader");
+    let mut told = vec![moment(0.0, &old_name, "killed", &kill)];
     for event in &events {
-        told.push(json!({
-            "ms": killed.millis_until_wall(event.at),
-            "who": name(event.server),
-            "event": event.event,
-            "what": event.message,
-        }));
+        let (ms, who) = (
+            killed.millis_until_wall(event.at),
+            cluster.name(event.server),
+        );
+        told.push(moment(ms, who, &event.event, &event.message));
     }
-    told.push(json!({
-        "ms": killed.millis_until(heard.at),
-        "who": "client",
-        "event": "heard",
-        "what": heard.sentence(),
-    }));
+    let heard_ms = killed.millis_until(heard.at);
+    told.push(moment(heard_ms, "client", "heard", &heard.sentence()));
     let acknowledged: Vec<f64> = written
         .acknowledged
         .iter()
