@@ -228,7 +228,7 @@ impl ClientChangeStreamState {
             Ok(None) => CallTryFailure::timed_out(false),
             Err(status) => CallTryFailure::from(status),
         };
-        if !tried.iter().any(|other| other.is(server)) {
+        if !server.is_among(tried) {
             tried.push(server.clone());
         }
         self.source = None;

@@ -211,9 +211,8 @@ impl Client {
         read: Read,
     ) -> impl Stream<Item = Result<Account, Error>> + Send + use<> {
         let filter = filter.to_owned();
-        let client = self.clone();
-        pages(move |token| {
-            let (client, filter) = (client.clone(), filter.clone());
+        pages(self.clone(), move |client, token| {
+            let filter = filter.clone();
             // A search asks for a short first page: most searches find few accounts, and only short
             // pages can use the connection's shared request stream.
             let page_size = match token.is_empty() && !filter.is_empty() {
@@ -446,15 +445,17 @@ impl Client {
     }
 }
 
-/// Streams the items of a paged list. `fetch` gets a page token and returns the items of that page
-/// with the next token, which is empty after the last page.
+/// Streams the items of a paged list. `fetch` gets a clone of the client and a page token. It
+/// returns the items of that page with the next token, which is empty after the last page.
 pub(crate) fn pages<T, F>(
-    fetch: impl FnMut(String) -> F + Send,
+    client: Client,
+    mut fetch: impl FnMut(Client, String) -> F + Send,
 ) -> impl Stream<Item = Result<T, Error>> + Send
 where
     T: Send,
     F: Future<Output = Result<(Vec<T>, String), Error>> + Send,
 {
+    let fetch = move |token| fetch(client.clone(), token);
     let first = (fetch, VecDeque::new(), Some(String::new()));
     stream::try_unfold(first, |(mut fetch, mut page, mut token)| async move {
         loop {

@@ -44,8 +44,7 @@ impl Client {
         loop {
             if answers.is_empty() {
                 // Ask the known leader first, then all other servers at once.
-                let unasked =
-                    |server: &Arc<ServerConnectionPool>| !asked.iter().any(|it| it.is(server));
+                let unasked = |server: &Arc<ServerConnectionPool>| !server.is_among(&asked);
                 let leader = finder.leadership().borrow().leader.clone();
                 let next: Vec<_> = match leader.filter(unasked) {
                     Some(leader) => vec![leader],

@@ -20,18 +20,14 @@ impl Client {
         &self,
         read: Read,
     ) -> impl Stream<Item = Result<DeletedObject, Error>> + Send + use<> {
-        let client = self.clone();
-        pages(move |page_token| {
-            let client = client.clone();
-            async move {
-                let request = ListDeletedRequest {
-                    page_size: 0,
-                    page_token,
-                    read: Some(read.options(client.session_revision())),
-                };
-                let page = client.read(read, request).await?;
-                Ok((page.objects, page.next_page_token))
-            }
+        pages(self.clone(), move |client, page_token| async move {
+            let request = ListDeletedRequest {
+                page_size: 0,
+                page_token,
+                read: Some(read.options(client.session_revision())),
+            };
+            let page = client.read(read, request).await?;
+            Ok((page.objects, page.next_page_token))
         })
     }
 
@@ -63,18 +59,14 @@ impl Client {
         &self,
         read: Read,
     ) -> impl Stream<Item = Result<ReservedName, Error>> + Send + use<> {
-        let client = self.clone();
-        pages(move |page_token| {
-            let client = client.clone();
-            async move {
-                let request = ListReservedNamesRequest {
-                    page_size: 0,
-                    page_token,
-                    read: Some(read.options(client.session_revision())),
-                };
-                let page = client.read(read, request).await?;
-                Ok((page.names, page.next_page_token))
-            }
+        pages(self.clone(), move |client, page_token| async move {
+            let request = ListReservedNamesRequest {
+                page_size: 0,
+                page_token,
+                read: Some(read.options(client.session_revision())),
+            };
+            let page = client.read(read, request).await?;
+            Ok((page.names, page.next_page_token))
         })
     }
 

@@ -168,13 +168,9 @@ impl Client {
     /// Streams all groups in the order of their names. The stream reads page by page, with the
     /// client's deadline for each page, and ends at the first error.
     pub fn groups(&self, read: Read) -> impl Stream<Item = Result<Group, Error>> + Send + use<> {
-        let client = self.clone();
-        pages(move |token| {
-            let client = client.clone();
-            async move {
-                let page = client.list_groups(0, &token, read).await?;
-                Ok((page.groups, page.next_page_token))
-            }
+        pages(self.clone(), move |client, token| async move {
+            let page = client.list_groups(0, &token, read).await?;
+            Ok((page.groups, page.next_page_token))
         })
     }
 
@@ -203,9 +199,8 @@ impl Client {
         group: GroupName,
         read: Read,
     ) -> impl Stream<Item = Result<Member, Error>> + Send + use<> {
-        let client = self.clone();
-        pages(move |token| {
-            let (client, group) = (client.clone(), group.clone());
+        pages(self.clone(), move |client, token| {
+            let group = group.clone();
             async move {
                 let page = client.list_members(&group, 0, &token, read).await?;
                 Ok((page.members, page.next_page_token))

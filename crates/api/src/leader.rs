@@ -22,14 +22,15 @@ pub(crate) struct LastKnownLeaderAndTerm {
 }
 
 impl LastKnownLeaderAndTerm {
+    /// Whether the client knows this server as the leader.
+    pub(crate) fn is_led_by(&self, server: &ServerConnectionPool) -> bool {
+        self.leader.as_ref().is_some_and(|leader| leader.is(server))
+    }
+
     /// Whether another server has become leader since `term`, so that a caller should stop waiting
     /// for `server`.
     pub(crate) fn supersedes(&self, server: &ServerConnectionPool, term: u64) -> bool {
-        self.term > term
-            && self
-                .leader
-                .as_ref()
-                .is_some_and(|leader| !leader.is(server))
+        self.term > term && self.leader.is_some() && !self.is_led_by(server)
     }
 }
 
@@ -163,7 +164,7 @@ impl LeaderFinder {
         known: &LastKnownLeaderAndTerm,
         tried: &[Arc<ServerConnectionPool>],
     ) -> Option<Arc<ServerConnectionPool>> {
-        let untried = |server: &ServerConnectionPool| !tried.iter().any(|other| other.is(server));
+        let untried = |server: &ServerConnectionPool| !server.is_among(tried);
         let leader = known.leader.as_ref().filter(|leader| untried(leader));
         if let Some(leader) = leader
             && !leader.failed_recently()
@@ -189,7 +190,7 @@ impl LeaderFinder {
         let mut next = from
             .iter()
             .chain(before)
-            .filter(|server| !tried.iter().any(|other| other.is(server)));
+            .filter(|server| !server.is_among(tried));
         let ideal = next.clone().find(|server| !server.failed_recently());
         match ideal {
             None => next.next().cloned(),
@@ -210,26 +211,24 @@ impl LeaderFinder {
         &self,
         tried: &[Arc<ServerConnectionPool>],
     ) -> Option<Arc<ServerConnectionPool>> {
-        let leader = self.leadership.borrow().leader.clone();
+        let known = self.leadership.borrow().clone();
         let servers = self.servers();
         servers
             .iter()
-            .filter(|server| !tried.iter().any(|other| other.is(server)))
-            .min_by_key(|server| {
-                let leads = leader.as_ref().is_some_and(|leader| leader.is(server));
-                (server.failed_recently(), leads, !server.is_connected())
+            .filter(|server| !server.is_among(tried))
+            .min_by_key(|it| {
+                (
+                    it.failed_recently(),
+                    known.is_led_by(it),
+                    !it.is_connected(),
+                )
             })
             .cloned()
     }
 
     /// Whether this server is the leader and the client knows other servers.
     pub(crate) fn is_leader_of_several(&self, server: &ServerConnectionPool) -> bool {
-        let known = self.leadership.borrow();
-        known
-            .leader
-            .as_ref()
-            .is_some_and(|leader| leader.is(server))
-            && self.servers().len() > 1
+        self.leadership.borrow().is_led_by(server) && self.servers().len() > 1
     }
 
     /// Processes a server's view of the cluster. A view from an older term is ignored. Returns
@@ -309,7 +308,7 @@ impl LeaderFinder {
     ) {
         let _changing = self.lock_changes();
         let known = self.leadership.borrow().clone();
-        let refuted = known.leader.as_ref().is_some_and(|leader| leader.is(by));
+        let refuted = known.is_led_by(by);
         if term > known.term {
             self.learn_leader(term, hint.cloned());
         } else if refuted || known.leader.is_none() {
@@ -328,7 +327,7 @@ impl LeaderFinder {
         server: &Arc<ServerConnectionPool>,
         then: &LastKnownLeaderAndTerm,
     ) {
-        if then.leader.as_ref().is_some_and(|leader| leader.is(server)) {
+        if then.is_led_by(server) {
             return;
         }
         let _changing = self.lock_changes();
@@ -362,7 +361,7 @@ impl LeaderFinder {
         let mut servers: Vec<Arc<ServerConnectionPool>> = Vec::new();
         let members = client_addresses(view).map(|endpoint| self.server_at(&endpoint));
         for server in members.chain(self.seeds.iter().cloned()) {
-            if !servers.iter().any(|known| known.is(&server)) {
+            if !server.is_among(&servers) {
                 servers.push(server);
             }
         }

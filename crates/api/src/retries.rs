@@ -271,8 +271,9 @@ impl RetryingRpcSender {
         let (term, leader) = leader_in(refusal);
         let hint = leader.map(|endpoint| self.finder.server_at(&endpoint));
         self.finder.note_not_leader(by, term, hint.as_ref());
-        let worth_a_try =
-            |hint: &Arc<ServerConnectionPool>| !round.has_tried(hint) && !hint.failed_recently();
+        let worth_a_try = |hint: &Arc<ServerConnectionPool>| {
+            !hint.is_among(&round.tried) && !hint.failed_recently()
+        };
         hint.filter(|hint| matches!(plan.target, CallTargetServers::Leader) && worth_a_try(hint))
     }
 }
@@ -294,7 +295,9 @@ async fn pause(
     let mut gone = false;
     let worth_a_try = |now: &LastKnownLeaderAndTerm| {
         gone |= now.leader.is_none();
-        let new = |leader| gone || now.term > round.term || !round.has_tried(leader);
+        let new = |leader: &ServerConnectionPool| {
+            gone || now.term > round.term || !leader.is_among(&round.tried)
+        };
         now.leader.as_deref().is_some_and(new)
     };
     matches!(
@@ -372,11 +375,10 @@ impl FailedCallTries {
     /// to report.
     fn decisive_tls_error(&self, finder: &LeaderFinder) -> Option<&TlsError> {
         let most_telling = self.failures.iter().map(|end| end.obstacle).max()?;
-        let known = finder.leadership();
-        let leader = known.borrow().leader.clone();
+        let known = finder.leadership().borrow().clone();
         let decides = |end: &&LastServerFailure| match most_telling {
             Obstacle::Unreachable => true,
-            Obstacle::LeaderSilent => leader.as_ref().is_some_and(|it| it.is(&end.server)),
+            Obstacle::LeaderSilent => known.is_led_by(&end.server),
             Obstacle::Silent
             | Obstacle::NoLeader
             | Obstacle::NoMajority
@@ -402,14 +404,8 @@ impl ServersTriedInRound {
     /// Starts a new round of tries after an election. Servers that failed recently and were not
     /// elected are skipped until the next pause.
     fn restart_for(&mut self, known: &LastKnownLeaderAndTerm) {
-        let leads =
-            |server: &ServerConnectionPool| known.leader.as_ref().is_some_and(|it| it.is(server));
         self.tried
-            .retain(|server| server.failed_recently() && !leads(server));
+            .retain(|server| server.failed_recently() && !known.is_led_by(server));
         self.term = known.term;
-    }
-
-    fn has_tried(&self, server: &ServerConnectionPool) -> bool {
-        self.tried.iter().any(|other| other.is(server))
     }
 }

@@ -64,6 +64,11 @@ impl ServerConnectionPool {
         std::ptr::eq(self, other) || self.endpoint == other.endpoint
     }
 
+    /// Whether this server is one of `servers`.
+    pub(crate) fn is_among(&self, servers: &[Arc<Self>]) -> bool {
+        servers.iter().any(|other| other.is(self))
+    }
+
     /// Returns an open connection to the server, and connects if necessary. Callers share one
     /// connection attempt, which continues if they stop waiting.
     pub(crate) async fn connection(
@@ -101,7 +106,7 @@ impl ServerConnectionPool {
         }
     }
 
-    /// Records that a call was abandoned because this server did not respond.
+    /// Records that a connection to this server ended, or that a call was abandoned because it did not respond.
     pub(crate) fn note_unresponsive(&self) {
         self.failed_at.store(self.age_ms() + 1, Ordering::Relaxed);
     }
@@ -136,9 +141,7 @@ impl ServerConnectionPool {
         let server = Arc::downgrade(&self);
         let closed = move || {
             if let Some(server) = server.upgrade() {
-                server
-                    .failed_at
-                    .store(server.age_ms() + 1, Ordering::Relaxed);
+                server.note_unresponsive();
             }
         };
         let connected = self.dialer.connect(&self.endpoint, closed).await;

@@ -134,9 +134,8 @@ impl Client {
         read: Read,
     ) -> impl Stream<Item = Result<Token, Error>> + Send + use<> {
         let account = of.map(ToString::to_string).unwrap_or_default();
-        let client = self.clone();
-        pages(move |page_token| {
-            let (client, account) = (client.clone(), account.clone());
+        pages(self.clone(), move |client, page_token| {
+            let account = account.clone();
             async move {
                 let request = ListTokensRequest {
                     account,
