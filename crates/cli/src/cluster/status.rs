@@ -245,11 +245,14 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
     let mut warnings = Vec::new();
     for (server, status) in answers(members).filter(|(_, it)| it.disk_is_low) {
         let name = escape(&server.name);
+        let (free, reserve) = (
+            bytes(status.disk_free_bytes),
+            bytes(status.disk_reserve_bytes),
+        );
         warnings.push(format!(
-                "the disk of {name} has {} free, and needs a quarter more than its reserve of {}: make it larger, or free space on it",
-                bytes(status.disk_free_bytes),
-                bytes(status.disk_reserve_bytes),
-            ));
+            "the disk of {name} has {free} free, and needs a quarter more than its reserve of {reserve}: make it \
+             larger, or free space on it"
+        ));
     }
     if answers(members).any(|(_, status)| status.creates_refused) {
         let refused = "new accounts, groups and members are refused until a majority of the servers has enough free disk \
