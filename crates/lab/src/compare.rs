@@ -150,26 +150,21 @@ pub async fn run(
 ) -> LabResult<ComparisonBenchmarkResult> {
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
-    let requester = BenchmarkedRequestSender {
-        sessions: &sessions,
-    };
-    let set_up = ComparisonBenchmarkData::make(options, &requester, &progress).await?;
+    let set_up = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
     let measuring = match options.pair == BenchmarkComparisonKind::Groups {
-        true => BenchmarkedRequestSender {
-            sessions: sessions.get(..1).unwrap_or_default(),
-        },
-        false => requester,
+        true => sessions.get(..1).unwrap_or_default(),
+        false => &sessions,
     };
     let mut sides = [LoadTestResult::new()?, LoadTestResult::new()?];
     let mut ratios = Vec::new();
     for round in 0..options.rounds {
         progress(format!("round {} of {}", round + 1, options.rounds));
-        set_up.reset(&requester).await?;
+        set_up.reset(&sessions).await?;
         let mut took = [Duration::ZERO; 2];
         // Alternate in each round which of the two compared kinds of requests runs first.
         let first = round as usize % 2;
         for side in [first, 1 - first] {
-            let done = measuring.all(set_up.requests(side, round)).await?;
+            let done = send_all(measuring, set_up.requests(side, round)).await?;
             took[side] = done.elapsed;
             sides[side].add(done)?;
         }
@@ -183,31 +178,26 @@ pub async fn run(
     })
 }
 
-/// Sender of the requests of a comparison, from several clients at the same time.
-#[derive(Clone, Copy)]
-struct BenchmarkedRequestSender<'c> {
-    /// API clients that send the compared requests, each with the thread that runs its connection.
-    sessions: &'c [(Client, Handle)],
-}
-
-impl BenchmarkedRequestSender<'_> {
-    /// Sends all requests, one at a time per client. Stops at the first error.
-    async fn all(&self, requests: Vec<BenchmarkedRequest>) -> LabResult<LoadTestResult> {
-        let began = Instant::now();
-        let requests = Arc::new(requests);
-        let next = Arc::new(AtomicUsize::new(0));
-        let mut tasks = JoinSet::new();
-        for (session, thread) in self.sessions {
-            let work = work(session.clone(), Arc::clone(&requests), Arc::clone(&next));
-            tasks.spawn_on(work, thread);
-        }
-        let mut all = LoadTestResult::new()?;
-        while let Some(done) = tasks.join_next().await {
-            all.add(done??)?;
-        }
-        all.elapsed = began.elapsed();
-        Ok(all)
+/// Sends all requests, one at a time per client. `sessions` are the clients, each with the thread that runs its
+/// connection. Stops at the first error.
+async fn send_all(
+    sessions: &[(Client, Handle)],
+    requests: Vec<BenchmarkedRequest>,
+) -> LabResult<LoadTestResult> {
+    let began = Instant::now();
+    let requests = Arc::new(requests);
+    let next = Arc::new(AtomicUsize::new(0));
+    let mut tasks = JoinSet::new();
+    for (session, thread) in sessions {
+        let work = work(session.clone(), Arc::clone(&requests), Arc::clone(&next));
+        tasks.spawn_on(work, thread);
     }
+    let mut all = LoadTestResult::new()?;
+    while let Some(done) = tasks.join_next().await {
+        all.add(done??)?;
+    }
+    all.elapsed = began.elapsed();
+    Ok(all)
 }
 
 async fn work(

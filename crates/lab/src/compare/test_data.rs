@@ -1,11 +1,13 @@
 //! Test data for a benchmark that compares two kinds of requests, and the requests of each round.
 
-use quorid_api::{Attribute, GroupName, MemberName, Read};
+use quorid_api::{Attribute, Client, GroupName, MemberName, Read};
 use rand::RngExt as _;
+use tokio::runtime::Handle;
 
 use super::{
-    BenchmarkComparisonKind, BenchmarkedRequestSender, ComparisonBenchmarkOptions,
+    BenchmarkComparisonKind, ComparisonBenchmarkOptions,
     request::{BenchmarkedRequest, login},
+    send_all,
 };
 use crate::{
     error::{DemoOrLoadTestError, LabResult},
@@ -36,7 +38,7 @@ pub(super) struct ComparisonBenchmarkData {
 impl ComparisonBenchmarkData {
     pub(super) async fn make(
         options: &ComparisonBenchmarkOptions,
-        requester: &BenchmarkedRequestSender<'_>,
+        sessions: &[(Client, Handle)],
         progress: &impl Fn(String),
     ) -> LabResult<Self> {
         let run = format!("{}-{:08x}", options.prefix, rand::random::<u32>());
@@ -50,19 +52,19 @@ impl ComparisonBenchmarkData {
         };
         match options.pair {
             BenchmarkComparisonKind::Member => {
-                let members = existing(options, requester).await?;
+                let members = existing(options, sessions).await?;
                 progress(format!("a group of {} members", members.len()));
                 let group = BenchmarkedRequest::CreateGroup(set_up.group.clone());
-                requester.all(vec![group]).await?;
-                requester.all(set_up.members(&members, true)).await?;
+                send_all(sessions, vec![group]).await?;
+                send_all(sessions, set_up.members(&members, true)).await?;
                 set_up.setting = format!("a group of {} members", members.len());
                 set_up.names = numbered(&run, options.requests);
-                requester.all(set_up.new_accounts(None)).await?;
+                send_all(sessions, set_up.new_accounts(None)).await?;
             }
             BenchmarkComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
                 set_up.names = numbered(&run, 1);
-                set_up.join_groups(requester).await?;
+                set_up.join_groups(sessions).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
             BenchmarkComparisonKind::Mail | BenchmarkComparisonKind::Title => {
@@ -73,16 +75,16 @@ impl ComparisonBenchmarkData {
                 set_up.setting = format!("{} accounts with {values}", options.accounts);
                 progress(set_up.setting.clone());
                 set_up.names = numbered(&run, options.accounts);
-                requester.all(set_up.new_accounts(Some(attribute))).await?;
+                send_all(sessions, set_up.new_accounts(Some(attribute))).await?;
             }
         }
         Ok(set_up)
     }
 
     /// Removes the group members that the last round of the comparison added.
-    pub(super) async fn reset(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
+    pub(super) async fn reset(&self, sessions: &[(Client, Handle)]) -> LabResult {
         if self.pair == BenchmarkComparisonKind::Member {
-            requester.all(self.members(&self.names, false)).await?;
+            send_all(sessions, self.members(&self.names, false)).await?;
         }
         Ok(())
     }
@@ -153,11 +155,11 @@ impl ComparisonBenchmarkData {
 
     /// Adds the test account to the innermost of the nested test groups, and each group to a group
     /// at the next nesting level.
-    async fn join_groups(&self, requester: &BenchmarkedRequestSender<'_>) -> LabResult {
-        requester.all(self.new_accounts(None)).await?;
+    async fn join_groups(&self, sessions: &[(Client, Handle)]) -> LabResult {
+        send_all(sessions, self.new_accounts(None)).await?;
         let groups = numbered(&self.group, GROUPS);
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
-        requester.all(new.collect()).await?;
+        send_all(sessions, new.collect()).await?;
         let layer = GROUPS / DEPTH;
         let members = groups.iter().enumerate().map(|(number, group)| {
             let inner = number.checked_sub(layer).map(|inner| &groups[inner]);
@@ -171,7 +173,7 @@ impl ComparisonBenchmarkData {
                 remove: Vec::new(),
             }
         });
-        requester.all(members.collect()).await?;
+        send_all(sessions, members.collect()).await?;
         Ok(())
     }
 }
@@ -179,12 +181,9 @@ impl ComparisonBenchmarkData {
 /// Requests the login names of existing accounts, which the comparison adds to a group.
 async fn existing(
     options: &ComparisonBenchmarkOptions,
-    requester: &BenchmarkedRequestSender<'_>,
+    sessions: &[(Client, Handle)],
 ) -> LabResult<Vec<String>> {
-    let (lister, _) = requester
-        .sessions
-        .first()
-        .ok_or(DemoOrLoadTestError::NoAccounts)?;
+    let (lister, _) = sessions.first().ok_or(DemoOrLoadTestError::NoAccounts)?;
     let names = known_names(lister, options.accounts).await?;
     match names.is_empty() {
         true => Err(DemoOrLoadTestError::NoAccounts),
