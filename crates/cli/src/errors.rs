@@ -311,12 +311,12 @@ impl From<CertificateFileError> for CommandFailure {
                 CliExitCode::Fault
             }
             CertificateFileError::Exists { .. }
-            | CertificateFileError::ServerName { .. }
-            | CertificateFileError::CommonName { .. }
-            | CertificateFileError::Host { .. }
-            | CertificateFileError::PeerName { .. }
-            | CertificateFileError::NoHost { .. }
-            | CertificateFileError::AuthorityExpired { .. }
+            | CertificateFileError::ServerName(_)
+            | CertificateFileError::CommonName(_)
+            | CertificateFileError::Host(_)
+            | CertificateFileError::PeerName(_)
+            | CertificateFileError::NoHost(_)
+            | CertificateFileError::AuthorityExpired(_)
             | CertificateFileError::AuthorityMismatch { .. }
             | CertificateFileError::File(_)
             | CertificateFileError::Authority { .. } => CliExitCode::Usage,
@@ -336,10 +336,8 @@ impl From<TestbedError> for CommandFailure {
             TestbedError::Stage { .. } | TestbedError::ProgramOfStage => Self::usage(message),
             TestbedError::TimedOut { .. }
             | TestbedError::Driver { .. }
-            | TestbedError::NotRunning { .. }
-            | TestbedError::Running { .. } => {
-                Self::unavailable(CliFailureReasonCode::Servers, message)
-            }
+            | TestbedError::NotRunning(_)
+            | TestbedError::Running(_) => Self::unavailable(CliFailureReasonCode::Servers, message),
             TestbedError::Ended { .. } | TestbedError::Io { .. } => Self::fault(message),
         }
     }

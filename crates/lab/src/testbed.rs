@@ -466,9 +466,7 @@ impl Testbed {
 
     fn refuse_running(&self, server: usize) -> TestbedResult {
         if self.machines.is_running(server) {
-            return Err(TestbedError::Running {
-                server: self.name(server).to_owned(),
-            });
+            return Err(TestbedError::Running(self.name(server).to_owned()));
         }
         Ok(())
     }
@@ -477,9 +475,7 @@ impl Testbed {
         if self.machines.is_running(server) {
             return Ok(());
         }
-        Err(TestbedError::NotRunning {
-            server: self.name(server).to_owned(),
-        })
+        Err(TestbedError::NotRunning(self.name(server).to_owned()))
     }
 
     fn stage(&mut self) -> TestbedResult<&mut RemoteTestbedServers> {

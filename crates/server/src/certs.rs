@@ -145,9 +145,7 @@ pub fn make_server(
 pub fn check_server_name(name: &str) -> Result<(), CertificateFileError> {
     match is_host_label(name) && name != AUTHORITY_NAME {
         true => Ok(()),
-        false => Err(CertificateFileError::ServerName {
-            name: name.to_owned(),
-        }),
+        false => Err(CertificateFileError::ServerName(name.to_owned())),
     }
 }
 
@@ -155,9 +153,7 @@ pub fn check_server_name(name: &str) -> Result<(), CertificateFileError> {
 fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertificateFileError> {
     check_server_name(name)?;
     if hosts.is_empty() {
-        return Err(CertificateFileError::NoHost {
-            name: name.to_owned(),
-        });
+        return Err(CertificateFileError::NoHost(name.to_owned()));
     }
     let mut alternatives = hosts
         .iter()
@@ -195,9 +191,7 @@ fn operator(name: &str) -> Result<CertificateParams, CertificateFileError> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == AUTHORITY_NAME {
-        return Err(CertificateFileError::CommonName {
-            name: name.to_owned(),
-        });
+        return Err(CertificateFileError::CommonName(name.to_owned()));
     }
     let mut params = params(name, OPERATOR_UNIT, 0);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
@@ -254,9 +248,7 @@ fn read_authority(dir: &Path) -> Result<(Issuer<'static, KeyPair>, u64), Certifi
     let key = pem::private_key(&files.key).map_err(unusable)?;
     let expires = u64::try_from(facts.not_after).unwrap_or(0);
     if expires <= now() {
-        return Err(CertificateFileError::AuthorityExpired {
-            path: files.certificate,
-        });
+        return Err(CertificateFileError::AuthorityExpired(files.certificate));
     }
     let key = KeyPair::try_from(&key)
         .map_err(|error| unusable(PemError::new("the private key", &files.key, error)))?;
@@ -299,9 +291,7 @@ fn expiry(days: u32) -> u64 {
 /// another server.
 fn client_host(host: &str) -> Result<SanType, CertificateFileError> {
     if host.to_ascii_lowercase().ends_with(PEER_DOMAIN) {
-        return Err(CertificateFileError::PeerName {
-            host: host.to_owned(),
-        });
+        return Err(CertificateFileError::PeerName(host.to_owned()));
     }
     host_name(host)
 }
@@ -310,9 +300,7 @@ fn host_name(host: &str) -> Result<SanType, CertificateFileError> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
-    let invalid = || CertificateFileError::Host {
-        host: host.to_owned(),
-    };
+    let invalid = || CertificateFileError::Host(host.to_owned());
     let lower = host.to_ascii_lowercase();
     // A host of digits and dots that is no valid IPv4 address is probably a mistyped address, not a
     // host name.

@@ -77,17 +77,11 @@ pub enum TestbedError {
         log: PathBuf,
     },
     /// The operation needs a running server, but the server is stopped.
-    #[error("{server} is not running")]
-    NotRunning {
-        /// Name of the server that is not running.
-        server: String,
-    },
+    #[error("{0} is not running")]
+    NotRunning(String),
     /// The operation needs a stopped server, but the server is running.
-    #[error("{server} is running; stop it first")]
-    Running {
-        /// Name of the server that is running.
-        server: String,
-    },
+    #[error("{0} is running; stop it first")]
+    Running(String),
     /// A condition that the testbed waited for was not met in time.
     #[error("{what}: not reached within {waited:?}; last state: {last}")]
     TimedOut {

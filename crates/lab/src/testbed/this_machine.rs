@@ -148,9 +148,7 @@ impl LocalTestbedServers {
         let name = &self.layout.places[server].server.name;
         self.processes[server]
             .as_mut()
-            .ok_or_else(|| TestbedError::NotRunning {
-                server: name.clone(),
-            })
+            .ok_or_else(|| TestbedError::NotRunning(name.clone()))
     }
 
     fn place(&self, server: usize) -> &TestbedServerDescription {

@@ -19,55 +19,37 @@ pub enum CertificateFileError {
     /// The server name in the request for a certificate is invalid. It must be a valid label of a
     /// host name, because the other servers verify it as part of a host name.
     #[error(
-        "`{name}` cannot be a server's name: it takes 1 to 63 of the characters a-z, 0-9 and `-`, \
+        "`{0}` cannot be a server's name: it takes 1 to 63 of the characters a-z, 0-9 and `-`, \
          doesn't begin or end with `-`, and isn't `ca`; for example `s1`"
     )]
-    ServerName {
-        /// Server name that was refused as invalid.
-        name: String,
-    },
+    ServerName(String),
     /// The operator name in the request for a certificate is invalid. It must also be usable as a
     /// file name.
     #[error(
-        "`{name}` cannot be an operator's name: it takes 1 to 63 of the characters A-Z, a-z, 0-9, \
+        "`{0}` cannot be an operator's name: it takes 1 to 63 of the characters A-Z, a-z, 0-9, \
          `.`, `_`, `@` and `-`, begins with a letter or digit, and isn't `ca`; for example `admin`"
     )]
-    CommonName {
-        /// Operator name that was refused as invalid.
-        name: String,
-    },
+    CommonName(String),
     /// A host for a server's certificate is neither an IP address nor a host name.
     #[error(
-        "`{host}` is neither an IP address nor a host name; write it without a port, as in 10.0.0.1 or s1.lan"
+        "`{0}` is neither an IP address nor a host name; write it without a port, as in 10.0.0.1 or s1.lan"
     )]
-    Host {
-        /// Host name or address that was refused as invalid.
-        host: String,
-    },
+    Host(String),
     /// A host name for a server's certificate is in the domain that is reserved for connections
     /// between servers.
     #[error(
-        "`{host}` is reserved for connections between servers; give the host that clients use, for example 10.0.0.1 or s1.lan"
+        "`{0}` is reserved for connections between servers; give the host that clients use, for example 10.0.0.1 or s1.lan"
     )]
-    PeerName {
-        /// Host name that was refused because it is in the reserved domain.
-        host: String,
-    },
+    PeerName(String),
     /// No host was given for a server's certificate. Clients could not verify the server without
     /// one.
     #[error(
-        "server `{name}` needs at least one host that clients reach it by; for example --host 10.0.0.1"
+        "server `{0}` needs at least one host that clients reach it by; for example --host 10.0.0.1"
     )]
-    NoHost {
-        /// Name of the server for whose certificate no host name or IP address was given.
-        name: String,
-    },
+    NoHost(String),
     /// The certificate of the cluster's certificate authority has expired.
-    #[error("the CA `{path}` has expired: make a new one in another directory")]
-    AuthorityExpired {
-        /// Path of the certificate authority's expired certificate.
-        path: PathBuf,
-    },
+    #[error("the CA `{0}` has expired: make a new one in another directory")]
+    AuthorityExpired(PathBuf),
     /// The private key does not belong to the certificate of the certificate authority.
     #[error("`{key}` isn't the private key of `{certificate}`: both must come from one `cert ca`")]
     AuthorityMismatch {

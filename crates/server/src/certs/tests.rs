@@ -67,7 +67,7 @@ fn no_certificate_contains_the_peer_name_of_another_server() {
     )
     .unwrap_err();
     assert!(
-        matches!(refused, CertificateFileError::PeerName { .. }),
+        matches!(refused, CertificateFileError::PeerName(_)),
         "{refused}"
     );
 }
@@ -112,7 +112,7 @@ fn a_renewed_certificate_has_the_hosts_of_the_one_before_unless_others_are_given
     assert_eq!(hosts(), ["10.0.0.1", "s1.server.quorid"]);
     let unknown = make_server("s2", &[], &options).unwrap_err();
     assert!(
-        matches!(unknown, CertificateFileError::NoHost { .. }),
+        matches!(unknown, CertificateFileError::NoHost(_)),
         "{unknown}"
     );
 }
@@ -140,24 +140,24 @@ fn names_and_hosts_that_nobody_could_verify_are_refused() {
     for name in ["", "ca", "S1", "a.b", "-a", "a/b", "a b", &"a".repeat(64)] {
         let error = make_server(name, &host, &options).unwrap_err();
         assert!(
-            matches!(error, CertificateFileError::ServerName { .. }),
+            matches!(error, CertificateFileError::ServerName(_)),
             "{name}"
         );
     }
     for name in ["", "ca", "../x", ".x", "a b", "a/b", "a\n"] {
         let error = make_operator(name, &options).unwrap_err();
         assert!(
-            matches!(error, CertificateFileError::CommonName { .. }),
+            matches!(error, CertificateFileError::CommonName(_)),
             "{name}"
         );
     }
     for host in ["", "256.1.1.1", "a b", "host:7001", "http://host", "a..b"] {
         let error = make_server("s1", &[host.to_owned()], &options).unwrap_err();
-        assert!(matches!(error, CertificateFileError::Host { .. }), "{host}");
+        assert!(matches!(error, CertificateFileError::Host(_)), "{host}");
     }
     assert!(matches!(
         make_server("s1", &[], &options).unwrap_err(),
-        CertificateFileError::NoHost { .. }
+        CertificateFileError::NoHost(_)
     ));
 }
 
