@@ -436,6 +436,11 @@ pub(crate) fn change<V: DirectoryStateReader>(
     let mut after = before.clone();
     let next = next_number(view, &before, edits)?;
     edit(view, &mut after, edits, next.as_ref())?;
+    if let Some(home) = before.home_to_keep(&after, edits)
+        && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
+    {
+        edit(view, &mut after, &[home], None)?;
+    }
     if matches!(asked, PasswordHashChange::Set(_)) {
         // A new password unlocks the account, because the wrong guesses were aimed at the old
         // password.

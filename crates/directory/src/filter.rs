@@ -10,7 +10,7 @@ use crate::id::ObjectId;
 use crate::members::all_groups_of;
 use crate::model::{Revision, Time};
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
-use crate::reference::account;
+use crate::reference::referenced_account;
 use crate::schema::{AttributeNumber, Schema};
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
@@ -108,6 +108,8 @@ pub enum DerivedAttributeTextRule {
     Unchanged,
     /// An interface such as LDAP shows the last word of the stored attribute's text.
     LastWord,
+    /// An interface such as LDAP shows the text of the stored attribute without its last word.
+    WithoutLastWord,
     /// An interface such as LDAP shows a fixed prefix, such as `/home/`, followed by the text of the stored attribute.
     WithPrefix(&'static str),
 }
@@ -118,6 +120,7 @@ impl DerivedAttributeTextRule {
         match self {
             Self::Unchanged => text.into(),
             Self::LastWord => text.split_whitespace().last().unwrap_or_default().into(),
+            Self::WithoutLastWord => text.rsplit_once(' ').unwrap_or_default().0.into(),
             Self::WithPrefix(first) => format!("{first}{text}").into(),
         }
     }
@@ -259,7 +262,7 @@ impl SearchFilter {
                 let row = objects.schema().by_number(attribute);
                 let refers = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
                 let id = match refers {
-                    true => account(objects, &value)?,
+                    true => referenced_account(objects, &value)?,
                     false => None,
                 };
                 match id {

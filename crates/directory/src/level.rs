@@ -16,6 +16,7 @@
 //! | 7 | members in the same command as other properties of a group; a new hash of the same password changes no version |
 //! | 8 | single sign-on: its configuration, apps and logins to them; settings for the length of sessions |
 //! | 9 | lifetime and algorithm of the tokens of each app; second factors, requirements for logins, continued sessions |
+//! | 10 | a renamed account keeps its home directory; further formats of imported password hashes |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -25,10 +26,15 @@ use std::fmt;
 use crate::command::{Command, Operation, PasswordHashChange, Principal};
 use crate::edit::AttributeValuesEdit;
 use crate::id::{RequestId, RequestIdRevisionOrTime};
+use crate::model::StoredPasswordHash;
 use crate::object::ObjectKind;
 use crate::schema::{AttributeNumber, Schema};
 use crate::syntax::DEFAULT_SIGNING_ALGORITHM;
 use crate::token::TokenPurpose;
+
+/// Beginnings of the password hashes that servers below feature level 10 cannot verify.
+const FURTHER_HASH_PREFIXES: [&str; 7] =
+    ["$5$", "$y$", "$P$", "$H$", "$S$", "$wp$", "$bcrypt_sha256$"];
 
 /// A feature level of the directory. It determines the features that commands may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -69,8 +75,12 @@ impl FeatureLevel {
     pub const SECOND_FACTORS: Self = Self(9);
     /// Feature level from which a second login of an account in one browser continues its session.
     pub const CONTINUED_SESSIONS: Self = Self(9);
+    /// Feature level from which an account keeps its default home directory when it is renamed.
+    pub(crate) const RENAME_KEEPS_HOME: Self = Self(10);
+    /// Feature level from which accounts can have password hashes with one of the `FURTHER_HASH_PREFIXES`.
+    const FURTHER_HASHES: Self = Self(10);
     /// The highest feature level that this program version supports.
-    pub const SUPPORTED: Self = Self(9);
+    pub const SUPPORTED: Self = Self(10);
 
     /// Feature level from which single sign-on can have keys of this algorithm. Servers of level 8 sign all tokens with
     /// the newest key, whatever its algorithm.
@@ -113,10 +123,11 @@ impl Operation {
                 id: _,
                 kind,
                 edits,
-                verifier: _,
+                verifier,
                 members,
             } => of_kind(*kind)
                 .max(of_edits(edits))
+                .max(verifier.as_ref().map_or(FeatureLevel::BASE, of_hash))
                 .max(of_members(!members.is_empty())),
             Operation::Change {
                 target: _,
@@ -216,10 +227,17 @@ fn of_members(with_group: bool) -> FeatureLevel {
 
 fn of_verifier(change: &PasswordHashChange) -> FeatureLevel {
     match change {
-        PasswordHashChange::Keep | PasswordHashChange::Set(_) | PasswordHashChange::Remove => {
-            FeatureLevel::BASE
-        }
+        PasswordHashChange::Keep | PasswordHashChange::Remove => FeatureLevel::BASE,
+        PasswordHashChange::Set(hash) => of_hash(hash),
         PasswordHashChange::Rehash(_) => FeatureLevel::TOKENS,
+    }
+}
+
+fn of_hash(hash: &StoredPasswordHash) -> FeatureLevel {
+    let mut prefixes = FURTHER_HASH_PREFIXES.iter();
+    match prefixes.any(|prefix| hash.as_str().starts_with(prefix)) {
+        true => FeatureLevel::FURTHER_HASHES,
+        false => FeatureLevel::BASE,
     }
 }
 

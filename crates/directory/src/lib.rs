@@ -99,6 +99,7 @@ pub use planted::{PlantedBug, is_planted};
 pub use recorded::{
     DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingValueBeforeAndAfter,
 };
+pub use reference::referenced_account;
 pub use rejection::Rejection;
 pub use retention::OutcomeAndHistoryRetention;
 pub use revert::IrreversibleChangeReason;
@@ -106,10 +107,10 @@ pub use revocation::{CertificateHolderName, CertificateRevocationByHolder};
 pub use rights::{AuthorizationAction, PasswordChangeToAuthorize, Role, authorize, roles_of};
 pub use schema::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeNumberAndName,
-    AttributeReadAccessLevel, AttributeWriteAccessLevel, GROUP_NAME, ID_TOKEN_LIFETIME, LOGIN_NAME,
-    LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME,
-    REDIRECT_URI, ROLE, SECOND_FACTORS, SIGNING_ALGORITHM, Schema, SchemaAttribute,
-    UnknownAttributeError,
+    AttributeReadAccessLevel, AttributeWriteAccessLevel, DEFAULT_HOME_PREFIX, FAMILY_NAME,
+    GIVEN_NAME, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+    MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, SECOND_FACTORS,
+    SIGNING_ALGORITHM, Schema, SchemaAttribute, UnknownAttributeError,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use sso::{

@@ -5,13 +5,14 @@ use std::fmt;
 use crate::invalid_name::{InvalidNameReason, LoginOrRealNameKind};
 use crate::planted::{PlantedBug, is_planted};
 use crate::profile;
-use crate::syntax::{AttributeSyntax, InvalidAttributeValue};
+use crate::syntax::{AttributeSyntax, InvalidAttributeValue, group_name};
 
 /// Login name of an account. Each login name belongs to one account only.
 ///
 /// It has 1 to 64 characters of the profile UsernameCaseMapped (RFC 8265): letters and digits of any script and visible
 /// ASCII, but no spaces and none of [`LoginName::RESERVED`]. It does not have the form of a UUID. Spellings that differ
-/// only in case, width or Unicode form are the same login name.
+/// only in case, width or Unicode form are the same login name. As an exception, it may have `#ext#` before its last
+/// `@`, as the guests of Microsoft Entra ID do.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LoginName(String);
 
@@ -84,9 +85,8 @@ impl fmt::Display for RealName {
 
 /// Name of a group. Each group name belongs to one group only.
 ///
-/// It is a line of text of up to 128 bytes, and does not have the form of a UUID. `/`, `:` and `,` are not allowed,
-/// because they separate parts of API names and lists. Spellings that differ only in the case of ASCII letters are the
-/// same group name.
+/// It is a line of text of up to 128 bytes, and does not have the form of a UUID. Spellings that differ only in the
+/// case of ASCII letters are the same group name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ValidatedGroupName(String);
 
@@ -94,7 +94,7 @@ impl ValidatedGroupName {
     /// Normalises a group name, or returns the reason why the text is not one. Parsing a normalised name again returns
     /// the same name.
     pub fn parse(text: &str) -> Result<Self, InvalidAttributeValue> {
-        AttributeSyntax::GroupName.normal(text).map(Self)
+        group_name(text).map(Self)
     }
 
     /// Reads back a group name that [`ValidatedGroupName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks

@@ -7,8 +7,8 @@ use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::id::ObjectId;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::schema::{
-    AttributeNumber, DISABLED, EXPIRES, GROUP_NAME, LOCKED_UNTIL, LOGIN_NAME, POSIX_NUMBER, Schema,
-    SchemaAttribute, VALID_FROM,
+    AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
+    LOGIN_NAME, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
 };
 use crate::syntax::{AttributeSyntax, referenced};
 use crate::value::AttributeValue;
@@ -218,6 +218,22 @@ impl DirectoryObject {
             "" => false,
             text => unix_ms(text).is_none_or(|until| now.0 < until),
         }
+    }
+
+    /// The edit that stores the default home directory of this account, if `edits` rename it to `after`. The default
+    /// follows the login name, but the files stay where they are. `None` if the edits decide the home directory, as
+    /// those do that undo a renaming.
+    pub(crate) fn home_to_keep(
+        &self,
+        after: &Self,
+        edits: &[AttributeValuesEdit],
+    ) -> Option<AttributeValuesEdit> {
+        let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
+        let keeps = has_default
+            && self.login_name() != after.login_name()
+            && edits.iter().all(|edit| edit.attribute != HOME);
+        let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.login_name()));
+        keeps.then(|| AttributeValuesEdit::set(HOME, home()))
     }
 
     /// The object's values of unique attributes, each with its index key.

@@ -66,6 +66,15 @@ impl ClearTextPassword {
         }
     }
 
+    /// Refuses a new password that is the account's real name, in any case and with or without its spaces.
+    pub fn check_not_real_name(&self, real_name: &str) -> Result<(), WeakPasswordReason> {
+        let letters = |text: &str| Zeroizing::new(fold_case(text).replace(' ', ""));
+        match letters(&self.0) == letters(real_name) {
+            true => Err(WeakPasswordReason::RealName),
+            false => Ok(()),
+        }
+    }
+
     /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4, 3.1.1.2). Few common
     /// passwords are long, so a list of them alone would refuse almost nothing at a high minimum length.
     ///
@@ -160,6 +169,12 @@ pub enum WeakPasswordReason {
          four words of your own"
     )]
     LoginName,
+    /// The new password is the real name of its account.
+    #[error(
+        "the new password is the person's name, which is guessed first; choose another, such as \
+         four words of your own"
+    )]
+    RealName,
     /// The new password is a repetition, a sequence, or an expected word with digits and signs.
     #[error(
         "the new password is a repetition, a sequence, or a common word with digits, which are \

@@ -26,20 +26,39 @@ use uuid::Uuid;
 use crate::invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
 use crate::name::LoginName;
 
+/// Mark in the names of the guests of Microsoft Entra ID: `ana_example.com#EXT#@example.onmicrosoft.com`.
+const GUEST_MARK: &str = "#ext#";
+const GUEST_PLACEHOLDER: &str = "_ext_";
+
 /// Normalises a login name.
 pub(crate) fn login_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Login;
     within_input_bounds(KIND, text)?;
-    let normal = match ascii_login_name(text) {
+    // The mark of a guest has a reserved character, so a placeholder stands for it while the rest is checked.
+    let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
+    let text = guest.as_deref().unwrap_or(text);
+    let mut normal = match ascii_login_name(text) {
         Some(normal) => normal,
         None => until_stable(text, enforce_login_name)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
+    if guest.is_some() {
+        normal = replace_before_domain(&normal, GUEST_PLACEHOLDER, GUEST_MARK)
+            .ok_or(InvalidNameReason::Unstable { kind: KIND })?;
+    }
     within_bounds(KIND, &normal)?;
     if Uuid::try_parse(&normal).is_ok() {
         return Err(InvalidNameReason::ObjectId);
     }
     Ok(normal)
+}
+
+/// Replaces the text directly before the last `@` of a name. `None` if that is not `old`, in any case, or if the name
+/// begins with it.
+fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
+    let (local, domain) = name.rsplit_once('@')?;
+    let (stem, end) = local.split_at_checked(local.len().checked_sub(old.len())?)?;
+    (end.eq_ignore_ascii_case(old) && !stem.is_empty()).then(|| format!("{stem}{new}@{domain}"))
 }
 
 /// Normalises a real name.

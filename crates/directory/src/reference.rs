@@ -38,7 +38,7 @@ pub(crate) fn resolve<'e, V: DirectoryStateReader>(
             let values = values.iter().map(|value| {
                 let found = match has.contains(value) {
                     true => Some(value.clone()),
-                    false => account(view, value)?,
+                    false => referenced_account(view, value)?,
                 };
                 match found {
                     Some(id) => Ok(id),
@@ -76,7 +76,7 @@ pub(crate) fn resolve<'e, V: DirectoryStateReader>(
 
 /// Finds the account that a reference names, and returns its id as an attribute value; `None` if no such account
 /// exists.
-pub(crate) fn account<O: DirectoryObjectReader>(
+pub fn referenced_account<O: DirectoryObjectReader>(
     objects: &O,
     value: &AttributeValue,
 ) -> Result<Option<AttributeValue>, O::Error> {

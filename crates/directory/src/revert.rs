@@ -142,13 +142,32 @@ fn check_reversible<E>(
     of: Revision,
     record: &ObjectChangeRecord,
 ) -> Result<(), OperationExecutionError<E>> {
-    match record.password {
-        _ if record.is_redacted() => Err(irreversible(of, IrreversibleChangeReason::Erased)),
-        _ if !record.tokens.is_empty() => Err(irreversible(of, IrreversibleChangeReason::Token)),
-        PasswordChangeInHistory::Set { .. } | PasswordChangeInHistory::Removed { .. } => {
-            Err(irreversible(of, IrreversibleChangeReason::Password))
+    record
+        .irreversible_reason()
+        .map_or(Ok(()), |why| Err(irreversible(of, why)))
+}
+
+impl ObjectChangeRecord {
+    /// Whether this change can be undone, unless something has happened since that prevents it.
+    pub fn may_be_reverted(&self) -> bool {
+        match self.done {
+            ObjectChangeKind::Changed => self.irreversible_reason().is_none(),
+            ObjectChangeKind::Created | ObjectChangeKind::Restored | ObjectChangeKind::Deleted => {
+                !self.is_redacted()
+            }
+            ObjectChangeKind::Purged => false,
         }
-        PasswordChangeInHistory::Kept => Ok(()),
+    }
+
+    fn irreversible_reason(&self) -> Option<IrreversibleChangeReason> {
+        match self.password {
+            _ if self.is_redacted() => Some(IrreversibleChangeReason::Erased),
+            _ if !self.tokens.is_empty() => Some(IrreversibleChangeReason::Token),
+            PasswordChangeInHistory::Set { .. } | PasswordChangeInHistory::Removed { .. } => {
+                Some(IrreversibleChangeReason::Password)
+            }
+            PasswordChangeInHistory::Kept => None,
+        }
     }
 }
 

@@ -195,6 +195,23 @@ impl SchemaAttribute {
         self.changed_by == AttributeWriteAccessLevel::Server
     }
 
+    /// Whether the attribute only describes a person. An invalid value of it is left out of an import or of a new
+    /// account, instead of keeping the person out. No attribute that identifies an account or limits its logins is
+    /// descriptive, and neither is a custom one with free text or a flag, whose meaning is unknown.
+    pub fn is_descriptive(&self) -> bool {
+        use AttributeSyntax::{Gecos, Language, Mail, Phone, SshKey, Zone};
+        const NAMES: [&str; 6] = [
+            "given_name",
+            "family_name",
+            "title",
+            "department",
+            "description",
+            "manager",
+        ];
+        [Gecos, Language, Mail, Phone, SshKey, Zone].contains(&self.syntax)
+            || NAMES.contains(&&*self.name)
+    }
+
     /// Whether the index for searches has rows of this attribute. Unique values have their own index.
     pub(crate) fn has_index_rows(&self) -> bool {
         self.indexed && !self.unique
@@ -266,6 +283,10 @@ pub enum AttributeReadAccessLevel {
 pub const LOGIN_NAME: AttributeNumber = AttributeNumber(1);
 /// Number of the attribute for the display name of a person.
 pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
+/// Number of the attribute for the given name of a person.
+pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
+/// Number of the attribute for the family name of a person.
+pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
 /// Number of the attribute for the name of a group.
 pub const GROUP_NAME: AttributeNumber = AttributeNumber(14);
 
@@ -274,6 +295,10 @@ pub const MAIL: AttributeNumber = AttributeNumber(5);
 /// Number of the attribute for the POSIX number of an account or a group. For an account, it is both the user id and
 /// the group id.
 pub const POSIX_NUMBER: AttributeNumber = AttributeNumber(15);
+/// Number of the attribute for the home directory of an account.
+pub const HOME: AttributeNumber = AttributeNumber(16);
+/// Directory with the home directories of accounts that have a POSIX number but no stored home directory.
+pub const DEFAULT_HOME_PREFIX: &str = "/home/";
 
 /// Number of the attribute for the roles that a group grants to its members.
 pub const ROLE: AttributeNumber = AttributeNumber(22);

@@ -1,6 +1,7 @@
 //! Syntaxes of attribute values. A syntax parses text into a value; `Display` converts the value back to text.
 
 mod app_tokens;
+mod invisible;
 mod of_site;
 mod uri;
 
@@ -44,7 +45,8 @@ pub enum AttributeSyntax {
     /// A mail address. The domain is stored in lower case, the part before `@` unchanged. Comparisons ignore the case
     /// of ASCII letters.
     Mail,
-    /// A telephone number: digits, an optional `+` at the beginning, spaces and `-.()/`.
+    /// A telephone number: digits, an optional `+` at the beginning, spaces and `-.()/`, and an optional extension such
+    /// as ` x12`.
     Phone,
     /// A language tag (BCP 47), such as `pt-BR`.
     Language,
@@ -103,6 +105,23 @@ pub enum InvalidAttributeValue {
         /// Description of a valid attribute value, with an example.
         expected: &'static str,
     },
+    /// The text contains a character that readers cannot see, so the value would look like another one.
+    #[error("it has the invisible character U+{code_point:04X} at position {position}; remove it")]
+    Invisible {
+        /// Unicode code point of the invisible character.
+        code_point: u32,
+        /// Position of the invisible character in the text, counted from 1.
+        position: usize,
+    },
+    /// The text contains U+FFFD, which programs write in place of a character that they could not decode.
+    #[error(
+        "the character at position {position} is U+FFFD, which replaces a letter that was lost \
+         when the text was converted; enter the letter again"
+    )]
+    Damaged {
+        /// Position of the replacement character in the text, counted from 1.
+        position: usize,
+    },
     /// The text does not have the form that the attribute's syntax requires.
     #[error("it is not valid; give {expected}")]
     Shape {
@@ -118,7 +137,7 @@ const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
 const ROLE: &str = "one of reader, help_desk, user_manager, operator";
 const LINE: &str = "text of one line";
 const TEXT: &str = "text without control characters";
-const GROUP_NAME: &str = "a name such as `Head office`, without `/`, `:` and `,`, that is no UUID";
+const GROUP_NAME: &str = "a name such as `Head office` that is no UUID";
 
 impl AttributeSyntax {
     /// The syntaxes that custom attributes can have. The other syntaxes are for built-in attributes only, because the
@@ -218,18 +237,21 @@ impl AttributeSyntax {
 
     /// Normalises the text of an attribute value, or returns the reason why it is invalid.
     pub(crate) fn normal(self, text: &str) -> Result<String, InvalidAttributeValue> {
-        let line = || plain(text, self.bytes_max(), LINE, |c| !c.is_control());
+        let line = || self.line(invisible::trim(text));
+        if self != Self::LoginName {
+            invisible::check_undamaged(text)?;
+        }
         Ok(match self {
             Self::LoginName => LoginName::parse(text)?.as_str().to_owned(),
-            Self::RealName => RealName::parse(text)?.as_str().to_owned(),
-            Self::GroupName => group_name(line()?)?,
+            Self::RealName => RealName::parse(invisible::trim(text))?.as_str().to_owned(),
+            Self::GroupName => invisible::check_visible(group_name(text)?)?,
             Self::Line { .. } => line()?,
             Self::Text { bytes_max } => plain(text, bytes_max, TEXT, |c| {
                 !c.is_control() || matches!(c, '\n' | '\t')
             })?,
             Self::Mail => mail(&line()?)?,
             Self::Phone => phone(line()?)?,
-            Self::Language => language(&line()?)?,
+            Self::Language => language(invisible::trim(text))?,
             Self::Zone => zone(line()?)?,
             Self::PosixNumber => posix_number(text)?.to_string(),
             Self::Flag => flag(&line()?)?,
@@ -244,6 +266,11 @@ impl AttributeSyntax {
             Self::TokenLifetime => token_lifetime(&line()?)?,
             Self::SigningAlgorithm => signing_algorithm(&line()?)?,
         })
+    }
+
+    /// Normalises a value that has one line.
+    fn line(self, text: &str) -> Result<String, InvalidAttributeValue> {
+        plain(text, self.bytes_max(), LINE, |c| !c.is_control())
     }
 
     /// Maximum length in bytes of a value with this syntax.
@@ -409,8 +436,10 @@ fn role(text: &str) -> Result<String, InvalidAttributeValue> {
     }
 }
 
-fn group_name(text: String) -> Result<String, InvalidAttributeValue> {
-    all(&text, GROUP_NAME, |c| !"/:,".contains(c))?;
+/// Normalises a group name. Invisible characters are accepted here, so that a group whose stored name has one can be
+/// found and renamed.
+pub(crate) fn group_name(text: &str) -> Result<String, InvalidAttributeValue> {
+    let text = AttributeSyntax::GroupName.line(text)?;
     shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;
     Ok(text)
 }
@@ -429,7 +458,42 @@ mod tests {
             (AttributeSyntax::LoginName, "Ana", "ana"),
             (AttributeSyntax::RealName, " Ana  Lima ", "Ana Lima"),
             (AttributeSyntax::GroupName, " Head office ", "Head office"),
+            (AttributeSyntax::GroupName, "a/b: c, d", "a/b: c, d"),
+            (
+                AttributeSyntax::GroupName,
+                "می\u{200c}خواهم",
+                "می\u{200c}خواهم",
+            ),
             (line, "  Head of IT ", "Head of IT"),
+            (line, "\u{feff}Head \u{200b}", "Head"),
+            (AttributeSyntax::RealName, "\u{200e}Ana\u{200b}", "Ana"),
+            (
+                AttributeSyntax::Mail,
+                "संपर्क@डाटामेल.भारत",
+                "संपर्क@डाटामेल.भारत",
+            ),
+            (AttributeSyntax::Mail, "ผู้ใช้@ตัวอย่าง.ไทย", "ผู้ใช้@ตัวอย่าง.ไทย"),
+            (
+                AttributeSyntax::Phone,
+                "tel:+1-201-555-0123",
+                "+1-201-555-0123",
+            ),
+            (AttributeSyntax::Phone, "TEL:+1-201;ext=12", "+1-201 x12"),
+            (AttributeSyntax::Phone, "+1 201, Ext. 12", "+1 201 x12"),
+            (AttributeSyntax::Phone, "555-0100X1234", "555-0100 x1234"),
+            (
+                AttributeSyntax::Phone,
+                "\u{202a}+1\u{a0}201\u{2011}5\u{202c}",
+                "+1 201-5",
+            ),
+            (AttributeSyntax::Language, "en_us", "en-US"),
+            (AttributeSyntax::Language, "de_DE.UTF-8", "de-DE"),
+            (
+                AttributeSyntax::Language,
+                "da, en-gb;q=0.8, en;q=0.7, de;q=0.5, fr;q=0.1",
+                "da",
+            ),
+            (AttributeSyntax::Language, "en;q=0.7, pt-br", "pt-BR"),
             (AttributeSyntax::PosixNumber, " 0070000", "70000"),
             (AttributeSyntax::Flag, "TRUE", "true"),
             (AttributeSyntax::Role, "help_desk", "help_desk"),
@@ -500,8 +564,26 @@ mod tests {
         let line = AttributeSyntax::Line { bytes_max: 20 };
         for (syntax, text, part) in [
             (AttributeSyntax::LoginName, "a b", "a space"),
-            (AttributeSyntax::GroupName, "a,b", "position 2"),
-            (AttributeSyntax::GroupName, "a/b", "position 2"),
+            (
+                AttributeSyntax::GroupName,
+                "staff\u{200b}",
+                "U+200B at position 6",
+            ),
+            (
+                AttributeSyntax::GroupName,
+                "st\u{200d}aff",
+                "U+200D at position 3",
+            ),
+            (
+                AttributeSyntax::GroupName,
+                "Head\u{a0}office",
+                "U+00A0 at position 5",
+            ),
+            (
+                AttributeSyntax::RealName,
+                "Jos\u{fffd}",
+                "position 4 is U+FFFD",
+            ),
             (
                 AttributeSyntax::GroupName,
                 "01890a5d-ac96-774b-bcce-b302099a8057",
@@ -537,16 +619,18 @@ mod tests {
                 "ana@example.org",
             ),
             (AttributeSyntax::Mail, "a..b@example.org", "ana@example.org"),
-            // The lower case of U+0130 is an i and a combining dot, which a mail domain cannot
-            // contain.
-            (AttributeSyntax::Mail, "ana@\u{130}.example", "position 6"),
+            (
+                AttributeSyntax::Mail,
+                "ana@\u{94d}a.example",
+                "ana@example.org",
+            ),
             (AttributeSyntax::Mail, "ana@-example.org", "ana@example.org"),
             (AttributeSyntax::Mail, "ana lima@example.org", "position 4"),
             (AttributeSyntax::Phone, "+", "telephone"),
             (AttributeSyntax::Phone, "+351x", "position 5"),
             (AttributeSyntax::Language, "p", "pt-BR"),
             (AttributeSyntax::Language, "pt--BR", "pt-BR"),
-            (AttributeSyntax::Language, "pt_BR", "position 3"),
+            (AttributeSyntax::Language, "pt BR", "position 3"),
             (AttributeSyntax::Zone, "Europe//Lisbon", "Europe/Lisbon"),
             (AttributeSyntax::SshKey, "ssh-rsa AAAA", "without options"),
             (AttributeSyntax::Reference, "a b", "login name or the id"),

@@ -41,8 +41,8 @@ use quorid_directory::{
     Command, CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
     DirectoryStateReader as _, LOGIN_NAME, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary,
     ObjectSelector, Operation, OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug,
-    Principal, Rejection, RequestId, RequestIdRevisionOrTime, Revision, StoredPasswordHash,
-    is_planted,
+    Principal, REAL_NAME, Rejection, RequestId, RequestIdRevisionOrTime, Revision,
+    StoredPasswordHash, is_planted,
 };
 
 use self::{
@@ -109,7 +109,7 @@ use crate::{
     access::{AccessDenied, AnonymousAccessMode},
     audit::AuditLineQueue,
     node::RunningRaftNode,
-    passwords::{PasswordHashPriority, PasswordHashThreadPool},
+    passwords::{PasswordHashPriority, PasswordHashThreadPool, PasswordHashingError},
     seams::{Clock, RandomByteSource},
     state::DirectoryReadView,
     traces::part,
@@ -280,8 +280,8 @@ impl DirectoryService {
                 PasswordHashChange::Set(verifier.clone())
             }
             RequestedPasswordChange::Set(password) => {
-                let name = self.present_login_name(caller, &change.target).await?;
-                let hash = self.hash_new(caller, password.clone(), name.as_deref(), &change.edits);
+                let present = self.present_account(caller, &change.target).await?;
+                let hash = self.hash_new(caller, password.clone(), present.as_ref(), &change.edits);
                 PasswordHashChange::Set(hash.await?)
             }
         };
@@ -494,35 +494,41 @@ impl DirectoryService {
         self.passwords.length_min()
     }
 
-    /// Returns the login name of an account whose password is changed; `None` if there is no such account.
-    async fn present_login_name(
+    /// Returns the account whose password is changed; `None` if there is no such account.
+    async fn present_account(
         &self,
         caller: &RequestingClient,
         account: &ObjectSelector,
-    ) -> Result<Option<String>, ServiceError> {
-        if let ObjectSelector::LoginName(name) = account {
-            return Ok(Some(name.as_str().to_owned()));
-        }
+    ) -> Result<Option<DirectoryObject>, ServiceError> {
         // A follower may not have applied the creation or the renaming of the account yet.
         self.read_barrier(caller).await?;
-        let found = self.node.read()?.find(account)?;
-        Ok(found.ok().map(|account| account.login_name().to_owned()))
+        Ok(self.node.read()?.find(account)?.ok())
     }
 
     /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
-    /// The password must contain neither the account's present login name nor one that `edits` give it.
+    /// The password is compared with the account's present names, and with those that `edits` give it.
     async fn hash_new(
         &self,
         caller: &RequestingClient,
         password: ClearTextPassword,
-        present_name: Option<&str>,
+        present: Option<&DirectoryObject>,
         edits: &[AttributeValuesEdit],
     ) -> Result<StoredPasswordHash, ServiceError> {
-        let renamings = edits.iter().filter(|edit| edit.attribute == LOGIN_NAME);
-        let new_names = renamings.flat_map(|edit| edit.action.values());
-        let new_names = new_names.filter_map(AttributeValue::as_text);
-        let names: Vec<_> = new_names.chain(present_name).collect();
-        self.passwords.check_strength(&password, &names)?;
+        let names = |attribute| -> Vec<&str> {
+            let edits = edits.iter().filter(|edit| edit.attribute == attribute);
+            let new = edits.flat_map(|edit| edit.action.values());
+            let present = present.iter().flat_map(|it| it.values(attribute));
+            new.chain(present)
+                .filter_map(AttributeValue::as_text)
+                .collect()
+        };
+        self.passwords
+            .check_strength(&password, &names(LOGIN_NAME))?;
+        for real_name in names(REAL_NAME) {
+            password
+                .check_not_real_name(real_name)
+                .map_err(PasswordHashingError::Weak)?;
+        }
         if caller.dry_run {
             return Ok(self.passwords.placeholder());
         }

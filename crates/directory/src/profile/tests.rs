@@ -360,3 +360,17 @@ fn messages_name_the_bound_the_place_and_a_remedy() {
         assert_eq!(error.expect_err("invalid").to_string(), expected);
     }
 }
+
+#[test]
+fn only_the_mark_of_a_guest_may_have_a_number_sign() {
+    for (text, expected) in [
+        ("Ana_x.com#EXT#@t.example", Some("ana_x.com#ext#@t.example")),
+        ("Zo\u{eb}#ext#@t.example", Some("zo\u{eb}#ext#@t.example")),
+        ("ana_ext_@t.example", Some("ana_ext_@t.example")),
+        ("#ext#@t.example", None),
+        ("a#b#ext#@t.example", None),
+        ("ana#ext#", None),
+    ] {
+        assert_eq!(login_name(text).ok().as_deref(), expected, "{text}");
+    }
+}

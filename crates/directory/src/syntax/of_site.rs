@@ -1,7 +1,7 @@
 //! Parsers for the syntaxes that custom attributes can have. Each parser returns the normalised text.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::{AttributeSyntax, InvalidAttributeValue, all, shape, within};
 use crate::id::ObjectId;
@@ -14,6 +14,8 @@ const PATH: &str = "an absolute path such as /home/ana, without `:`";
 const GECOS: &str = "printable ASCII without `:`";
 const MAIL: &str = "a mail address such as ana@example.org";
 const PHONE: &str = "a telephone number such as +351 21 000 0000";
+/// Texts that stand between a telephone number and its extension.
+const EXTENSION_MARKS: [&str; 6] = ["extension", "ext.", "ext=", "ext", "x", "#"];
 const LANGUAGE: &str = "a language tag such as pt-BR";
 const ZONE: &str = "a time zone such as Europe/Lisbon";
 const REFERENCE: &str = "the login name or the id of an account";
@@ -27,13 +29,15 @@ pub(super) fn mail(text: &str) -> Result<String, InvalidAttributeValue> {
         None => return Err(InvalidAttributeValue::Shape { expected: MAIL }),
     };
     within(&text, AttributeSyntax::Mail.bytes_max())?;
-    let local = |c: char| c.is_alphanumeric() || "!#$%&'*+-/=?^_`{|}~.@".contains(c);
+    // Indic scripts and Thai write vowels and tones as combining marks.
+    let is_letter = |c: char| c.is_alphanumeric() || is_combining_mark(c);
+    let local = |c: char| is_letter(c) || "!#$%&'*+-/=?^_`{|}~.@".contains(c);
     all(&text, MAIL, local)?;
     let (local, domain) = text.rsplit_once('@').unwrap_or_default();
     let label = |label: &str| {
         (1..=63).contains(&label.len())
-            && label.chars().all(|c| c.is_alphanumeric() || c == '-')
-            && !label.starts_with('-')
+            && label.chars().all(|c| is_letter(c) || c == '-')
+            && !label.starts_with(|c| c == '-' || is_combining_mark(c))
             && !label.ends_with('-')
     };
     let atoms = local.split('.').all(|atom| !atom.is_empty());
@@ -73,18 +77,59 @@ pub(super) fn gecos(text: String) -> Result<String, InvalidAttributeValue> {
     Ok(text)
 }
 
+/// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`, however it is written.
 pub(super) fn phone(text: String) -> Result<String, InvalidAttributeValue> {
-    all(&text, PHONE, |c| {
+    let ascii = text.chars().map(|c| match c {
+        '\u{2010}'..='\u{2015}' => '-',
+        c if c.is_whitespace() => ' ',
+        c => c.to_ascii_lowercase(),
+    });
+    let text: String = ascii.collect();
+    let text = text.strip_prefix("tel:").unwrap_or(&text).trim_start();
+    let (number, extension) = split_extension(text).unwrap_or((text, ""));
+    all(number, PHONE, |c| {
         c.is_ascii_digit() || "+ -.()/".contains(c)
     })?;
-    let digits = text.chars().filter(char::is_ascii_digit).count();
-    let plus = text.rfind('+').is_none_or(|position| position == 0);
+    let digits = number.chars().filter(char::is_ascii_digit).count();
+    let plus = number.rfind('+').is_none_or(|position| position == 0);
     shape(digits >= 2 && plus, PHONE)?;
-    Ok(text)
+    let normal = match extension {
+        "" => number.to_owned(),
+        _ => format!("{number} x{extension}"),
+    };
+    within(&normal, AttributeSyntax::Phone.bytes_max())?;
+    Ok(normal)
 }
 
-/// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`, `zh-Hant-TW`.
+/// Splits a telephone number in lower case into the number and the digits of its extension. `None` if it has none.
+fn split_extension(text: &str) -> Option<(&str, &str)> {
+    let before = text.trim_end_matches(|c: char| c.is_ascii_digit());
+    let extension = &text[before.len()..];
+    let mut marks = EXTENSION_MARKS.iter();
+    let number = marks.find_map(|mark| before.trim_end().strip_suffix(mark))?;
+    (!extension.is_empty()).then(|| (number.trim_end_matches([' ', ',', ';']), extension))
+}
+
+/// Returns the language with the highest weight in a list such as `da, en;q=0.8`, which SCIM sends (RFC 7643, 4.1.1).
+fn most_preferred(list: &str) -> &str {
+    let weighted = list.split(',').map(|item| {
+        let (language, weight) = item.split_once(';').unwrap_or((item, "q=1"));
+        let weight = weight.trim().strip_prefix("q=");
+        let weight = weight.and_then(|it| it.parse::<f32>().ok());
+        (language.trim(), weight.unwrap_or_default())
+    });
+    // Of equal weights `max_by` returns the last, so the list is read backwards.
+    let best = weighted.rev().max_by(|(_, a), (_, b)| a.total_cmp(b));
+    best.map_or(list, |(language, _)| language)
+}
+
+/// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`, `zh-Hant-TW`. Also
+/// accepts a POSIX locale such as `pt_BR.UTF-8`, and a list of languages.
 pub(super) fn language(text: &str) -> Result<String, InvalidAttributeValue> {
+    let text = most_preferred(text);
+    let text = text.split_once('.').map_or(text, |(locale, _)| locale);
+    within(text, AttributeSyntax::Language.bytes_max())?;
+    let text = &text.replace('_', "-");
     all(text, LANGUAGE, |c| c.is_ascii_alphanumeric() || c == '-')?;
     let mut subtags = text.split('-');
     let first = subtags.next().unwrap_or_default().to_ascii_lowercase();

@@ -395,3 +395,45 @@ fn a_custom_attribute_may_have_the_name_of_a_built_in_one_of_a_higher_level_and_
     let found = log.directory.schema().by_name(name).map(|row| row.number);
     assert_eq!(found, Ok(AttributeNumber(1000)));
 }
+
+#[test]
+fn a_renamed_account_keeps_its_default_home_from_level_10_on() {
+    use crate::support::{account_id, by_login, change, create, rename};
+    use quorid_directory::{AttributeValuesEdit, HOME, Revision};
+
+    for (level, expected) in [(9, ""), (10, "/home/ana")] {
+        let mut log = log_at(FeatureLevel(level));
+        let posix = vec![AttributeValuesEdit::assign_posix_number()];
+        for operation in [
+            create(1, "ana"),
+            change(by_login("ana"), posix),
+            rename(by_login("ana"), "ana-lima"),
+            create(2, "ben"),
+            rename(by_login("ben"), "ben-okri"),
+        ] {
+            log.run(operation).expect("done");
+        }
+        let object = |log: &CommandExecutingTestDirectory, id| {
+            log.directory.objects()[&account_id(id)].clone()
+        };
+        assert_eq!(object(&log, 1).text(HOME), expected);
+        assert_eq!(object(&log, 2).text(HOME), "", "it has no POSIX number");
+
+        let revision: Revision = object(&log, 1).version;
+        log.run(Operation::Revert { revision }).expect("undone");
+        let ana = object(&log, 1);
+        assert_eq!((ana.login_name(), ana.text(HOME)), ("ana", ""));
+    }
+}
+
+#[test]
+fn hashes_that_older_servers_cannot_verify_need_level_10() {
+    use crate::support::{by_login, change_verifier};
+    use quorid_directory::{PasswordHashChange, StoredPasswordHash};
+
+    for (hash, level) in [("$6$a$b", 1), ("$y$j9T$a$b", 10), ("$wp$2y$10$a", 10)] {
+        let hash = StoredPasswordHash::parse(hash).expect("a hash");
+        let operation = change_verifier(by_login("ana"), PasswordHashChange::Set(hash));
+        assert_eq!(operation.level(), FeatureLevel(level));
+    }
+}

@@ -4,6 +4,9 @@
 //! The parameters in a stored hash determine the cost of a password check, and any client can cause
 //! a check by sending a password. So each scheme has a maximum cost.
 
+mod django;
+mod phpass;
+
 use argon2::{
     Algorithm, Argon2, Params, PasswordVerifier as _, Version, password_hash::PasswordHash,
 };
@@ -11,24 +14,28 @@ use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
+use base64ct::{Base64ShaCrypt, Encoding as _};
+use hmac::{Hmac, Mac as _};
 use pbkdf2::pbkdf2_hmac;
 use quorid_directory::StoredPasswordHash;
-use sha_crypt::{Sha512Params, sha512_crypt_b64};
+use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
 use sha1::Sha1;
-use sha2::{Sha256, Sha512};
+use sha2::{Sha256, Sha384, Sha512};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
+use self::phpass::PhpassHash;
 use super::over_bounds;
+use crate::hex;
 
 /// Maximum cost parameter of an accepted bcrypt hash. The number of rounds is 2 to the power of the
 /// cost.
 pub const BCRYPT_COST_MAX: u32 = 14;
-/// Maximum number of rounds of an accepted sha512-crypt hash.
+/// Maximum number of rounds of an accepted sha256-crypt or sha512-crypt hash.
 pub const SHA512_CRYPT_ROUNDS_MAX: u32 = 1_000_000;
 /// Maximum number of iterations of an accepted PBKDF2 hash.
 pub const PBKDF2_ITERATIONS_MAX: u32 = 2_000_000;
-/// Maximum memory traffic of a scrypt password check, in bytes: 128 · `r` · `p` · 2^`ln`.
+/// Maximum memory traffic of a scrypt or yescrypt password check, in bytes: 128 · `r` · `p` · 2^`ln`.
 pub const SCRYPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Number of bytes of a bcrypt hash that are stored and compared. The algorithm computes 24.
@@ -45,9 +52,9 @@ pub enum UnsupportedPasswordHashReason {
     /// The format of the password hash is not supported.
     #[error(
         "this format of password hashes is not supported; supported are $argon2id$, \
-         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $6$ (sha512-crypt), $pbkdf2-sha256$, \
-         $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, {{SSHA256}}, {{SSHA512}} \
-         and {{SHA512}}"
+         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), \
+         $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
+         {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and those of Django, Drupal and WordPress"
     )]
     Unknown,
     /// The prefix names a supported password hash format, but the rest of the hash is invalid.
@@ -97,23 +104,52 @@ pub fn given_hash(text: &str) -> Result<StoredPasswordHash, UnsupportedPasswordH
     if text.len() > StoredPasswordHash::BYTES_MAX {
         return Err(UnsupportedPasswordHashReason::TooLong { bytes: text.len() });
     }
+    let converted = django::convert(text)?;
+    let text = converted.as_deref().unwrap_or(text);
     ParsedPasswordHash::parse(text)?;
     StoredPasswordHash::parse(text).map_err(|_| UnsupportedPasswordHashReason::Unknown)
+}
+
+/// Whether a value of the LDAP attribute `userPassword` is a hash, supported or not. Schemes are written in capitals,
+/// as in `{MD5}`, or are well known. Any other text, such as `{ana}1234567`, is a clear-text password.
+#[must_use]
+pub fn has_hash_scheme(text: &str) -> bool {
+    const KNOWN: [&str; 12] = [
+        "argon2", "bcrypt", "crypt", "kerberos", "md5", "ns-mta", "pbkdf2", "sasl", "scrypt",
+        "sha", "smd5", "ssha",
+    ];
+    let Some((scheme, _)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
+        return false;
+    };
+    let is_known = |known: &&str| {
+        let rest = without_prefix(scheme, known);
+        rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_alphabetic()))
+    };
+    let is_capital = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "-_.".contains(c);
+    KNOWN.iter().any(is_known) || !scheme.is_empty() && scheme.chars().all(is_capital)
 }
 
 /// Password hash, parsed into the parameters that are needed to check a password.
 pub(super) enum ParsedPasswordHash<'t> {
     Argon2(Box<(PasswordHash<'t>, Params)>),
     Bcrypt {
+        key: BcryptKeyDerivation,
         cost: u32,
         salt: [u8; 16],
         hash: Vec<u8>,
     },
-    Sha512Crypt {
-        params: Sha512Params,
+    ShaCrypt {
+        function: PasswordHashShaVariant,
+        rounds: usize,
         salt: &'t str,
         hash: &'t str,
     },
+    Yescrypt {
+        params: yescrypt::Params,
+        salt: Vec<u8>,
+        hash: Vec<u8>,
+    },
+    Phpass(PhpassHash<'t>),
     Pbkdf2 {
         function: PasswordHashShaVariant,
         iterations: u32,
@@ -131,6 +167,30 @@ pub(super) enum ParsedPasswordHash<'t> {
         salt: Vec<u8>,
         hash: Vec<u8>,
     },
+}
+
+/// Input of bcrypt. Some programs hash the password first, because bcrypt uses only its first 72 bytes.
+#[derive(Clone, Copy)]
+pub(super) enum BcryptKeyDerivation {
+    Password,
+    /// The HMAC-SHA-384 of the password, in base64, as WordPress 6.8 and later compute it.
+    WordPress,
+    /// The SHA-256 of the password, in hexadecimal digits.
+    Django,
+}
+
+impl BcryptKeyDerivation {
+    fn of(self, password: &[u8]) -> Vec<u8> {
+        match self {
+            Self::Password => password.to_vec(),
+            Self::WordPress => {
+                let mac = Hmac::<Sha384>::new_from_slice(b"wp-sha384");
+                let mac = mac.expect("HMAC accepts any key").chain_update(password);
+                ANY_BASE64.encode(mac.finalize().into_bytes()).into_bytes()
+            }
+            Self::Django => hex::encode(&digest::<Sha256>([password, &[]])).into_bytes(),
+        }
+    }
 }
 
 /// Hash function on which a password hash scheme is based, such as SHA-256.
@@ -162,6 +222,14 @@ const BCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
 const SHA512_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "sha512-crypt",
     example: "$6$SALT$HASH or $6$rounds=5000$SALT$HASH, where HASH has 86 characters",
+};
+const SHA256_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "sha256-crypt",
+    example: "$5$SALT$HASH or $5$rounds=5000$SALT$HASH, where HASH has 43 characters",
+};
+const YESCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "yescrypt",
+    example: "$y$j9T$SALT$HASH, where HASH has 43 characters",
 };
 const PBKDF2: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "PBKDF2",
@@ -271,19 +339,17 @@ impl<'t> ParsedPasswordHash<'t> {
                 return plain(rest, function, salted);
             }
         }
-        if let Some(rest) = text.strip_prefix("$6$") {
-            return sha512_crypt(rest);
-        }
-        if let Some(rest) = text.strip_prefix("$scrypt$") {
-            return scrypt(rest);
-        }
-        let bcrypt_prefix = ["$2a$", "$2b$", "$2y$"].into_iter();
-        match bcrypt_prefix
-            .into_iter()
-            .find_map(|it| text.strip_prefix(it))
-        {
-            Some(rest) => bcrypt(rest),
-            None => Err(UnsupportedPasswordHashReason::Unknown),
+        let scheme = text.strip_prefix('$').and_then(|it| it.split_once('$'));
+        match scheme.unwrap_or_default() {
+            ("2a" | "2b" | "2y", _) => bcrypt(&text[1..], BcryptKeyDerivation::Password),
+            ("wp", rest) => bcrypt(rest, BcryptKeyDerivation::WordPress),
+            ("bcrypt_sha256", rest) => bcrypt(rest, BcryptKeyDerivation::Django),
+            ("5", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha256),
+            ("6", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha512),
+            ("scrypt", rest) => scrypt(rest),
+            ("y", rest) => yescrypt(rest),
+            (id @ ("P" | "H" | "S"), rest) => PhpassHash::parse(id, rest).map(Self::Phpass),
+            _ => Err(UnsupportedPasswordHashReason::Unknown),
         }
     }
 
@@ -307,17 +373,38 @@ impl<'t> ParsedPasswordHash<'t> {
                 let (phc, _) = argon2.as_ref();
                 Argon2::default().verify_password(password, phc).is_ok()
             }
-            Self::Bcrypt { cost, salt, hash } => {
-                let mut key = Zeroizing::new(password.to_vec());
+            Self::Bcrypt {
+                key,
+                cost,
+                salt,
+                hash,
+            } => {
+                let mut key = Zeroizing::new(key.of(password));
                 key.push(0);
                 key.truncate(BCRYPT_KEY_BYTES);
                 let made = bcrypt::bcrypt(*cost, *salt, &key);
                 same(&made[..BCRYPT_HASH_BYTES], hash)
             }
-            Self::Sha512Crypt { params, salt, hash } => {
-                let made = sha512_crypt_b64(password, salt.as_bytes(), params);
+            Self::ShaCrypt {
+                function,
+                rounds,
+                salt,
+                hash,
+            } => {
+                let salt = salt.as_bytes();
+                let made = match *function == PasswordHashShaVariant::Sha256 {
+                    true => Sha256Params::new(*rounds)
+                        .and_then(|it| sha256_crypt_b64(password, salt, &it)),
+                    false => Sha512Params::new(*rounds)
+                        .and_then(|it| sha512_crypt_b64(password, salt, &it)),
+                };
                 made.is_ok_and(|made| same(made.as_bytes(), hash.as_bytes()))
             }
+            Self::Yescrypt { params, salt, hash } => {
+                let mut made = vec![0; hash.len()];
+                yescrypt::yescrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
+            }
+            Self::Phpass(phpass) => phpass.fits(password),
             Self::Pbkdf2 {
                 function,
                 iterations,
@@ -397,8 +484,15 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashR
     Ok(ParsedPasswordHash::Argon2(Box::new((phc, params))))
 }
 
-fn bcrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+/// Parses a bcrypt hash without its first `$`.
+fn bcrypt(
+    text: &str,
+    key: BcryptKeyDerivation,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
     let malformed = || BCRYPT.malformed();
+    let Some(("2a" | "2b" | "2y", rest)) = text.split_once('$') else {
+        return Err(malformed());
+    };
     let (cost, salt_and_hash) = rest.split_once('$').ok_or_else(malformed)?;
     let cost: u32 = BCRYPT.number(cost)?;
     let (salt, hash) = salt_and_hash.split_at_checked(22).ok_or_else(malformed)?;
@@ -409,34 +503,75 @@ fn bcrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashR
         return Err(malformed());
     }
     BCRYPT.bounded("cost", cost.into(), BCRYPT_COST_MAX.into())?;
-    Ok(ParsedPasswordHash::Bcrypt { cost, salt, hash })
+    Ok(ParsedPasswordHash::Bcrypt {
+        key,
+        cost,
+        salt,
+        hash,
+    })
 }
 
-fn sha512_crypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
-    let malformed = || SHA512_CRYPT.malformed();
+fn sha_crypt(
+    rest: &str,
+    function: PasswordHashShaVariant,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let (scheme, hash_chars) = match function == PasswordHashShaVariant::Sha256 {
+        true => (SHA256_CRYPT, 43),
+        false => (SHA512_CRYPT, 86),
+    };
+    let malformed = || scheme.malformed();
     let (rounds, rest) = match rest.strip_prefix("rounds=") {
         Some(rest) => {
             let (rounds, rest) = rest.split_once('$').ok_or_else(malformed)?;
-            (SHA512_CRYPT.number(rounds)?, rest)
+            (scheme.number(rounds)?, rest)
         }
-        None => (sha_crypt::ROUNDS_DEFAULT as u64, rest),
+        None => (sha_crypt::ROUNDS_DEFAULT, rest),
     };
-    SHA512_CRYPT.bounded("number of rounds", rounds, SHA512_CRYPT_ROUNDS_MAX.into())?;
+    scheme.bounded(
+        "number of rounds",
+        rounds as u64,
+        SHA512_CRYPT_ROUNDS_MAX.into(),
+    )?;
     let (salt, hash) = rest.split_once('$').ok_or_else(malformed)?;
-    let letters = |text: &str| {
-        text.bytes()
-            .all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
-    };
     if salt.len() > 16
         || !salt.bytes().all(|it| it.is_ascii_graphic())
-        || hash.len() != 86
-        || !letters(hash)
+        || hash.len() != hash_chars
+        || !is_crypt_base64(hash)
+        || rounds < sha_crypt::ROUNDS_MIN
     {
         return Err(malformed());
     }
-    let rounds = usize::try_from(rounds).map_err(|_| malformed())?;
-    let params = Sha512Params::new(rounds).map_err(|_| malformed())?;
-    Ok(ParsedPasswordHash::Sha512Crypt { params, salt, hash })
+    Ok(ParsedPasswordHash::ShaCrypt {
+        function,
+        rounds,
+        salt,
+        hash,
+    })
+}
+
+/// Whether a text has only characters of the base64 alphabet of crypt(3).
+fn is_crypt_base64(text: &str) -> bool {
+    let mut bytes = text.bytes();
+    bytes.all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
+}
+
+fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || YESCRYPT.malformed();
+    let parts: Vec<_> = rest.split('$').collect();
+    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones could ask for any time.
+    let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|it| it.len()))
+    else {
+        return Err(malformed());
+    };
+    let params: yescrypt::Params = cost.parse().map_err(|_| malformed())?;
+    let bytes = params.n().saturating_mul(128 * u64::from(params.r()));
+    YESCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
+    let decoded = |text| Base64ShaCrypt::decode_vec(text).map_err(|_| malformed());
+    let (salt, hash) = (decoded(salt)?, decoded(hash)?);
+    match hash.len() == 32 && salt.len() <= SALT_BYTES_MAX {
+        true => Ok(ParsedPasswordHash::Yescrypt { params, salt, hash }),
+        false => Err(malformed()),
+    }
 }
 
 fn pbkdf2(

@@ -1,10 +1,7 @@
 //! Import of many accounts: a dry run, and an import that can be repeated without creating
 //! duplicates.
 
-use std::{
-    collections::{HashMap, HashSet},
-    pin::pin,
-};
+use std::{collections::HashMap, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_directory::{
@@ -51,12 +48,8 @@ impl DirectoryService {
             dry_run: true,
             ..caller.clone()
         };
-        let names = accounts
-            .iter()
-            .filter_map(ObjectCreationRequest::login_name);
-        let names: HashSet<_> = names.collect();
         let accounts = stream::iter(accounts);
-        let plans = accounts.map(|account| self.plan(&caller, &names, account));
+        let plans = accounts.map(|account| self.plan(&caller, account));
         let mut plans = pin!(plans.buffered(IN_FLIGHT));
         let mut planned = Vec::new();
         // Unique values of the accounts that would be created, with the positions of these accounts.
@@ -91,31 +84,13 @@ impl DirectoryService {
         Ok(planned)
     }
 
-    /// Validates the import of an account. `names` are the login names of all imported accounts.
-    /// Returns the unique values of a new account, each with its text.
+    /// Validates the import of an account. Returns the unique values of a new account, each with its text.
     async fn plan(
         &self,
         caller: &RequestingClient,
-        names: &HashSet<String>,
-        mut account: ObjectCreationRequest,
+        account: ObjectCreationRequest,
     ) -> Result<(AccountImportOutcome, Vec<(UniqueValueKey, String)>), ServiceError> {
-        let (outcome, object) = loop {
-            match self.import(caller, account.clone()).await {
-                // The attribute refers to another account of the imported list, which the import
-                // will create. So the account is validated again without the attribute. An account
-                // cannot refer to itself before it exists.
-                Err(ServiceError::Rejected {
-                    rejection: Rejection::ReferenceInvalid { attribute, value },
-                    ..
-                }) if names.contains(&value.to_string())
-                    && account.login_name() != Some(value.to_string()) =>
-                {
-                    let edits = &mut account.edits;
-                    edits.retain(|edit| edit.attribute != attribute.number);
-                }
-                imported => break imported?,
-            }
-        };
+        let (outcome, object) = self.import(caller, account.clone()).await?;
         // Every new account would get the same next POSIX number. So numbers that the server assigns
         // are not compared.
         let is_assigned = |key: &UniqueValueKey| {

@@ -9,9 +9,9 @@ use std::{
 };
 
 use quorid_directory::{
-    AttributeNumber, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _, GROUP_NAME,
-    GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Role, Schema,
-    SearchFilter, Time, UniqueValueKey, roles_of,
+    AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _,
+    GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Role,
+    Schema, SearchFilter, Time, UniqueValueKey, referenced_account, roles_of,
 };
 use tokio::time::Instant;
 
@@ -208,6 +208,15 @@ impl AccessCheckedDirectoryReader {
     pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
         let found = self.view.find(named)?.ok();
         Ok(found.map(|object| self.sight.of(&object).into_owned()))
+    }
+
+    /// Returns a reference as it is stored: the id of the account that it names by login name or id. `None` if there is
+    /// no such account.
+    pub fn referenced(
+        &self,
+        value: &AttributeValue,
+    ) -> Result<Option<AttributeValue>, ServiceError> {
+        Ok(referenced_account(&self.view, value)?)
     }
 
     /// Returns the account or group with this id, if it exists.

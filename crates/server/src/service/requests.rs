@@ -239,7 +239,7 @@ impl From<&RequestedPasswordChange> for PasswordChangeToAuthorize {
 
 /// Request to change an account or a group. It is executed completely or not at all. Attributes that it does not
 /// contain stay as they are.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ObjectChangeRequest {
     /// Account or group to change, by id or name.
     pub target: ObjectSelector,
@@ -259,6 +259,19 @@ pub struct ObjectChangeRequest {
 }
 
 impl ObjectChangeRequest {
+    /// Creates a request that adds an account to a group.
+    #[must_use]
+    pub fn adding_member(group: ObjectSelector, account: ObjectSelector) -> Self {
+        let members = GroupMemberEdits {
+            add: vec![account],
+            remove: Vec::new(),
+        };
+        Self {
+            members: Some(members),
+            ..Self::new(group, Vec::new())
+        }
+    }
+
     /// Creates a request that changes attributes only.
     #[must_use]
     pub fn new(target: ObjectSelector, edits: Vec<AttributeValuesEdit>) -> Self {

@@ -271,6 +271,8 @@ fn value(
         InvalidAttributeValue::Empty
         | InvalidAttributeValue::TooLong { .. }
         | InvalidAttributeValue::Character { .. }
+        | InvalidAttributeValue::Invisible { .. }
+        | InvalidAttributeValue::Damaged { .. }
         | InvalidAttributeValue::Shape { .. } => InvalidGrpcRequestReason::Value {
             attribute: attribute.name.to_string(),
             why,

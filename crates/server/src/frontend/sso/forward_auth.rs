@@ -105,8 +105,7 @@ fn logged_in(
 /// headers for the application.
 fn person(active: &ActiveOauthGrant) -> Response {
     let user = &active.user;
-    // Joining with commas is unambiguous, because group names contain none.
-    let groups = user.groups.join(",");
+    let groups = groups_header(&user.groups);
     let mut response = StatusCode::OK.into_response();
     for (name, value) in [
         ("remote-user", user.preferred_username.as_str()),
@@ -123,6 +122,13 @@ fn person(active: &ActiveOauthGrant) -> Response {
         }
     }
     response
+}
+
+/// Joins group names with commas. A comma within a name becomes `%2C`: otherwise the members of `x,admins` would look
+/// like members of `admins` to the application.
+fn groups_header(groups: &[String]) -> String {
+    let escaped: Vec<_> = groups.iter().map(|it| it.replace(',', "%2C")).collect();
+    escaped.join(",")
 }
 
 /// Redirects the browser to the login if it requested an HTML page. Other requests, such as those
@@ -316,5 +322,11 @@ mod tests {
         ] {
             assert_eq!(found(incomplete), None, "{incomplete:?}");
         }
+    }
+
+    #[test]
+    fn a_comma_in_a_group_name_does_not_separate_groups() {
+        let groups = ["staff".to_owned(), "x,admins".to_owned()];
+        assert_eq!(groups_header(&groups), "staff,x%2Cadmins");
     }
 }

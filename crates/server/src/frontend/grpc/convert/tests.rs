@@ -332,7 +332,7 @@ fn groups_are_named_by_id_or_name() {
         "staff",
         "groups/staff",
         "groups/name:",
-        "groups/name:a/b",
+        "groups/name:a\nb",
         "accounts/x",
     ] {
         let error = group_name(wrong).expect_err(wrong);
