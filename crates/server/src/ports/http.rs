@@ -5,11 +5,12 @@ mod frame_boundaries;
 mod frames;
 mod messages;
 mod reverse_proxy_port;
+mod unread_body;
 mod unread_responses;
 
 use std::{convert::Infallible, io, pin::pin, sync::Arc, time::Duration};
 
-use axum::{Router, response::Response};
+use axum::{Router, body::Body, response::Response};
 use futures_util::FutureExt as _;
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
@@ -46,15 +47,14 @@ const STREAMS_MAX: u32 = 100;
 /// Maximum number of requests that a connection without a client certificate may start before other
 /// connections are served.
 const AT_ONCE: usize = 8;
-/// HTTP/2 flow-control window of a connection without a client certificate, in bytes. HTTP/2 does
-/// not allow a smaller one.
-const UNREAD_BYTES_MAX: u32 = 65_535;
+/// HTTP/2 flow-control window of a connection without a client certificate, in bytes. Two requests that the server does
+/// not read yet leave room for the others.
+const UNREAD_BYTES_MAX: u32 = 2 * UNREAD_OF_ONE_BYTES_MAX + 16 * 1024;
 /// HTTP/2 flow-control window of a connection with a client certificate, in bytes.
 const UNREAD_BYTES_MAX_KNOWN: u32 = 1024 * 1024;
-/// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is smaller
-/// than the window of the connection, so that a request that the server does not read yet cannot
-/// block other requests.
-const UNREAD_OF_ONE_BYTES_MAX: u32 = 16 * 1024;
+/// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the window that HTTP/2 begins
+/// with: after a smaller one was announced, a client that has sent more has a negative window, and some fail then.
+const UNREAD_OF_ONE_BYTES_MAX: u32 = 65_535;
 /// Maximum size of the headers of one HTTP request, in bytes.
 const HEADERS_BYTES_MAX: u32 = 8 * 1024;
 /// Size of the read buffer for an HTTP/1.1 connection, in bytes. It also limits the size of the
@@ -143,10 +143,12 @@ async fn serve(
     // route.
     let service = service_fn(move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(remote.clone());
+        let (request, body) = unread_body::watch(request);
         let answered = router.clone().oneshot(request);
         counted(
             InFlightRequestCountGuard::begin(&under_way),
             answered,
+            body,
             Arc::clone(&sent),
         )
     });
@@ -197,10 +199,12 @@ async fn serve(
 /// Counts an HTTP request as running until its response has been sent.
 async fn counted(
     counted: InFlightRequestCountGuard,
-    answered: Oneshot<Router, http::Request<Incoming>>,
+    answered: Oneshot<Router, http::Request<Body>>,
+    body: unread_body::UnreadRequestBody,
     sent: Arc<QueuedAndWrittenResponseBytes>,
 ) -> Result<Response, Infallible> {
     let response = answered.await?;
+    body.discard().await;
     Ok(response.map(|body| in_pieces(until_taken(body, counted), sent)))
 }
 

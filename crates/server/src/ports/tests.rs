@@ -328,9 +328,25 @@ async fn unread_data_without_a_client_certificate_is_limited() {
     let window = settings.chunks(6).find(|it| it[..2] == [0, 4]);
     assert_eq!(
         window.map(|it| &it[2..]),
-        Some(&16_384_u32.to_be_bytes()[..])
+        Some(&65_535_u32.to_be_bytes()[..])
     );
     drop(client);
+    served.await.expect("ended");
+}
+
+#[tokio::test]
+async fn a_client_that_is_still_sending_gets_an_early_answer() {
+    let (mut client, served) = shaken(&port()).await;
+    let body = "x".repeat(500_000);
+    let request = format!(
+        "POST /nowhere HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    client.write_all(request.as_bytes()).await.expect("sent");
+    client.flush().await.expect("sent");
+    let mut answer = String::new();
+    client.read_to_string(&mut answer).await.expect("answered");
+    assert!(answer.starts_with("HTTP/1.1 404 "), "{answer}");
     served.await.expect("ended");
 }
 
