@@ -4,14 +4,17 @@
 
 mod ber;
 mod change;
+mod classes;
 mod connection;
 mod controls;
 mod dn;
 mod entry;
 mod filter;
+mod filter_limits;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod matched;
+mod member_changes;
 mod modifications;
 mod read_controls;
 mod results;
@@ -20,6 +23,7 @@ mod search;
 mod search_responder;
 mod session;
 mod sorting;
+mod subschema;
 mod tree;
 mod values;
 
@@ -27,6 +31,8 @@ use std::sync::Arc;
 
 pub use self::{
     dn::{InvalidDistinguishedName, LdapDistinguishedName},
+    entry::LOCKED_FOR_GOOD,
+    subschema::plain as usual_attribute_name,
     tree::LdapTreeLayout,
     values::{LdapValueFormat, parse_time},
 };

@@ -7,6 +7,8 @@
 pub(crate) mod client;
 mod controls;
 mod long_lists;
+mod modifications;
+mod programs;
 mod rights;
 mod strangers;
 
@@ -382,9 +384,7 @@ async fn read_in_pages(client: &mut LdapTestClient, size: i64) -> (Vec<String>, 
 async fn pages_have_every_entry_once_and_size_limits_are_reported() {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let mut operator = filled(&server).await;
-    // The first page has the base entry and the organizational units in addition to the requested
-    // number of entries.
-    for (size, expected) in [(5, 2), (2, 4), (1, 6)] {
+    for (size, expected) in [(5, 2), (2, 5), (1, 9)] {
         let (mut seen, pages) = read_in_pages(&mut operator, size).await;
         assert_eq!((seen.len(), pages), (9, expected), "{size} on a page");
         seen.sort();

@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use ldap3_lber::{
     Parser,
     common::TagClass,
-    structure::StructureTag,
+    structure::{PL, StructureTag},
     structures::{ASNTag, Enumerated, OctetString, Sequence, Tag},
     write::encode_into,
 };
@@ -99,4 +99,27 @@ pub(super) fn tagged(id: u64, value: Tag) -> Tag {
 /// Whether a BER value has the context-specific tag with the number `id`.
 pub(super) fn is_tagged(value: &StructureTag, id: u64) -> bool {
     value.class == TagClass::Context && value.id == id
+}
+
+/// Replaces each condition of a filter whose value is not UTF-8 by one for an unknown attribute. The result is then
+/// undefined (RFC 4511, 4.5.1.7), whereas `ldap3_proto` would refuse the whole message.
+pub(super) fn undefine_binary_conditions(filter: &mut StructureTag) {
+    const NOT: u64 = 2;
+    const EQUALITY: u64 = 3;
+    if let (..=NOT, PL::C(filters)) = (filter.id, &mut filter.payload) {
+        filters.iter_mut().for_each(undefine_binary_conditions);
+    } else if has_binary_text(filter) {
+        let unknown = sequence(vec![octets("binary-value"), octets("")]);
+        *filter = tagged(EQUALITY, unknown).into_structure();
+    }
+}
+
+/// Whether a part of a filter's condition or of a bind request is not UTF-8.
+pub(super) fn has_binary_text(value: &StructureTag) -> bool {
+    /// Tag of `dnAttributes` in an extensible match, which is a boolean and no text.
+    const DN_ATTRIBUTES: u64 = 4;
+    match &value.payload {
+        PL::P(bytes) => !is_tagged(value, DN_ATTRIBUTES) && str::from_utf8(bytes).is_err(),
+        PL::C(parts) => parts.iter().any(has_binary_text),
+    }
 }

@@ -1,89 +1,177 @@
 //! LDAP requests that change entries: add, modify, modify DN, delete and password modify.
 
-use std::collections::BTreeSet;
-
 use ldap3_proto::{
     control::LdapControl,
     proto::{
         LdapAddRequest, LdapExtendedRequest, LdapModifyDNRequest, LdapModifyRequest,
-        LdapPasswordModifyRequest, LdapResultCode,
+        LdapPasswordModifyRequest, LdapResult, LdapResultCode,
     },
 };
 use quorid_directory::{
-    AttributeValuesEdit, DirectoryObject, GroupMemberEdits, LoginName, ObjectSelector,
-    POSIX_NUMBER, Revision,
+    AttributeValue, AttributeValuesEdit, DirectoryObject, GroupMemberEdits, LoginName, ObjectKind,
+    ObjectSelector, POSIX_NUMBER, Rejection, SearchFilter,
 };
 
 use super::{
     controls::LdapRequestControls,
+    dn::same,
+    member_changes::{LdapMembersDraft, named_members},
     modifications::{
-        LdapAttributeModification, LdapEntryChanges, LdapMemberChanges, LdapModificationKind,
-        added, named_by_dn, password,
+        LdapAttributeModification, LdapEntryChanges, LdapEntryDraft, LdapModificationKind, added,
+        invalid, password,
     },
     read_controls::LdapPreReadAndPostReadState,
-    results::LdapError,
+    results::{LdapError, success},
     search::{find_object, parse},
     session::{LdapRequestFailure, LdapServerSession},
     tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
 };
 use crate::service::{
     ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest, RequestedPasswordChange,
+    ServiceError,
 };
 
-/// Number of group members that an LDAP change request reads before other tasks can use the thread.
-const MEMBERS_AT_ONCE: usize = 250;
+/// Number of attempts at a modification if other changes of the entry intervene. Each failed attempt means that another
+/// change succeeded.
+const TRIES: usize = 64;
 
 impl LdapServerSession {
-    /// Creates an account or group for an LDAP add request. Returns the controls for the response.
+    /// Creates an account or group for an LDAP add request. The result names the values that were left out.
     pub(super) async fn add(
         &self,
         asked: LdapAddRequest,
         beside: LdapRequestControls,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let before = LdapPreReadAndPostReadState::new_entry(beside);
-        let added = self.added(asked).await?;
-        Ok(self.response_controls(before, &added).await)
-    }
-
-    async fn added(&self, asked: LdapAddRequest) -> Result<DirectoryObject, LdapRequestFailure> {
-        let dn = parse(&asked.dn)?;
-        let LdapEntryNamedByDn::Object(unit, _) = self.ldap.settings.tree.entry_kind(&dn) else {
-            return Err(self.misplaced().into());
-        };
-        let own = dn.parts().first().cloned();
-        let changes = asked.attributes.into_iter().map(added);
-        let mut changes = changes.collect::<Result<Vec<_>, _>>()?;
-        let is_posix = changes.iter().any(|change| {
-            let posix = ["posixAccount", "posixGroup"];
-            let is_class = |it: &String| posix.iter().any(|class| it.eq_ignore_ascii_case(class));
-            change.name == "objectclass" && change.values.iter().any(is_class)
-        });
-        changes.extend(own.and_then(|part| named_by_dn(part, &changes)));
-        let mut asked = self.split_changes(unit, changes)?;
-        let caller = self.caller()?;
-        let service = &self.ldap.frontend.service;
-        if is_posix && !asked.edits.iter().any(|it| it.attribute == POSIX_NUMBER) {
-            asked.edits.push(AttributeValuesEdit::assign_posix_number());
+    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
+        let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
+        let (unit, own, changes) = self.new_entry(asked)?;
+        let asked =
+            LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
+        let mut new = ObjectCreationRequest::new(unit.kind(), asked.edits);
+        for change in &asked.members {
+            // Some programs make an empty group its own member.
+            let members = named_members(tree, change)?.into_iter();
+            new.members.extend(members.filter(|it| *it != own));
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
-        let password = asked
+        match asked
             .password
-            .filter(|_| unit != LdapOrganizationalUnit::Groups);
-        let (password, verifier) = match password {
-            Some(RequestedPasswordChange::Set(password)) => (Some(password), None),
-            Some(RequestedPasswordChange::SetVerifier(verifier)) => (None, Some(verifier)),
-            Some(RequestedPasswordChange::Keep | RequestedPasswordChange::Remove) | None => {
-                (None, None)
-            }
+            .filter(|_| unit != LdapOrganizationalUnit::Groups)
+        {
+            Some(RequestedPasswordChange::Set(password)) => new.password = Some(password),
+            Some(RequestedPasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
+            Some(RequestedPasswordChange::Keep | RequestedPasswordChange::Remove) | None => {}
+        }
+        let group = self.primary_group(asked.primary_group).await?;
+        let added = service.create(&self.caller()?, new).await?.value.object;
+        self.join(group, &added).await?;
+        let mut result = success();
+        if !asked.left_out.is_empty() {
+            result.message = format!("values were left out: {}", asked.left_out.join("; "));
+        }
+        let before = LdapPreReadAndPostReadState::new_entry(beside);
+        Ok((result, self.response_controls(before, &added).await))
+    }
+
+    /// Returns the organizational unit, the name and the attributes of the entry in an add request. The value that the
+    /// DN has is the first of its attribute.
+    fn new_entry(
+        &self,
+        asked: LdapAddRequest,
+    ) -> Result<
+        (
+            LdapOrganizationalUnit,
+            ObjectSelector,
+            Vec<LdapAttributeModification>,
+        ),
+        LdapError,
+    > {
+        let tree = &self.ldap.settings.tree;
+        let dn = parse(&asked.dn)?;
+        let (LdapEntryNamedByDn::Object(unit, named), [own, ..]) =
+            (tree.entry_kind(&dn), dn.parts())
+        else {
+            return Err(match tree.entry_kind(&dn.parent()) {
+                LdapEntryNamedByDn::Nowhere { matched } => LdapError::no_such_object(matched),
+                LdapEntryNamedByDn::Root
+                | LdapEntryNamedByDn::Schema
+                | LdapEntryNamedByDn::Base
+                | LdapEntryNamedByDn::Unit(_)
+                | LdapEntryNamedByDn::Object(..) => tree.misplaced(),
+            });
         };
-        let new = ObjectCreationRequest {
-            members: asked.members.unwrap_or_default().add,
-            password,
-            verifier,
-            ..ObjectCreationRequest::new(unit.kind(), asked.edits)
+        let changes = asked.attributes.into_iter().map(added);
+        let (names, mut changes): (Vec<_>, Vec<_>) = changes
+            .collect::<Result<Vec<_>, _>>()?
+            .into_iter()
+            .partition(|it| it.name == own.attribute);
+        let names = names.into_iter().flat_map(|it| it.values);
+        let (mut values, others): (Vec<_>, Vec<_>) = names.partition(|it| same(it, &own.value));
+        if values.is_empty() && !others.is_empty() {
+            let why = format!("{} does not have the value of the DN", own.attribute);
+            return Err(LdapError::new(LdapResultCode::NamingViolation, why));
+        }
+        values.resize(1, own.value.clone());
+        values.extend(others);
+        changes.push(LdapAttributeModification {
+            name: own.attribute.clone(),
+            action: LdapModificationKind::Add,
+            values,
+        });
+        Ok((unit, named, changes))
+    }
+
+    /// Finds the group whose number a request gives as the `gidNumber` of an account.
+    async fn primary_group(
+        &self,
+        number: Option<AttributeValue>,
+    ) -> Result<Option<DirectoryObject>, LdapRequestFailure> {
+        let Some(number) = number else {
+            return Ok(None);
         };
-        Ok(service.create(&caller, new).await?.value.object)
+        let why = format!(
+            "no group has the gidNumber {number}; give that of a group, or the account's uidNumber"
+        );
+        let reading = self.reading().await?;
+        let filter = vec![
+            SearchFilter::Kinds(ObjectKind::GROUPS),
+            SearchFilter::equal(POSIX_NUMBER, number),
+        ];
+        let mut search = reading.search(SearchFilter::And(filter), None).await?;
+        match reading.next(&mut search, 1).await?.pop() {
+            Some(group) => Ok(Some(group)),
+            None => Err(LdapError::new(LdapResultCode::ConstraintViolation, why).into()),
+        }
+    }
+
+    /// Makes an account a member of its primary group. This is a second change, because it is one of the group.
+    async fn join(
+        &self,
+        group: Option<DirectoryObject>,
+        account: &DirectoryObject,
+    ) -> Result<(), LdapRequestFailure> {
+        let Some(group) = group else {
+            return Ok(());
+        };
+        let change = ObjectChangeRequest::adding_member(
+            ObjectSelector::GroupId(group.id),
+            ObjectSelector::AccountId(account.id),
+        );
+        let joined = self
+            .ldap
+            .frontend
+            .service
+            .modify(&self.caller()?, change)
+            .await;
+        joined.map(drop).map_err(|error| {
+            let mut error = LdapError::from(error);
+            let group = group.group_name();
+            error.message = format!(
+                "the account is stored, but add it to the group `{group}`: {}",
+                error.message
+            );
+            error.into()
+        })
     }
 
     pub(super) async fn modify(
@@ -91,16 +179,66 @@ impl LdapServerSession {
         asked: LdapModifyRequest,
         beside: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let (unit, named) = self.existing(&asked.dn).await?;
+        let (unit, named) = self.object(&asked.dn)?;
         let changes = asked.changes.into_iter().map(|it| {
             let action = it.operation.try_into()?;
             added(it.modification).map(|change| LdapAttributeModification { action, ..change })
         });
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
-        let asked = self.split_changes(unit, changes)?;
-        let before = self.evaluate_controls(unit, &named, beside).await?;
-        let changed = self.change_object(named, before.version, asked).await?;
-        Ok(self.response_controls(before, &changed).await)
+        let mut tries = 1;
+        loop {
+            let before = self.evaluate_controls(unit, &named, &beside).await?;
+            let (mut change, group) = self
+                .plan(unit, &named, &changes, beside.is_permissive)
+                .await?;
+            change.expected_version = before.version.or(change.expected_version);
+            let group = self.primary_group(group).await?;
+            match self.change_object(change).await {
+                // Another change intervened, so the modifications are applied to the entry as it is now. A request with
+                // controls leaves that decision to its client.
+                Err(ServiceError::Rejected {
+                    rejection: Rejection::VersionMismatch { .. },
+                    ..
+                }) if before.version.is_none() && tries < TRIES => tries += 1,
+                changed => {
+                    let changed = changed?;
+                    self.join(group, &changed).await?;
+                    return Ok(self.response_controls(before, &changed).await);
+                }
+            }
+        }
+    }
+
+    /// Applies modifications to the stored entry. Returns the request for the differences, and the number of a primary
+    /// group that the account is to join.
+    async fn plan(
+        &self,
+        unit: LdapOrganizationalUnit,
+        named: &ObjectSelector,
+        changes: &[LdapAttributeModification],
+        is_permissive: bool,
+    ) -> Result<(ObjectChangeRequest, Option<AttributeValue>), LdapRequestFailure> {
+        let (reading, tree) = (self.reading().await?, &self.ldap.settings.tree);
+        let object = find_object(&reading, tree, unit, named)?;
+        let mut asked =
+            LdapEntryDraft::of(&reading, tree, &object, is_permissive).apply_all(changes)?;
+        let mut members: Option<GroupMemberEdits> = None;
+        if !asked.members.is_empty() {
+            let draft = LdapMembersDraft::new(&reading, object.id, is_permissive);
+            members = Some(draft.apply_all(tree, &asked.members).await?);
+        }
+        // Adding and deleting single members needs no version, so that such requests do not wait for each other.
+        let replaces = |it: &LdapAttributeModification| {
+            it.action == LdapModificationKind::Replace || it.values.is_empty()
+        };
+        let by_version = asked.depends_on_version || asked.members.iter().any(replaces);
+        let group = asked.primary_group.take();
+        let change = ObjectChangeRequest {
+            expected_version: by_version.then_some(object.version),
+            members,
+            ..asked.into_request(named.clone())
+        };
+        Ok((change, group))
     }
 
     pub(super) async fn rename(
@@ -114,18 +252,26 @@ impl LdapServerSession {
         let stays =
             above.is_none_or(|above| tree.entry_kind(&above) == LdapEntryNamedByDn::Unit(unit));
         let new = parse(&asked.newrdn)?;
-        let new = match new.parts() {
-            [part] if stays && part.attribute == unit.named_by() => part.value.clone(),
-            _ => return Err(self.misplaced().into()),
+        let schema = self.ldap.frontend.service.schema();
+        let row = schema
+            .by_ldap_name(unit.named_by())
+            .find(|row| row.kinds.contains(&unit.kind()));
+        let edit = match (new.parts(), row) {
+            ([part], Some(row)) if stays && part.attribute == unit.named_by() => {
+                let name = row.syntax.parse(&part.value);
+                AttributeValuesEdit::set(
+                    row.number,
+                    name.map_err(|why| invalid(&part.attribute, &why))?,
+                )
+            }
+            _ => return Err(tree.misplaced().into()),
         };
-        let change = LdapAttributeModification {
-            name: unit.named_by().to_owned(),
-            action: LdapModificationKind::Replace,
-            values: vec![new],
+        let before = self.evaluate_controls(unit, &named, &beside).await?;
+        let change = ObjectChangeRequest {
+            expected_version: before.version,
+            ..ObjectChangeRequest::new(named, vec![edit])
         };
-        let asked = self.split_changes(unit, vec![change])?;
-        let before = self.evaluate_controls(unit, &named, beside).await?;
-        let changed = self.change_object(named, before.version, asked).await?;
+        let changed = self.change_object(change).await?;
         Ok(self.response_controls(before, &changed).await)
     }
 
@@ -135,7 +281,7 @@ impl LdapServerSession {
         beside: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
         let (unit, named) = self.existing(dn).await?;
-        let before = self.evaluate_controls(unit, &named, beside).await?;
+        let before = self.evaluate_controls(unit, &named, &beside).await?;
         let removal = ObjectDeletionRequest {
             target: named,
             expected_version: before.version,
@@ -152,14 +298,17 @@ impl LdapServerSession {
         &mut self,
         asked: &LdapExtendedRequest,
     ) -> Result<(), LdapRequestFailure> {
+        let without_password = || {
+            let why = "this server does not generate passwords: send the new one";
+            LdapError::new(LdapResultCode::UnwillingToPerform, why)
+        };
+        // A request without any field may have no value (RFC 3062, 2).
+        asked.value.as_ref().ok_or_else(without_password)?;
         let Ok(asked) = LdapPasswordModifyRequest::try_from(asked) else {
             let why = "the password modify request is malformed";
             return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
         };
-        let Some(new) = asked.new_password else {
-            let why = "this server does not generate passwords: send the new one";
-            return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
-        };
+        let new = asked.new_password.ok_or_else(without_password)?;
         let named = match asked.user_identity.as_deref() {
             None | Some("") => match self.own_account() {
                 Some(account) => ObjectSelector::AccountId(account),
@@ -178,35 +327,14 @@ impl LdapServerSession {
             current_password: asked.old_password.as_deref().map(password).transpose()?,
             ..LdapEntryChanges::default()
         };
-        self.change_object(named, None, change).await?;
+        self.change_object(change.into_request(named)).await?;
         Ok(())
     }
 
     async fn change_object(
         &mut self,
-        target: ObjectSelector,
-        expected_version: Option<Revision>,
-        asked: LdapEntryChanges,
-    ) -> Result<DirectoryObject, LdapRequestFailure> {
-        let members = match asked.members {
-            None => None,
-            Some(LdapMemberChanges {
-                replace: false,
-                add,
-                remove,
-            }) => Some(GroupMemberEdits { add, remove }),
-            Some(LdapMemberChanges { add, .. }) => {
-                let remove = self.members_but(&target, &add).await?;
-                Some(GroupMemberEdits { add, remove })
-            }
-        };
-        let change = ObjectChangeRequest {
-            expected_version,
-            members,
-            password: asked.password.unwrap_or(RequestedPasswordChange::Keep),
-            current_password: asked.current_password,
-            ..ObjectChangeRequest::new(target, asked.edits)
-        };
+        change: ObjectChangeRequest,
+    ) -> Result<DirectoryObject, ServiceError> {
         let sets_password = matches!(change.password, RequestedPasswordChange::Set(_));
         let service = &self.ldap.frontend.service;
         let changed = service.modify(&self.caller()?, change).await?.value.object;
@@ -218,18 +346,9 @@ impl LdapServerSession {
 
     /// Returns the organizational unit and name of the account or group to which a DN refers. The object need not
     /// exist.
-    pub(super) fn object(
-        &self,
-        dn: &str,
-    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
-        match self.ldap.settings.tree.entry_kind(&parse(dn)?) {
-            LdapEntryNamedByDn::Object(unit, named) => Ok((unit, named)),
-            LdapEntryNamedByDn::Nowhere { matched } => Err(LdapError::no_such_object(matched)),
-            LdapEntryNamedByDn::Root
-            | LdapEntryNamedByDn::Schema
-            | LdapEntryNamedByDn::Base
-            | LdapEntryNamedByDn::Unit(_) => Err(self.misplaced()),
-        }
+    fn object(&self, dn: &str) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+        let tree = &self.ldap.settings.tree;
+        tree.object(tree.entry_kind(&parse(dn)?))
     }
 
     /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the login name of a
@@ -247,38 +366,5 @@ impl LdapServerSession {
             }
         }
         Ok((unit, named))
-    }
-
-    fn misplaced(&self) -> LdapError {
-        let base = self.ldap.settings.tree.base();
-        let why = format!(
-            "entries are uid=NAME,ou=people,{base} or uid=NAME,ou=services,{base} or cn=NAME,ou=groups,{base}"
-        );
-        LdapError::new(LdapResultCode::NamingViolation, why)
-    }
-
-    /// Returns the members of a group that are not listed in `stay`.
-    async fn members_but(
-        &self,
-        group: &ObjectSelector,
-        stay: &[ObjectSelector],
-    ) -> Result<Vec<ObjectSelector>, LdapRequestFailure> {
-        let reading = self.reading().await?;
-        let tree = &self.ldap.settings.tree;
-        let group = find_object(&reading, tree, LdapOrganizationalUnit::Groups, group)?;
-        let stay: BTreeSet<_> = stay.iter().collect();
-        let (mut members, mut gone) = (reading.members(&group.id), Vec::new());
-        while !members.have_ended() {
-            for (kind, name) in reading.next_members(&mut members, MEMBERS_AT_ONCE)? {
-                let dn = parse(&tree.entry(kind, &name))?;
-                if let LdapEntryNamedByDn::Object(_, named) = tree.entry_kind(&dn)
-                    && !stay.contains(&named)
-                {
-                    gone.push(named);
-                }
-            }
-            reading.turn().await;
-        }
-        Ok(gone)
     }
 }

@@ -305,11 +305,12 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
         3 => parts.pop().and_then(UndecodedLdapControl::all)?,
         _ => Vec::new(),
     };
-    let asked = parts.get(1)?;
+    let asked = parts.get_mut(1)?;
     let has_parts = matches!(asked.payload, PL::C(_));
     if asked.class != TagClass::Application || !REQUESTS.contains(&(asked.id, has_parts)) {
         return None;
     }
+    replace_binary_values(asked);
     let message = StructureTag {
         class: TagClass::Universal,
         id: Types::Sequence as u64,
@@ -321,6 +322,28 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
         op: message.op,
         controls,
     })
+}
+
+/// Replaces values that LDAP defines as octets, but `ldap3_proto` reads as UTF-8, by texts with the same result.
+fn replace_binary_values(request: &mut StructureTag) {
+    const BIND: u64 = 0;
+    const SEARCH: u64 = 3;
+    let PL::C(parts) = &mut request.payload else {
+        return;
+    };
+    match (request.id, parts.as_mut_slice()) {
+        (BIND, [_, _, password])
+            if ber::is_tagged(password, 0) && ber::has_binary_text(password) =>
+        {
+            // No password has a control character, so this one is wrong for every account.
+            if let PL::P(bytes) = &mut password.payload {
+                bytes.zeroize();
+                bytes.push(0);
+            }
+        }
+        (SEARCH, [.., filter, _]) => ber::undefine_binary_conditions(filter),
+        _ => {}
+    }
 }
 
 #[cfg(test)]

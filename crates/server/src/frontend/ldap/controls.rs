@@ -9,7 +9,7 @@ use ldap3_proto::{
 use super::{
     ber,
     entry::RequestedLdapAttributes,
-    filter::is_bounded,
+    filter_limits::is_bounded,
     results::LdapError,
     sorting::{LdapSortControl, LdapSortKey},
 };
@@ -34,9 +34,11 @@ const DEREF: &str = "1.3.6.1.4.1.4203.666.5.16";
 /// OID of the LDAP control ManageDsaIT, which concerns referrals (RFC 3296). This server has no referrals, so the
 /// control has no effect.
 const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
+/// OID of Active Directory's control that allows adding a value that is there, and deleting one that is not.
+const PERMISSIVE_MODIFY: &str = "1.2.840.113556.1.4.1413";
 
 /// OIDs of all LDAP controls that this server supports.
-pub(super) const SUPPORTED: [&str; 9] = [
+pub(super) const SUPPORTED: [&str; 10] = [
     PAGED_RESULTS,
     SORT,
     ASSERTION,
@@ -46,6 +48,7 @@ pub(super) const SUPPORTED: [&str; 9] = [
     PASSWORD_POLICY,
     DEREF,
     MANAGE_DSA_IT,
+    PERMISSIVE_MODIFY,
 ];
 
 /// Maximum number of attributes whose references an LDAP dereference control can follow.
@@ -80,6 +83,8 @@ pub(super) struct LdapRequestControls {
     /// Whether the request has the LDAP password policy control. The response then includes the reason for a refused
     /// password.
     pub(super) password_policy: bool,
+    /// Whether the request has the permissive modify control.
+    pub(super) is_permissive: bool,
 }
 
 /// Client's request for one page of the results of an LDAP search.
@@ -154,6 +159,7 @@ impl UndecodedLdapControl {
                 POST_READ,
                 PASSWORD_POLICY,
                 MANAGE_DSA_IT,
+                PERMISSIVE_MODIFY,
             ],
             LdapOp::ModifyDNRequest(_) => &[ASSERTION, PRE_READ, POST_READ, MANAGE_DSA_IT],
             LdapOp::AddRequest(_) => &[POST_READ, PASSWORD_POLICY, MANAGE_DSA_IT],
@@ -203,6 +209,7 @@ impl LdapRequestControls {
         let value = control.value.as_deref().map(ber::read);
         match control.oid.as_str() {
             MANAGE_DSA_IT => {}
+            PERMISSIVE_MODIFY => self.is_permissive = true,
             PASSWORD_POLICY => self.password_policy = true,
             PAGED_RESULTS => {
                 let [size, cookie] = value??.expect_constructed()?.try_into().ok()?;
@@ -221,7 +228,11 @@ impl LdapRequestControls {
                     is_critical: control.is_critical,
                 });
             }
-            ASSERTION => self.assertion = Some(LdapFilter::try_from(value??).ok()?),
+            ASSERTION => {
+                let mut filter = value??;
+                ber::undefine_binary_conditions(&mut filter);
+                self.assertion = Some(LdapFilter::try_from(filter).ok()?);
+            }
             PRE_READ => {
                 self.before = Some(RequestedLdapAttributes::new(&ber::texts(value??)?, false))
             }

@@ -53,6 +53,12 @@ impl LdapDistinguishedName {
         &self.0
     }
 
+    /// DN of the entry above this one. The root DSE is its own parent.
+    #[must_use]
+    pub fn parent(&self) -> Self {
+        Self(self.0.iter().skip(1).cloned().collect())
+    }
+
     /// Components of this DN that are below the DN `base`. Empty if the two DNs are equal, and `None` if this DN is not
     /// below `base`.
     pub fn below(&self, base: &Self) -> Option<&[RelativeDistinguishedName]> {
@@ -78,6 +84,17 @@ pub(super) fn same(a: &str, b: &str) -> bool {
         words.join(" ").to_lowercase()
     };
     a == b || folded(a) == folded(b)
+}
+
+/// Whether two texts are DNs of the same entry (RFC 4517, 4.2.15).
+pub(super) fn same_dn(a: &str, b: &str) -> bool {
+    match (
+        LdapDistinguishedName::parse(a),
+        LdapDistinguishedName::parse(b),
+    ) {
+        (Ok(a), Ok(b)) => a.below(&b).is_some_and(<[_]>::is_empty),
+        _ => false,
+    }
 }
 
 /// Parses the attribute value at the beginning of `text`, which is a part of a DN. Also returns the text after the next

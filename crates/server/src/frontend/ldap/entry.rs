@@ -2,13 +2,15 @@
 
 use ldap3_proto::proto::{LdapFilter, LdapPartialAttribute, LdapSearchResultEntry};
 use quorid_directory::{
-    AttributeNumber, ChangeAuthor, ChangeMetadata, DerivedAttributeTextRule, DirectoryObject,
-    ObjectKind, POSIX_NUMBER,
+    ChangeAuthor, ChangeMetadata, DirectoryObject, FAMILY_NAME, GIVEN_NAME, HOME, ObjectKind,
+    POSIX_NUMBER,
 };
 
 use super::{
-    filter::{HOME, SURNAME, plain},
+    classes,
+    filter::{DEFAULT_GIVEN_NAME, DEFAULT_HOME, DEFAULT_SURNAME},
     matched::shows,
+    subschema::plain,
     tree::{LdapTreeLayout, SCHEMA},
     values,
 };
@@ -22,8 +24,12 @@ const ATTRIBUTES_MAX: usize = 1_000;
 /// Number of members of a large group that the server reads in one step while it sends the group's LDAP entry.
 const AT_ONCE: usize = 250;
 
+/// Value of `pwdAccountLockedTime` for an account that stays locked until an administrator unlocks it
+/// (draft-behera-ldap-password-policy-10).
+pub const LOCKED_FOR_GOOD: &str = "000001010000Z";
+
 /// Selection of the LDAP attributes that a search returns.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct RequestedLdapAttributes {
     /// Whether the client selected all user attributes: the LDAP request lists `*` or no attribute names.
     all: bool,
@@ -87,7 +93,8 @@ impl RequestedLdapAttributes {
         }
     }
 
-    fn has(&self, name: &str, operational: bool) -> bool {
+    /// Whether the client selected an attribute, by its name or with all user or all operational attributes.
+    pub(super) fn has(&self, name: &str, operational: bool) -> bool {
         let in_general = match operational {
             true => self.operational,
             false => self.all,
@@ -131,7 +138,7 @@ impl<'a> LdapEntryBuilder<'a> {
         self.add(name, true, values)
     }
 
-    fn add<V: Into<Vec<u8>>>(
+    pub(super) fn add<V: Into<Vec<u8>>>(
         &mut self,
         name: &str,
         operational: bool,
@@ -236,7 +243,7 @@ pub(super) fn entry(
     };
     let dn = tree.entry(object.kind, name);
     let mut filling = LdapEntryBuilder::new(dn.clone(), wanted);
-    filling.user("objectClass", || Ok(classes(reading, object)))?;
+    filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
     own(reading, tree, object, &mut filling)?;
     match object.kind {
         ObjectKind::Group => members(reading, tree, object, &mut filling)?,
@@ -307,20 +314,17 @@ fn account(
     object: &DirectoryObject,
     filling: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
-    let lacks = |name: &str| {
-        let has = |it: &LdapPartialAttribute| it.atype.eq_ignore_ascii_case(name);
-        !filling.entry.attributes.iter().any(has)
-    };
-    let (surname, home) = (lacks("sn"), lacks("homeDirectory"));
-    if object.kind == ObjectKind::Person && surname {
-        filling.user("sn", || Ok(made(object, SURNAME)))?;
-    }
-    if !object.values(POSIX_NUMBER).is_empty() && home {
-        filling.user("homeDirectory", || Ok(made(object, HOME)))?;
+    for name in ["givenName", "sn", "homeDirectory"] {
+        filling.user(name, || {
+            Ok(default_value(object, name).into_iter().collect())
+        })?;
     }
     let kept_out = !reading.lets_in(object);
     filling.operational("nsAccountLock", || {
         Ok(kept_out.then_some("TRUE").into_iter().collect())
+    })?;
+    filling.operational("pwdAccountLockedTime", || {
+        Ok(kept_out.then_some(LOCKED_FOR_GOOD).into_iter().collect())
     })?;
     // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is long over, so POSIX
     // systems refuse the account.
@@ -330,11 +334,22 @@ fn account(
     })
 }
 
-fn made(
-    object: &DirectoryObject,
-    (attribute, made): (AttributeNumber, DerivedAttributeTextRule),
-) -> Vec<String> {
-    vec![made.of(object.text(attribute)).into_owned()]
+/// The value that an entry shows for `givenName`, `sn` or `homeDirectory` while none is stored.
+pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<String> {
+    let lacks = |attribute| object.values(attribute).is_empty();
+    let is = |other: &str| name.eq_ignore_ascii_case(other);
+    let is_account = object.kind.is_account();
+    let (attribute, rule) = match () {
+        // A stored family name may have several words, so the rest of the real name is not the given name then.
+        () if is("givenName") && lacks(GIVEN_NAME) && lacks(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
+        () if is("sn") && lacks(FAMILY_NAME) => DEFAULT_SURNAME,
+        () if is("homeDirectory") && is_account && lacks(HOME) && !lacks(POSIX_NUMBER) => {
+            DEFAULT_HOME
+        }
+        () => return None,
+    };
+    let value = rule.of(object.text(attribute));
+    (!value.is_empty()).then(|| value.into_owned())
 }
 
 fn members(
@@ -392,32 +407,10 @@ fn actor(
     Ok(account.into_iter().collect())
 }
 
-fn structural(kind: ObjectKind) -> &'static str {
+pub(super) fn structural(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::Person => "inetOrgPerson",
         ObjectKind::Service => "account",
         ObjectKind::Group => "groupOfNames",
     }
-}
-
-fn classes(reading: &AccessCheckedDirectoryReader, object: &DirectoryObject) -> Vec<&'static str> {
-    let has = |name: &str| {
-        let mut rows = reading.schema().by_ldap_name(name);
-        rows.any(|row| !object.values(row.number).is_empty())
-    };
-    let of_kind: &[_] = match object.kind {
-        ObjectKind::Person => &["top", "person", "organizationalPerson", "inetOrgPerson"],
-        ObjectKind::Service => &["top", "account"],
-        ObjectKind::Group => &["top", "groupOfNames", "groupOfUniqueNames"],
-    };
-    let posix: &[_] = match (has("gidNumber"), object.kind) {
-        (false, _) => &[],
-        (true, ObjectKind::Group) => &["posixGroup"],
-        (true, ObjectKind::Person | ObjectKind::Service) => &["posixAccount", "shadowAccount"],
-    };
-    let keys: &[_] = match has("sshPublicKey") {
-        true => &["ldapPublicKey"],
-        false => &[],
-    };
-    [of_kind, posix, keys].concat()
 }

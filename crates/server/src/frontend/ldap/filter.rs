@@ -4,13 +4,16 @@ use std::ops::RangeInclusive;
 
 use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion, LdapSubstringFilter};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, AttributeValue, DerivedAttributeTextRule, DirectoryObject,
-    LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision,
-    Schema, SchemaAttribute, SearchFilter, Time, WildcardTextPattern,
+    AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX,
+    DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, LoginName, ObjectId,
+    ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute,
+    SearchFilter, Time, WildcardTextPattern,
 };
 
 use super::{
     dn::LdapDistinguishedName,
+    entry::LOCKED_FOR_GOOD,
+    subschema::plain,
     tree::{LdapEntryNamedByDn, LdapTreeLayout},
     values,
 };
@@ -18,15 +21,22 @@ use crate::service::ServiceError;
 
 /// OID of the LDAP matching rule `LDAP_MATCHING_RULE_IN_CHAIN`, which includes members of nested groups.
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
-/// Maximum number of conditions in an LDAP filter.
-const TERMS_MAX: usize = 1_000;
 
-/// Rules for the LDAP attributes `sn` and `homeDirectory` of accounts that have no stored value: the server computes
-/// `sn` from the real name, and `homeDirectory` from the login name. The object classes require both attributes.
-pub(super) const SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
+/// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no stored value: the server
+/// computes the first two from the real name, and the last from the login name. The object classes require `sn` and
+/// `homeDirectory`, and programs show `givenName` with `sn`.
+pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
+    (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
+pub(super) const DEFAULT_SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
     (REAL_NAME, DerivedAttributeTextRule::LastWord);
-pub(super) const HOME: (AttributeNumber, DerivedAttributeTextRule) =
-    (LOGIN_NAME, DerivedAttributeTextRule::WithPrefix("/home/"));
+pub(super) const DEFAULT_HOME: (AttributeNumber, DerivedAttributeTextRule) = (
+    LOGIN_NAME,
+    DerivedAttributeTextRule::WithPrefix(DEFAULT_HOME_PREFIX),
+);
+
+/// Attributes of password policies that no entry has, in lower case. A condition for them is false instead of undefined,
+/// so that `(!(pwdReset=TRUE))` finds everybody.
+const WITHOUT_VALUES: [&str; 2] = ["pwdreset", "pwdchangedtime"];
 
 /// Comparison operator of a condition in an LDAP filter.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,26 +65,6 @@ pub(super) struct LdapFilterConverter<'a> {
     pub(super) now: Time,
     /// Kinds of objects that the LDAP search can return. The filter considers only attributes of these kinds.
     pub(super) kinds: &'static [ObjectKind],
-}
-
-/// Whether the number of conditions in an LDAP filter is within the limit.
-pub(super) fn is_bounded(filter: &LdapFilter) -> bool {
-    fn count(filter: &LdapFilter) -> usize {
-        match filter {
-            LdapFilter::And(filters) | LdapFilter::Or(filters) => {
-                1 + filters.iter().map(count).sum::<usize>()
-            }
-            LdapFilter::Not(filter) => 1 + count(filter),
-            LdapFilter::Equality(..)
-            | LdapFilter::Substring(..)
-            | LdapFilter::GreaterOrEqual(..)
-            | LdapFilter::LessOrEqual(..)
-            | LdapFilter::Present(_)
-            | LdapFilter::Approx(..)
-            | LdapFilter::Extensible(_) => 1,
-        }
-    }
-    count(filter) <= TERMS_MAX
 }
 
 impl LdapFilterConverter<'_> {
@@ -140,6 +130,7 @@ impl LdapFilterConverter<'_> {
             .collect();
         match conditions.len() {
             0 if self.schema.by_ldap_name(plain(name)).next().is_some() => nothing(),
+            0 if WITHOUT_VALUES.contains(&&*plain(name).to_ascii_lowercase()) => nothing(),
             0 => SearchFilter::Undefined,
             1 => conditions.remove(0),
             _ => SearchFilter::Or(conditions),
@@ -168,7 +159,13 @@ impl LdapFilterConverter<'_> {
                 }),
                 self.present("uidNumber"),
             ]),
-            "nsaccountlock" => self.login_refused(),
+            "givenname" => {
+                let stored = self.any(name, |row| SearchFilter::Present {
+                    attribute: row.number,
+                });
+                self.or_made(name, stored, || WildcardTextPattern::new("", &[], ""))
+            }
+            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.login_refused(),
             "shadowexpire" => {
                 SearchFilter::And(vec![self.login_refused(), self.present("uidNumber")])
             }
@@ -187,7 +184,7 @@ impl LdapFilterConverter<'_> {
         self.or_made(name, own, || like)
     }
 
-    /// Extends a filter condition to the computed values of the LDAP attributes `sn` and `homeDirectory`.
+    /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn` and `homeDirectory`.
     fn or_made(
         &self,
         name: &str,
@@ -195,8 +192,19 @@ impl LdapFilterConverter<'_> {
         like: impl FnOnce() -> WildcardTextPattern,
     ) -> SearchFilter {
         let (who, (attribute, made)) = match plain(name).to_ascii_lowercase().as_str() {
-            "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), SURNAME),
-            "homedirectory" => (self.present("uidNumber"), HOME),
+            "givenname" => {
+                let has_family_name = SearchFilter::Present {
+                    attribute: FAMILY_NAME,
+                };
+                let has_two_words = SearchFilter::Like {
+                    attribute: REAL_NAME,
+                    like: WildcardTextPattern::new("", &[" "], ""),
+                };
+                let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
+                (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
+            }
+            "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), DEFAULT_SURNAME),
+            "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
             _ => return own,
         };
         let has_own = self.any(name, |row| SearchFilter::Present {
@@ -242,7 +250,11 @@ impl LdapFilterConverter<'_> {
                 self.object(value)?.map_or(nothing(), |it| one(it.id))
             }
             ("memberof", LdapComparisonOperator::Equal) => self.member_of(value)?,
-            ("nsaccountlock", LdapComparisonOperator::Equal) => {
+            ("pwdaccountlockedtime", LdapComparisonOperator::Equal) => match value {
+                LOCKED_FOR_GOOD => self.login_refused(),
+                _ => nothing(),
+            },
+            ("nsaccountlock" | "logindisabled", LdapComparisonOperator::Equal) => {
                 match value.eq_ignore_ascii_case("TRUE") {
                     true => self.login_refused(),
                     false => nothing(),
@@ -432,11 +444,6 @@ fn nothing() -> SearchFilter {
 
 fn one(id: ObjectId) -> SearchFilter {
     SearchFilter::Ids([id].into())
-}
-
-/// Name of an LDAP attribute without options such as `;binary`.
-pub(super) fn plain(name: &str) -> &str {
-    name.split(';').next().unwrap_or_default()
 }
 
 /// Converts an LDAP substring filter to a text pattern.

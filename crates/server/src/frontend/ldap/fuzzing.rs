@@ -22,7 +22,8 @@ use super::{
     controls::{LdapRequestControls, SUPPORTED},
     dn::LdapDistinguishedName,
     entry::RequestedLdapAttributes,
-    filter::{LdapFilterConverter, is_bounded},
+    filter::LdapFilterConverter,
+    filter_limits::is_bounded,
     matched::shows,
     modifications::{added, hash},
     root,
@@ -229,6 +230,7 @@ fn control_values() -> [Option<Vec<u8>>; SUPPORTED.len()] {
         ]))),
         None,
         Some(written(sequence(vec![deref]))),
+        None,
         None,
     ]
 }

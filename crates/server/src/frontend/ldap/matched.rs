@@ -3,10 +3,7 @@
 
 use ldap3_proto::proto::LdapFilter;
 
-use super::{
-    dn::same,
-    filter::{pattern, plain},
-};
+use super::{dn::same, filter::pattern, subschema::plain};
 
 /// Whether an attribute value meets one of the conditions of an LDAP matched values control.
 /// Without conditions, every value does.

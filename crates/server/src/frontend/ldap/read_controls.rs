@@ -43,7 +43,7 @@ impl LdapServerSession {
         &self,
         unit: LdapOrganizationalUnit,
         named: &ObjectSelector,
-        beside: LdapRequestControls,
+        beside: &LdapRequestControls,
     ) -> Result<LdapPreReadAndPostReadState, LdapRequestFailure> {
         let wanted = [&beside.before, &beside.after];
         if beside.assertion.is_none() && wanted.iter().all(|it| it.is_none()) {
@@ -52,9 +52,9 @@ impl LdapServerSession {
         let reading = self.reading().await?;
         let tree = &self.ldap.settings.tree;
         let object = find_object(&reading, tree, unit, named)?;
-        if let Some(condition) = beside.assertion {
+        if let Some(condition) = &beside.assertion {
             let place = LdapEntryNamedByDn::Object(unit, named.clone());
-            assert(&reading, tree, &place, condition).await?;
+            assert(&reading, tree, &place, condition.clone()).await?;
         }
         let mut controls = Vec::new();
         for (is_after, wanted) in [false, true].into_iter().zip(wanted) {
@@ -72,7 +72,7 @@ impl LdapServerSession {
         Ok(LdapPreReadAndPostReadState {
             version: Some(object.version),
             controls,
-            after: beside.after,
+            after: beside.after.clone(),
         })
     }
 

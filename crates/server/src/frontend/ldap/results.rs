@@ -38,6 +38,18 @@ impl LdapError {
         }
     }
 
+    /// Error for adding a value that the attribute has already.
+    pub(super) fn value_exists(attribute: &str) -> Self {
+        let why = format!("{attribute} has this value already");
+        Self::new(LdapResultCode::AttributeOrValueExists, why)
+    }
+
+    /// Error for deleting a value that the attribute does not have.
+    pub(super) fn no_such_value(attribute: &str) -> Self {
+        let why = format!("{attribute} does not have the value that is to be deleted");
+        Self::new(LdapResultCode::NoSuchAttribute, why)
+    }
+
     pub(super) fn no_such_object(matched: String) -> Self {
         Self {
             matched,
@@ -123,6 +135,7 @@ fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
         ServiceError::Password(PasswordHashingError::Weak(
             WeakPasswordReason::Common
             | WeakPasswordReason::LoginName
+            | WeakPasswordReason::RealName
             | WeakPasswordReason::Predictable,
         )) => LdapPasswordPolicyErrorCode::TooEasy,
         ServiceError::Denied(AccessDenied::PasswordNeeded)

@@ -15,14 +15,16 @@ use tokio::time::Instant;
 use super::{
     connection::LdapMessageStream,
     controls::{LdapPagedResultsControl, LdapRequestControls, next_page, sorted},
-    dn::{LdapDistinguishedName, same},
+    dn::{LdapDistinguishedName, same, same_dn},
     entry::{RequestedLdapAttributes, entry},
-    filter::{LdapFilterConverter, is_bounded},
+    filter::LdapFilterConverter,
+    filter_limits::is_bounded,
     results::{LdapError, success},
     root,
     search_responder::LdapSearchResponder,
     session::{LdapRequestFailure, LdapServerSession},
     sorting::{LdapSortControl, LdapSortCursor, LdapSortError, SORTED_MAX},
+    subschema,
     tree::{LdapEntryNamedByDn, LdapOrganizationalUnit, LdapTreeLayout},
 };
 use crate::service::{AccessCheckedDirectoryReader, RunningDirectorySearch};
@@ -59,22 +61,25 @@ impl LdapServerSession {
         // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers these searches
         // before it checks the login.
         let service = &self.ldap.frontend.service;
-        let about = match (&place, &asked.scope) {
+        let about = |wanted: &RequestedLdapAttributes| match (&place, &asked.scope) {
             (LdapEntryNamedByDn::Root, LdapSearchScope::Base) => {
-                Some(root::root(tree, &wanted, service.revision().0)?)
+                root::root(tree, wanted, service.revision().0).map(Some)
             }
             (LdapEntryNamedByDn::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
-                Some(root::schema(&service.schema(), &wanted)?)
+                subschema::schema(&service.schema(), wanted, service.time()).map(Some)
             }
-            _ => None,
+            _ => Ok(None),
         };
-        if let Some(about) = about {
-            if beside.assertion.is_some() {
-                let why = "the assertion control is only supported for entries below the base";
-                let code = LdapResultCode::UnavailableCriticalExtension;
-                return Err(LdapError::new(code, why).into());
+        if let Some(shown) = about(&wanted)?
+            && let Some(whole) = about(&RequestedLdapAttributes::everything())?
+        {
+            let fits = |filter| root::fits(&whole, filter) == Some(true);
+            if !beside.assertion.as_ref().is_none_or(fits) {
+                return Err(assertion_failed().into());
             }
-            wire.queue(id, LdapOp::SearchResultEntry(about)).await?;
+            if fits(&asked.filter) {
+                wire.queue(id, LdapOp::SearchResultEntry(shown)).await?;
+            }
             return Ok(Vec::new());
         }
 
@@ -121,25 +126,37 @@ impl LdapServerSession {
         if let Some(assertion) = beside.assertion {
             assert(&reading, tree, &place, assertion).await?;
         }
-        let LdapEntryNamedByDn::Object(unit, named) = &place else {
-            return Err(LdapError::no_such_object(String::new()).into());
-        };
-        let object = find_object(&reading, tree, *unit, named)?;
         let wanted = RequestedLdapAttributes::new(std::slice::from_ref(&asked.atype), false);
-        let found = entry(&reading, tree, &object, &wanted)?;
+        let (found, is_large) = match &place {
+            LdapEntryNamedByDn::Object(unit, named) => {
+                let object = find_object(&reading, tree, *unit, named)?;
+                let found = entry(&reading, tree, &object, &wanted)?;
+                (Some(found.entry), !found.lists.is_empty())
+            }
+            LdapEntryNamedByDn::Base | LdapEntryNamedByDn::Unit(_) => {
+                let mut units = root::units(&reading, tree, &wanted)?.into_iter();
+                (units.find(|it| same_dn(&it.dn, &asked.dn)), false)
+            }
+            LdapEntryNamedByDn::Root => (
+                Some(root::root(tree, &wanted, reading.revision().0)?),
+                false,
+            ),
+            LdapEntryNamedByDn::Schema => (
+                Some(subschema::schema(reading.schema(), &wanted, reading.now())?),
+                false,
+            ),
+            LdapEntryNamedByDn::Nowhere { matched } => {
+                return Err(LdapError::no_such_object(matched.clone()).into());
+            }
+        };
         let text = String::from_utf8_lossy(&asked.val).into_owned();
-        let has_it = if !found.lists.is_empty() {
+        let has_it = if is_large {
             // The server searches a large group for the compared member instead of loading all members.
-            fits(
-                &reading,
-                tree,
-                &place,
-                LdapFilter::Equality(asked.atype, text),
-            )
-            .await?
-        } else if let Some(attribute) = found.entry.attributes.first() {
-            let is_it = |value: &Vec<u8>| same(&String::from_utf8_lossy(value), &text);
-            attribute.vals.iter().any(is_it)
+            let condition = LdapFilter::Equality(asked.atype, text);
+            fits(&reading, tree, &place, condition).await?
+        } else if let Some(attribute) = found.as_ref().and_then(|it| it.attributes.first()) {
+            let mut values = attribute.vals.iter().map(|it| String::from_utf8_lossy(it));
+            values.any(|it| same(&it, &text) || it.ends_with(tree.base()) && same_dn(&it, &text))
         } else {
             let why = "the entry does not have this attribute";
             return Err(LdapError::new(LdapResultCode::NoSuchAttribute, why).into());
@@ -161,26 +178,25 @@ impl LdapSearchResponder<'_> {
         most: usize,
     ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
-        let after = match &page {
-            // An empty paging cookie starts the LDAP search before the first object, at id zero. So
-            // the first page can return a cookie even if it has no objects.
-            Some(page) if page.cookie.is_empty() => Some([0; 16]),
-            Some(page) => Some(page.cookie.as_slice().try_into().map_err(|_| no_cookie())?),
-            None => None,
+        // The base and the organizational units come first. A cookie of one byte counts those that were sent, and a
+        // longer one is the id of the last object. At id zero the search is before the first object, so a page can
+        // return a cookie even if it has no objects.
+        let (others_sent, after) = match page.as_ref().map(|it| it.cookie.as_slice()) {
+            None => (0, None),
+            Some([]) => (0, Some([0; 16])),
+            Some([count]) => (*count, Some([0; 16])),
+            Some(id) => (u8::MAX, Some(id.try_into().map_err(|_| no_cookie())?)),
         };
-        let mut sent = 0;
-        if page.as_ref().is_none_or(|page| page.cookie.is_empty()) {
-            // The base and the organizational units are only a few LDAP entries, so the first page contains all of
-            // them.
-            for other in scope.others {
-                self.send(other).await?;
-                sent += 1;
-            }
-        }
         let paged = |cookie: Vec<u8>| match page {
             Some(_) => vec![next_page(cookie)],
             None => Vec::new(),
         };
+        let mut sent = scope.others.len().saturating_sub(others_sent.into());
+        match self.send_others(scope.others, others_sent, limit).await? {
+            Some(_) if page.is_none() => return Err(more_than(limit).into()),
+            Some(cookie) => return Ok(paged(cookie)),
+            None => {}
+        }
         let Some(filter) = scope.objects else {
             return Ok(paged(Vec::new()));
         };
@@ -207,6 +223,23 @@ impl LdapSearchResponder<'_> {
         }
         let after = search.after().map(|id| id.as_bytes().to_vec());
         Ok(paged(after.unwrap_or_default()))
+    }
+
+    /// Sends up to `room` entries that are neither accounts nor groups, without the first `skipped`. Returns the cookie
+    /// for the rest, if there is one.
+    async fn send_others(
+        &mut self,
+        others: Vec<LdapSearchResultEntry>,
+        skipped: u8,
+        room: usize,
+    ) -> Result<Option<Vec<u8>>, LdapRequestFailure> {
+        for (other, position) in others.into_iter().zip(0_u8..).skip(skipped.into()) {
+            if usize::from(position - skipped) == room {
+                return Ok(Some(vec![position]));
+            }
+            self.send(other).await?;
+        }
+        Ok(None)
     }
 
     /// Starts a search of the directory for an LDAP client. A search that holds the ids of a large group's members
@@ -267,11 +300,16 @@ impl LdapSearchResponder<'_> {
         most: usize,
     ) -> Result<Result<Vec<LdapControl>, LdapSortError>, LdapRequestFailure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
-        let after = match page {
-            Some(page) if !page.cookie.is_empty() => {
-                Some(LdapSortCursor::of_cookie(&page.cookie).ok_or_else(no_cookie)?)
+        let (others_sent, after) = match page.as_ref().map(|it| it.cookie.as_slice()) {
+            None | Some([]) => (0, None),
+            Some([count]) => {
+                scope.objects = None;
+                (*count, None)
             }
-            Some(_) | None => None,
+            Some(cookie) => (
+                0,
+                Some(LdapSortCursor::of_cookie(cookie).ok_or_else(no_cookie)?),
+            ),
         };
         self.wire.reserve_memory().await;
         let count = limit.min(SORTED_MAX);
@@ -282,7 +320,7 @@ impl LdapSearchResponder<'_> {
         if more && page.is_none() && count < most {
             return Ok(Err(LdapSortError(LdapResultCode::AdminLimitExceeded, None)));
         }
-        let cookie = spots.last().filter(|_| more).map(LdapSortCursor::cookie);
+        let mut cookie = spots.last().filter(|_| more).map(LdapSortCursor::cookie);
         let ids: Vec<_> = spots.into_iter().map(|spot| spot.id).collect();
         let mut since = Instant::now();
         for id in &ids {
@@ -293,15 +331,16 @@ impl LdapSearchResponder<'_> {
                 self.send_object(&object).await?;
             }
         }
-        if more && page.is_none() {
-            return Err(more_than(limit).into());
-        }
         if !more {
             // The LDAP entries of the base and the organizational units have no sort attributes, so they follow all
             // other entries.
-            for other in std::mem::take(&mut scope.others) {
-                self.send(other).await?;
-            }
+            let others = std::mem::take(&mut scope.others);
+            cookie = self
+                .send_others(others, others_sent, limit - ids.len())
+                .await?;
+        }
+        if cookie.is_some() && page.is_none() {
+            return Err(more_than(limit).into());
         }
         let page = page
             .iter()
@@ -367,11 +406,13 @@ pub(super) async fn assert(
 ) -> Result<(), LdapError> {
     match fits(reading, tree, place, condition).await? {
         true => Ok(()),
-        false => {
-            let why = "the entry does not match the filter of the assertion control";
-            Err(LdapError::new(LdapResultCode::AssertionFailed, why))
-        }
+        false => Err(assertion_failed()),
     }
+}
+
+fn assertion_failed() -> LdapError {
+    let why = "the entry does not match the filter of the assertion control";
+    LdapError::new(LdapResultCode::AssertionFailed, why)
 }
 
 /// Parses a distinguished name in an LDAP request.

@@ -20,6 +20,8 @@ use super::{
     START_TLS, SharedLdapServerState,
     connection::{LdapMessageStream, LdapRequest},
     controls::{LdapRequestControls, password_policy},
+    dn::same,
+    filter_limits::factor,
     results::{LdapError, counted_as, success},
     search::parse,
 };
@@ -318,7 +320,8 @@ impl LdapServerSession {
                 };
                 done(LdapOp::BindResponse(response), Vec::new())
             }
-            LdapOp::SearchRequest(asked) => {
+            LdapOp::SearchRequest(mut asked) => {
+                factor(&mut asked.filter);
                 let controls = self.search(wire, id, &asked, beside).await?;
                 done(LdapOp::SearchResultDone(success()), controls)
             }
@@ -327,8 +330,8 @@ impl LdapServerSession {
                 done(LdapOp::CompareResult(result), Vec::new())
             }
             LdapOp::AddRequest(asked) => {
-                let controls = self.add(asked, beside).await?;
-                done(LdapOp::AddResponse(success()), controls)
+                let (result, controls) = self.add(asked, beside).await?;
+                done(LdapOp::AddResponse(result), controls)
             }
             LdapOp::ModifyRequest(asked) => {
                 let controls = self.modify(asked, beside).await?;
@@ -429,7 +432,12 @@ impl LdapServerSession {
                     let why = "EXTERNAL needs an operator's certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
-                self.identity = LdapBindIdentity::Operator(CommonName::of_certificate(name));
+                let name = CommonName::of_certificate(name);
+                if !self.names_operator(&asked.credentials, &name) {
+                    let why = "EXTERNAL acts as the certificate's operator only: send no other authorization identity";
+                    return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
+                }
+                self.identity = LdapBindIdentity::Operator(name);
             }
             LdapBindCred::SASL(_) | LdapBindCred::Unsupported => {
                 let why = "this server supports simple binds and the SASL mechanism EXTERNAL";
@@ -437,6 +445,16 @@ impl LdapServerSession {
             }
         }
         Ok(())
+    }
+
+    /// Whether the authorization identity of a SASL bind is empty or names this operator (RFC 4513, 5.2.1.8).
+    fn names_operator(&self, identity: &[u8], operator: &CommonName) -> bool {
+        let own_dn = self.ldap.settings.tree.operator(operator.as_str());
+        match str::from_utf8(identity).map(|it| it.split_once(':')) {
+            Ok(Some(("u", name))) => name == operator.as_str(),
+            Ok(Some(("dn", dn))) => parse(dn).is_ok_and(|dn| same(&dn.to_string(), &own_dn)),
+            Ok(_) | Err(_) => identity.is_empty(),
+        }
     }
 
     /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.

@@ -9,10 +9,9 @@ use quorid_directory::{DirectoryObject, ObjectId, Schema, SearchFilter};
 use super::{
     ber,
     entry::{RequestedLdapAttributes, entry},
-    filter::plain,
-    root,
     search_responder::LdapSearchResponder,
     session::LdapRequestFailure,
+    subschema::{is_known, plain},
 };
 use crate::service::ServiceError;
 
@@ -96,7 +95,7 @@ impl LdapSortControl {
         } in &self.keys
         {
             let is_known =
-                root::is_known(attribute) || schema.by_ldap_name(plain(attribute)).next().is_some();
+                is_known(attribute) || schema.by_ldap_name(plain(attribute)).next().is_some();
             let has_rule = rule
                 .as_ref()
                 .is_none_or(|rule| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule)));

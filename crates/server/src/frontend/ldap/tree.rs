@@ -2,11 +2,15 @@
 
 use std::fmt;
 
+use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{LoginName, ObjectKind, ObjectSelector, ValidatedGroupName};
 
-use super::dn::{
-    EscapedDnValue, InvalidDistinguishedName, LdapDistinguishedName, RelativeDistinguishedName,
-    same,
+use super::{
+    dn::{
+        EscapedDnValue, InvalidDistinguishedName, LdapDistinguishedName, RelativeDistinguishedName,
+        same,
+    },
+    results::LdapError,
 };
 
 /// DN of the subschema entry, which describes attributes and object classes.
@@ -154,6 +158,29 @@ impl LdapTreeLayout {
             },
             _ => nowhere(self.unit(unit)),
         }
+    }
+
+    /// Returns the organizational unit and name of an account or group, which need not exist. Fails for other entries.
+    pub(super) fn object(
+        &self,
+        entry: LdapEntryNamedByDn,
+    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+        match entry {
+            LdapEntryNamedByDn::Object(unit, named) => Ok((unit, named)),
+            LdapEntryNamedByDn::Nowhere { matched } => Err(LdapError::no_such_object(matched)),
+            LdapEntryNamedByDn::Root
+            | LdapEntryNamedByDn::Schema
+            | LdapEntryNamedByDn::Base
+            | LdapEntryNamedByDn::Unit(_) => Err(self.misplaced()),
+        }
+    }
+
+    /// Error for a DN that no account or group can have.
+    pub(super) fn misplaced(&self) -> LdapError {
+        let why = format!(
+            "entries are uid=NAME,ou=people,{self} or uid=NAME,ou=services,{self} or cn=NAME,ou=groups,{self}"
+        );
+        LdapError::new(LdapResultCode::NamingViolation, why)
     }
 
     /// Returns the login name in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,

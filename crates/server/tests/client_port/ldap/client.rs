@@ -238,7 +238,7 @@ impl LdapTestResponse {
     }
 }
 
-fn bind_by(dn: &str, cred: LdapBindCred) -> LdapOp {
+pub(super) fn bind_by(dn: &str, cred: LdapBindCred) -> LdapOp {
     let dn = dn.to_owned();
     let version = 3;
     LdapOp::BindRequest(LdapBindRequest { version, dn, cred })
