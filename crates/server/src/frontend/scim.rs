@@ -218,9 +218,9 @@ fn named(method: &Method, steps: &[String]) -> &'static str {
     });
     match (method, steps.len()) {
         _ if !is_resource => "scim/about",
-        (&Method::GET, 1) => "scim/search",
+        (&Method::GET | &Method::HEAD, 1) => "scim/search",
         (&Method::POST, _) if last == Some(SEARCH) => "scim/search",
-        (&Method::GET, _) => "scim/get",
+        (&Method::GET | &Method::HEAD, _) => "scim/get",
         (&Method::POST, _) => "scim/create",
         (&Method::PUT, _) => "scim/replace",
         (&Method::PATCH, _) => "scim/patch",
@@ -250,10 +250,22 @@ async fn served(
     // response.
     let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
     let base = host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"));
+    let parameters = ScimSearchParameters::of_address(parts.uri.query().unwrap_or_default());
+    // The router removes the body from the response to HEAD.
+    let method = match parts.method {
+        Method::HEAD => "GET",
+        ref method => method.as_str(),
+    };
     let (route, id) = ROUTES
-        .find(parts.method.as_str(), &steps)
+        .find(method, &steps)
         .map_err(|why| no_route(why, &steps))?;
     let (of, action) = match route {
+        // A client must not take the whole list for the result of its filter (RFC 7644, 4).
+        ScimEndpoint::About(_) if parameters.get("filter").is_some() => {
+            let why =
+                "schemas and resource types cannot be filtered: request all, or one by its id";
+            return Err(ScimError::new(StatusCode::FORBIDDEN, why));
+        }
         ScimEndpoint::About(what) => return about(frontend, what, id, &base),
         ScimEndpoint::Resource(of, action) => (of, action),
     };
@@ -268,7 +280,7 @@ async fn served(
         frontend: Arc::clone(frontend),
         remote: remote.clone(),
         headers: parts.headers,
-        parameters: ScimSearchParameters::of_address(parts.uri.query().unwrap_or_default()),
+        parameters,
         base,
     };
     // A path segment that is not a valid id belongs to no SCIM resource.

@@ -1,7 +1,7 @@
 //! SCIM resources that describe the server: its capabilities, resource types and schemas (RFC 7643, 5 to 7; RFC 7644,
 //! 4).
 
-use quorid_directory::{AttributeSyntax, Schema, SchemaAttribute};
+use quorid_directory::{AttributeSyntax, Role, Schema, SchemaAttribute};
 use serde_json::{Value as Json, json};
 
 use super::{
@@ -208,6 +208,9 @@ fn described(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name: &str) -
     // `displayName` is not required in a SCIM request, because the server computes a missing one from other names.
     let is_needed = row.required && row.number != quorid_directory::REAL_NAME;
     attribute["required"] = is_needed.into();
+    if row.syntax == AttributeSyntax::Role {
+        attribute["canonicalValues"] = Role::ALL.iter().map(|role| role.as_str()).collect();
+    }
     if row.unique {
         attribute["uniqueness"] = "server".into();
     }

@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 
 use axum::response::Response;
-use http::{HeaderMap, StatusCode, header};
-use quorid_directory::{DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use quorid_directory::{
+    AttributeValuesEdit, DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision,
+};
 use serde_json::{Map, Value as Json};
+use tracing::warn;
 
 use super::{
     ScimRequest,
@@ -28,6 +31,8 @@ const TRIES: usize = 64;
 /// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the response has no body,
 /// unless the request has the parameter `attributes`.
 const SHOWN_MEMBERS_MAX: usize = 1_000;
+/// Maximum number of left-out values that a response names.
+const WARNINGS_MAX: usize = 8;
 
 /// Content of a SCIM PUT or PATCH request for a resource.
 pub(super) enum ScimPutOrPatchBody {
@@ -108,7 +113,7 @@ impl ScimRequest {
         let client = self.client(&reading)?;
         let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, None);
         draft.apply_resource(ScimPatchOperationKind::Replace, &resource)?;
-        let changes = draft.changes()?;
+        let changes = draft.changes()?.without_unknown_references(&reading, of)?;
         let new = ObjectCreationRequest {
             members: selectors(
                 &reading,
@@ -133,7 +138,8 @@ impl ScimRequest {
             }
         };
         let made = &made.value.object;
-        self.shown(StatusCode::CREATED, of, &reading, made).await
+        let response = self.shown(StatusCode::CREATED, of, &reading, made).await?;
+        Ok(with_warnings(response, made, &changes.left_out))
     }
 
     /// Changes a SCIM user or group for a PUT or PATCH request.
@@ -151,7 +157,20 @@ impl ScimRequest {
             let client = self.client(&reading)?;
             let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, Some(&object));
             change.apply(&mut draft)?;
-            let changes = draft.changes()?;
+            let mut changes = draft.changes()?.without_unknown_references(&reading, of)?;
+            let left_out = std::mem::take(&mut changes.left_out);
+            // A PATCH is atomic, except that no invalid value may keep a person in who has left, or out who is back.
+            let is_active = |it: &AttributeValuesEdit| {
+                reading
+                    .schema()
+                    .by_number(it.attribute)
+                    .is_some_and(|row| row.scim == "active")
+            };
+            if let (ScimPutOrPatchBody::Operations(_), Some(why)) = (change, left_out.first())
+                && !changes.edits.iter().any(is_active)
+            {
+                return Err(ScimError::invalid_value(why.clone()));
+            }
             let changed = self.apply_changes(&reading, of, &object, changes).await;
             let (object, reading) = match changed {
                 Ok(None) => (object, reading),
@@ -178,10 +197,11 @@ impl ScimRequest {
                 && matches!(change, ScimPutOrPatchBody::Operations(_))
                 && !self.parameters.wanted(of).names_some()
                 && reading.member_ids(&id, SHOWN_MEMBERS_MAX + 1)?.len() > SHOWN_MEMBERS_MAX;
-            return match is_long {
-                true => Ok(super::empty()),
-                false => self.shown(StatusCode::OK, of, &reading, &object).await,
+            let response = match is_long {
+                true => super::empty(),
+                false => self.shown(StatusCode::OK, of, &reading, &object).await?,
             };
+            return Ok(with_warnings(response, &object, &left_out));
         }
     }
 
@@ -234,6 +254,26 @@ impl ScimRequest {
         self.frontend.service.delete(&self.caller, removal).await?;
         Ok(super::empty())
     }
+}
+
+/// Names the values that were left out, in `Warning` headers. Identity providers do not show these, so the log has them
+/// too.
+fn with_warnings(
+    mut response: Response,
+    object: &DirectoryObject,
+    left_out: &[String],
+) -> Response {
+    for why in left_out.iter().take(WARNINGS_MAX) {
+        warn!(
+            "SCIM: {} {} is stored without a value of {why}",
+            object.kind, object.id
+        );
+        let text = format!("299 - \"left out: {}\"", why.replace(['"', '\\'], "'"));
+        if let Ok(value) = HeaderValue::try_from(text) {
+            response.headers_mut().append(header::WARNING, value);
+        }
+    }
+    response
 }
 
 /// Returns the user or group with this id. Fails with HTTP status 404 if it does not exist.

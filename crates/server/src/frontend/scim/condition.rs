@@ -99,8 +99,16 @@ impl ScimFilterConverter<'_> {
             SelectedScimAttribute::Schemas => match compared {
                 None => Ok(everything()),
                 Some((ScimComparisonOperator::Equal, value)) => {
-                    let is_core = text(value).eq_ignore_ascii_case(self.of.core());
-                    Ok(if is_core { everything() } else { nothing() })
+                    let schema = text(value);
+                    if schema.eq_ignore_ascii_case(self.of.core()) {
+                        return Ok(everything());
+                    }
+                    // A resource has an extension if it has one of its attributes.
+                    let rows = self.of.rows(self.schema);
+                    let rows = rows.filter(|row| {
+                        schema.eq_ignore_ascii_case(ScimAttributePath::of(row, self.of).schema)
+                    });
+                    Ok(SearchFilter::Or(rows.map(present).collect()))
                 }
                 Some(_) => unknown(),
             },

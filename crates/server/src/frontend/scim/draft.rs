@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    ClearTextPassword, DirectoryObject, REAL_NAME, Schema, SchemaAttribute,
+    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, REAL_NAME, Schema,
+    SchemaAttribute,
 };
 use serde_json::{Map, Value as Json};
 use zeroize::Zeroizing;
@@ -20,7 +21,7 @@ use super::{
     filter::{self, ScimFilterCondition},
     members::ScimMemberChanges,
 };
-use crate::service::RequestedPasswordChange;
+use crate::service::{AccessCheckedDirectoryReader, RequestedPasswordChange};
 
 /// Operation on an attribute of a SCIM resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +43,7 @@ pub(super) struct ScimResourceDraft<'a> {
     values: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
     password: RequestedPasswordChange,
     members: ScimMemberChanges,
+    left_out: Vec<String>,
 }
 
 /// Differences between the draft of a SCIM resource and the stored object.
@@ -50,6 +52,33 @@ pub(super) struct ScimDraftChanges {
     pub(super) edits: Vec<AttributeValuesEdit>,
     pub(super) password: RequestedPasswordChange,
     pub(super) members: ScimMemberChanges,
+    /// For each invalid value of a descriptive attribute, its path and what is wrong. No edit has these values.
+    pub(super) left_out: Vec<String>,
+}
+
+impl ScimDraftChanges {
+    /// Leaves out descriptive references to accounts that do not exist, such as a manager who is provisioned later.
+    pub(super) fn without_unknown_references(
+        mut self,
+        reading: &AccessCheckedDirectoryReader,
+        of: ScimResourceType,
+    ) -> Result<Self, ScimError> {
+        let rows = of.rows(reading.schema());
+        for row in
+            rows.filter(|row| row.syntax == AttributeSyntax::Reference && row.is_descriptive())
+        {
+            let edit = self.edits.iter().find(|it| it.attribute == row.number);
+            if let Some([value]) = edit.map(|it| it.action.values())
+                && reading.referenced(value)?.is_none()
+            {
+                let place = ScimAttributePath::of(row, of);
+                self.left_out
+                    .push(format!("{place}: no account has that login name or id"));
+                self.edits.retain(|it| it.attribute != row.number);
+            }
+        }
+        Ok(self)
+    }
 }
 
 impl<'a> ScimResourceDraft<'a> {
@@ -67,6 +96,7 @@ impl<'a> ScimResourceDraft<'a> {
             values: BTreeMap::new(),
             password: RequestedPasswordChange::Keep,
             members: ScimMemberChanges::default(),
+            left_out: Vec::new(),
         }
     }
 
@@ -147,7 +177,7 @@ impl<'a> ScimResourceDraft<'a> {
             }
             SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
             SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
-            SelectedScimAttribute::AlternativeOf(row) => match self.values_of(row).is_empty() {
+            SelectedScimAttribute::AlternativeOf(row) => match self.is_open(row) {
                 true => self.row(
                     action,
                     row,
@@ -197,33 +227,60 @@ impl<'a> ScimResourceDraft<'a> {
             edits: edits.collect(),
             password: self.password,
             members: self.members,
+            left_out: self.left_out,
         })
     }
 
-    /// Computes a missing real name of a user from the given name and family name, or else from the user name.
+    /// Whether an attribute has no value that a client has chosen: it has none, or it is a real name that was derived.
+    fn is_open(&self, row: &SchemaAttribute) -> bool {
+        let is_derived = |before: &DirectoryObject| {
+            let derived = derived_real_name(|attribute| before.values(attribute));
+            derived
+                .is_some_and(|it| row.syntax.parse(&it).ok().as_slice() == before.values(REAL_NAME))
+        };
+        self.values_of(row).is_empty()
+            || row.number == REAL_NAME
+                && !self.values.contains_key(&REAL_NAME)
+                && self.before.is_some_and(is_derived)
+    }
+
+    /// Derives the real name of a user who has none, or whose real name was derived before.
     fn name(&mut self) -> Result<(), ScimError> {
-        let Some(row) = self.schema.by_number(REAL_NAME) else {
+        let Some(row) = self
+            .schema
+            .by_number(REAL_NAME)
+            .filter(|row| self.is_open(row))
+        else {
             return Ok(());
         };
-        if !self.values_of(row).is_empty() {
-            return Ok(());
-        }
-        let text_at = |path: &str| {
-            let row = self.of.rows(self.schema).find(|row| row.scim == path);
-            let value = row.and_then(|row| self.values_of(row).into_iter().next());
-            value.map(|value| value.to_string())
-        };
-        let parts = ["name.givenName", "name.familyName"];
-        let parts: Vec<_> = parts.into_iter().filter_map(text_at).collect();
-        let name = match parts.is_empty() {
-            true => text_at("userName"),
-            false => Some(parts.join(" ")),
-        };
+        let name =
+            derived_real_name(
+                |attribute| match (self.values.get(&attribute), self.before) {
+                    (Some(values), _) => values,
+                    (None, before) => before.map_or(&[], |it| it.values(attribute)),
+                },
+            );
         if let Some(name) = name {
             let value = self.parsed(row, &name)?;
             self.values.insert(row.number, vec![value]);
         }
         Ok(())
+    }
+
+    /// Parses a value. `None` if it is an invalid value of a descriptive attribute, which is recorded as left out.
+    fn usable(
+        &mut self,
+        row: &SchemaAttribute,
+        text: &str,
+    ) -> Result<Option<AttributeValue>, ScimError> {
+        match row.syntax.parse(text) {
+            Err(error) if row.is_descriptive() => {
+                let place = ScimAttributePath::of(row, self.of);
+                self.left_out.push(format!("{place}: {error}"));
+                Ok(None)
+            }
+            Ok(_) | Err(_) => self.parsed(row, text).map(Some),
+        }
     }
 
     fn values_of(&self, row: &SchemaAttribute) -> Vec<AttributeValue> {
@@ -340,8 +397,9 @@ impl<'a> ScimResourceDraft<'a> {
         match (action, given) {
             (ScimPatchOperationKind::Remove, _) | (_, None) => self.clear(action, row),
             (_, Some(given)) => {
-                let value = self.parsed(row, &given)?;
-                self.values.insert(row.number, vec![value]);
+                let value = self.usable(row, &given)?;
+                self.values
+                    .extend(value.map(|value| (row.number, vec![value])));
                 Ok(())
             }
         }
@@ -354,7 +412,8 @@ impl<'a> ScimResourceDraft<'a> {
         path: &RequestedScimAttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
-        let mut own = self.values_of(row);
+        let (mut own, left_out) = (self.values_of(row), self.left_out.len());
+        let count = own.len();
         let key = |value: &AttributeValue| row.syntax.key(value);
         if let Some(which) = &path.which {
             self.entries(action, row, path, which, value, &mut own)?;
@@ -388,14 +447,17 @@ impl<'a> ScimResourceDraft<'a> {
                 }
             }
         }
-        self.values.insert(row.number, own);
+        // A value that is left out does not take the old one with it.
+        if self.left_out.len() == left_out || own.len() >= count {
+            self.values.insert(row.number, own);
+        }
         Ok(())
     }
 
     /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the value is marked as
     /// primary.
     fn given(
-        &self,
+        &mut self,
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<Vec<(AttributeValue, bool)>, ScimError> {
@@ -408,15 +470,17 @@ impl<'a> ScimResourceDraft<'a> {
         let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
         let given = kept.filter_map(|entry| {
             let text = text(entry);
-            let value = (!text.trim().is_empty()).then(|| self.parsed(row, &text));
-            value.map(|value| Ok((value?, is_primary(entry))))
+            let value = (!text.trim().is_empty()).then(|| self.usable(row, &text))?;
+            value
+                .transpose()
+                .map(|value| Ok((value?, is_primary(entry))))
         });
         given.collect()
     }
 
     /// Changes the list values that a SCIM path with a condition selects, as in `emails[type eq "work"].value`.
     fn entries(
-        &self,
+        &mut self,
         action: ScimPatchOperationKind,
         row: &SchemaAttribute,
         path: &RequestedScimAttributePath,
@@ -477,6 +541,21 @@ impl<'a> ScimResourceDraft<'a> {
             own.insert(first.min(own.len()), new);
         }
         Ok(())
+    }
+}
+
+/// The given and family name of a user, or else the user name.
+fn derived_real_name<'v>(
+    values: impl Fn(AttributeNumber) -> &'v [AttributeValue],
+) -> Option<String> {
+    let text = |attribute| values(attribute).first().map(AttributeValue::to_string);
+    let parts: Vec<_> = [GIVEN_NAME, FAMILY_NAME]
+        .into_iter()
+        .filter_map(text)
+        .collect();
+    match parts.is_empty() {
+        true => text(LOGIN_NAME),
+        false => Some(parts.join(" ")),
     }
 }
 

@@ -96,7 +96,9 @@ pub(super) async fn search(
                 let next = reading.next(&mut search, count - found.ids.len()).await?;
                 found.ids.extend(next.iter().map(|object| object.id));
             }
-            found.next = search.after().filter(|_| !search.has_ended());
+            // With `count=0` the first page ends before the first resource, at id zero.
+            let next = search.after().unwrap_or(ObjectId::from_bytes([0; 16]));
+            found.next = (!search.has_ended()).then_some(next);
         }
         (ScimPageStart::Index(start), None) => {
             let mut total = 0;
