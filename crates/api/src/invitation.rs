@@ -59,10 +59,23 @@ impl Invitation {
         format!("{PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// Parses an invitation token. Spaces and line breaks in it are ignored.
+    /// Parses the invitation token in a text. The token may be broken into lines, quoted as in a mail, or have text
+    /// around it, such as the command that it was printed with.
     pub fn parse(token: &str) -> Result<Self, InvalidToken> {
-        let token: String = token.split_whitespace().collect();
-        let rest = token.strip_prefix(PREFIX).ok_or(InvalidToken::Other)?;
+        /// Maximum number of characters after a token that look like a part of it.
+        const WORDS_CHARS_MAX: usize = 200;
+        let is_between_lines = |c: char| c.is_whitespace() || c == '>';
+        let text: String = token.split(is_between_lines).collect();
+        let (_, rest) = text.split_once(PREFIX).ok_or(InvalidToken::Other)?;
+        let is_base64 = |c: &char| c.is_ascii_alphanumeric() || "-_".contains(*c);
+        let rest: String = rest.chars().take_while(is_base64).collect();
+        // Words that follow the token look like more of it. Only the right end has a valid checksum.
+        let mut ends = (1..=rest.len()).rev().take(WORDS_CHARS_MAX);
+        ends.find_map(|end| Self::from_base64(&rest[..end]).ok())
+            .ok_or(InvalidToken::Damaged)
+    }
+
+    fn from_base64(rest: &str) -> Result<Self, InvalidToken> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(rest);
         let bytes = bytes.map_err(|_| InvalidToken::Damaged)?;
         let end = bytes.len().checked_sub(CHECKSUM_BYTES);
@@ -219,8 +232,18 @@ mod tests {
         let invitation = invitation();
         let token = invitation.token();
         let (begin, end) = token.split_at(40);
-        let broken = format!(" {begin}\n  {end}\n");
-        assert_eq!(Invitation::parse(&broken), Ok(invitation));
+        for pasted in [
+            format!(" {begin}\n  {end}\n"),
+            format!("> {begin}\r\n> {end}\r\n"),
+            format!("\u{feff}\"{token}\""),
+            format!("quorid join {token} --dir /var/lib/quorid"),
+        ] {
+            assert_eq!(
+                Invitation::parse(&pasted).as_ref(),
+                Ok(&invitation),
+                "{pasted}"
+            );
+        }
         for damaged in [
             begin.to_owned(),
             token.replacen(end, &end[1..], 1),

@@ -36,17 +36,13 @@ impl PemError {
     }
 }
 
-/// Byte order mark, which some Windows programs write at the beginning of text files. PEM parsers
-/// do not accept it.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// Reads all certificates in a PEM file, in their order. Fails if the file contains none.
 pub fn certificates(
     what: &'static str,
     path: &Path,
 ) -> Result<Vec<CertificateDer<'static>>, PemError> {
     let pem = read(what, path)?;
-    let read = CertificateDer::pem_slice_iter(text(&pem)).collect();
+    let read = CertificateDer::pem_slice_iter(&text(&pem)).collect();
     let certificates: Result<Vec<_>, _> = read;
     let certificates = certificates.map_err(|error| unreadable(what, path, error))?;
     if certificates.is_empty() {
@@ -63,7 +59,7 @@ pub fn certificates(
 pub fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, PemError> {
     let what = "the private key";
     let pem = read(what, path)?;
-    let key = PrivateKeyDer::from_pem_slice(text(&pem));
+    let key = PrivateKeyDer::from_pem_slice(&text(&pem));
     key.map_err(|error| unreadable(what, path, error))
 }
 
@@ -95,8 +91,14 @@ fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, PemError> {
     fs::read(path).map_err(|error| PemError::new(what, path, error))
 }
 
-fn text(pem: &[u8]) -> &[u8] {
-    pem.strip_prefix(BYTE_ORDER_MARK).unwrap_or(pem)
+/// Returns the PEM text in a file without what editors and deployment tools add: byte order marks, the zero bytes of
+/// UTF-16, indentation, and line breaks that are written as the two characters `\n`.
+fn text(file: &[u8]) -> Vec<u8> {
+    let ascii = file.iter().filter(|byte| (1..0x80).contains(*byte));
+    let text: String = ascii.copied().map(char::from).collect();
+    let text = text.replace("\\r", "").replace("\\n", "\n");
+    let lines: Vec<_> = text.lines().map(str::trim).collect();
+    lines.join("\n").into_bytes()
 }
 
 fn unreadable(what: &'static str, path: &Path, error: pem::Error) -> PemError {

@@ -12,7 +12,7 @@ use futures_util::StreamExt as _;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
 use quorid_directory::Schema;
-use quorid_server::frontend::files::is_read_only_attribute;
+use quorid_server::frontend::files::{is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
 use super::{
@@ -26,6 +26,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid export > accounts.csv
   quorid export --out accounts.jsonl         the file appears when it is complete
+  quorid export --for-spreadsheet            no value is run as a formula
   quorid export --consistency stale          does not load the leader
   quorid export --out all.ldif --base dc=example,dc=org
 
@@ -42,6 +43,9 @@ pub(crate) struct ExportFileCliOptions {
     /// standard output
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
+    /// Put an apostrophe before CSV values that a spreadsheet would run as a formula; an import removes it
+    #[arg(long)]
+    for_spreadsheet: bool,
     #[command(flatten)]
     pub(crate) read: ReadConsistencyCliOptions,
 }
@@ -56,6 +60,15 @@ pub(crate) struct ExportAccountsArgs {
 }
 
 impl ExportFileCliOptions {
+    /// Formats the values of an account or group as a line of CSV.
+    pub(crate) fn csv_record(&self, values: &[impl AsRef<str>]) -> Vec<u8> {
+        let cells = values.iter().map(|value| match self.for_spreadsheet {
+            true => with_text_mark(value.as_ref()),
+            false => value.as_ref().to_owned(),
+        });
+        csv_line(&cells.collect::<Vec<_>>())
+    }
+
     /// Format of the exported file: the one of `--format`, or else that of the file's extension, or else `usual`. Fails
     /// if the extension is that of a spreadsheet, such as `.xlsx`, because exports do not write spreadsheets.
     pub(crate) fn format(
@@ -125,7 +138,7 @@ pub(crate) async fn run(
         account.attributes.retain(is_exported);
         let record = AccountCliOutput::from(account);
         to.add(&match format {
-            AccountFileFormat::Csv => csv_line(&record.values(schema)),
+            AccountFileFormat::Csv => args.csv_record(&record.values(schema)),
             AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&record)?,
         })?;
         count += 1;

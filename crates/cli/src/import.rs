@@ -12,6 +12,9 @@ mod dry_run;
 pub mod fuzzing;
 mod groups;
 mod importer;
+mod memberships;
+mod pace;
+mod references;
 mod report;
 pub(crate) mod source;
 
@@ -24,15 +27,14 @@ use std::{
 };
 
 use clap::Args;
-use futures_util::{Stream, StreamExt as _, stream};
-use quorid_api::Attribute;
+use futures_util::{Stream, StreamExt as _};
 use quorid_directory::{LoginName, Schema};
 pub(crate) use quorid_server::frontend::files::{
     AccountFileFormat, FileLineAndOffset, lines::AccountImportFileReader,
 };
 use quorid_server::frontend::files::{
     columns::{ImportColumnMapping, ImportColumnRules, mapping},
-    lines::{ImportReadError, ParsedAccount, ParsedImportLine},
+    lines::{ImportReadError, ParsedImportLine},
 };
 use tokio::sync::{Mutex, mpsc};
 
@@ -42,11 +44,12 @@ use super::{
     errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
     interrupted, schema,
 };
-use bad_line::RejectedLineWithReason;
 use dry_run::DryRunCreatedObjects;
 use groups::GroupImporter;
 pub(crate) use groups::{ImportGroupsArgs, import_groups};
-use importer::{AccountImporter, ImportLineOutcome};
+use importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect};
+use memberships::ImportedMemberships;
+use references::DeferredReferences;
 pub(crate) use report::ENTRIES;
 use report::{ImportProgressReporter, LINES, SingularAndPluralNoun};
 
@@ -55,7 +58,8 @@ Examples:
   quorid import samples/accounts.csv
   quorid import people.jsonl --rejected rejected.csv
   quorid import people.csv --ignore floor --ignore room
-  quorid import people.csv --map username=login_name --map 'E-mail=mail' --map 'Full name=real_name'
+  quorid import people.csv --map Konto=login_name --map 'Voller Name=real_name'
+  quorid import google-users.csv --ignore-others
   quorid import people.csv --map 'Hash=password_hash'
   quorid import people.csv --update          also changes existing accounts
   quorid import people.csv --update --dry-run
@@ -70,9 +74,11 @@ real_name, password and attributes. Files are UTF-8 or UTF-16.
 --map reads columns with other names, without regard to case and surrounding spaces. Without a column for it,
 the real name consists of the given and the family name. The column posix_number has the account's number for POSIX
 systems, or auto for the directory's next one. The column password_hash has hashes that another program made:
-argon2, bcrypt, sha512-crypt, pbkdf2, scrypt, {SSHA} and the like. The read-only columns of an export are ignored.
-So is second_factors: only a backup restores second factors.
-Any other column is an error unless --ignore or --map names it.
+argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like. The column groups has the account's groups, separated by
+semicolons; missing ones are created. The column active, Enabled or Status says who may log in.
+The read-only columns of an export are ignored. So is second_factors: only a backup restores second factors.
+Usual names such as E-mail and First Name are known. Any other column is an error without --map, --ignore or
+--ignore-others.
 
 An LDIF file has the entries of an LDAP server. Its people become accounts, and its groups become groups with their
 members. Other entries are ignored. Attributes have the names of LDAP.
@@ -81,7 +87,8 @@ With --update, a line changes the account with its id, or else with its login na
 account, and only an account without a password gets the one of the line.
 --dry-run changes nothing: servers validate each line, and the command prints what would be done and ends with the
 same exit code.
-Exit code 7 if lines were rejected; what was accepted stays.";
+An invalid telephone number or another value that only describes a person is left out, and the account imported.
+Exit code 7 if lines were rejected or values left out; what was accepted stays.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportAccountsArgs {
@@ -110,6 +117,9 @@ pub(crate) struct AccountImportOptions {
     /// Ignore this column, JSON key or LDAP attribute; may be given more than once
     #[arg(long = "ignore", value_name = "COLUMN")]
     ignored: Vec<String>,
+    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may say who must not log in
+    #[arg(long)]
+    ignore_others: bool,
     /// Change nothing, and print what would be done for each line
     #[arg(long)]
     dry_run: bool,
@@ -137,7 +147,9 @@ impl AccountImportOptions {
     ) -> Result<ImportColumnRules<'static>, CommandFailure> {
         let columns =
             ImportColumnRules::new(schema, self.maps.clone(), self.ignored.clone(), update);
-        columns.map_err(|why| CommandFailure::usage(why).hint("name each column once"))
+        let columns =
+            columns.map_err(|why| CommandFailure::usage(why).hint("name each column once"))?;
+        Ok(columns.ignoring_others(self.ignore_others))
     }
 }
 
@@ -151,14 +163,14 @@ pub(crate) async fn run(
     let source = source::open(&args.file, args.format, AccountFileFormat::Csv)?;
     let schema = schema::load_schema(context).await?;
     let columns = args.how.columns(schema, args.update)?;
-    let lines = AccountImportFileReader::open(source.input, source.format, columns)
+    let lines = AccountImportFileReader::open(source.input, source.format, columns.clone())
         .or_failure(CommandFailure::usage, &source.name)?;
     let origin = ImportSourceNameAndSize {
         name: source.name,
         bytes: source.bytes,
         unit: LINES,
     };
-    import_lines(lines, origin, args.how, args.update, schema, context).await
+    import_lines(lines, origin, args.how, &columns, context).await
 }
 
 /// Imports all accounts of a source, then its groups, and prints the summary.
@@ -166,10 +178,10 @@ pub(crate) async fn import_lines(
     mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
     origin: ImportSourceNameAndSize,
     how: AccountImportOptions,
-    update: bool,
-    schema: &'static Schema,
+    columns: &ImportColumnRules<'static>,
     context: &CliClientAndOutput,
 ) -> Result<(), CommandFailure> {
+    let (schema, update) = (columns.schema, columns.update);
     let in_flight = usize::from(how.in_flight);
     let rejected = match &how.rejected {
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
@@ -186,50 +198,41 @@ pub(crate) async fn import_lines(
     // next line, or when the process exits.
     let (sender, receiver) = mpsc::channel(in_flight);
     let reader = std::thread::spawn(move || send_lines(lines, &sender));
-    let importer = Arc::new(AccountImporter::new(client.clone(), schema, update));
+    let importer = Arc::new(AccountImporter::new(
+        client.clone(),
+        schema,
+        update,
+        in_flight,
+    ));
     let turns = LocksByLoginName::new();
     let import = async {
         let outcomes = tokio_stream::wrappers::ReceiverStream::new(receiver)
             .map(|item| process(&turns, Arc::clone(&importer), item))
             .buffered(in_flight);
-        let mut waiting = report_lines(outcomes, &mut report).await?;
+        let (deferred, mut memberships) = report_lines(outcomes, &mut report).await?;
         reader
             .join()
             .map_err(|_| CommandFailure::fault("the thread that reads the file panicked"))?;
-        // Retry the import lines that refer to missing accounts until a pass imports none of them:
-        // each imported line may create an account that other lines need.
-        loop {
-            let before = waiting.len();
-            let again = waiting.into_iter().map(|(position, mut line, _)| {
-                let later = report.take_references(&mut line);
-                (position, line, later)
-            });
-            let again: Vec<_> = again.collect();
-            let outcomes = stream::iter(again)
-                .map(|(position, line, later)| {
-                    import_line(&turns, Arc::clone(&importer), position, *line, later)
-                })
-                .buffered(in_flight);
-            waiting = report_lines(outcomes, &mut report).await?;
-            if waiting.len() == before {
-                break;
-            }
-        }
-        for (position, _, why) in waiting {
-            report.rejected(position, &why)?;
-        }
-        let Some(others) = others else {
-            return Ok(());
-        };
-        report.begin_groups(others.passed_over);
-        let groups = GroupImporter {
+        references::set_all(&importer, deferred, in_flight, &mut report).await?;
+        let mut groups = GroupImporter {
             client: &client,
             schema,
             in_flight,
             update,
-            remove: others.only.is_some(),
+            remove: false,
         };
+        let Some(mut others) = others else {
+            return memberships.import(&groups, &mut report).await;
+        };
+        memberships
+            .add_primary_groups(&client, others.primary_groups, &mut others.passed_over)
+            .await?;
+        report.begin_groups();
+        report.passed_over = others.passed_over;
+        groups.remove = others.only.is_some();
         groups.import(others.groups, &mut report).await?;
+        groups.remove = false;
+        memberships.import(&groups, &mut report).await?;
         match others.only {
             Some(only) => absent_persons::delete(&client, &only, &mut report).await,
             None => Ok(()),
@@ -239,34 +242,53 @@ pub(crate) async fn import_lines(
         ended = import => ended,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
+    report.ignored = columns.ignored_others();
     report.finish(&origin.name, ended.err())
 }
 
-/// A line of the import file that is retried later because it refers to a missing account. Includes
-/// the rejection to report if no retry succeeds.
-type DeferredImportLine = (
-    FileLineAndOffset,
-    Box<ParsedAccount>,
-    RejectedLineWithReason,
-);
-
-/// Reports the results of imported lines in the order of the file. Returns the lines that must be
-/// retried because they refer to missing accounts.
+/// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
+/// which are set when all accounts exist.
 async fn report_lines(
     outcomes: impl Stream<Item = (FileLineAndOffset, ImportLineOutcome)>,
     report: &mut ImportProgressReporter,
-) -> Result<Vec<DeferredImportLine>, CommandFailure> {
+) -> Result<(Vec<DeferredReferences>, ImportedMemberships), CommandFailure> {
     let mut outcomes = pin!(outcomes);
-    let mut waiting = Vec::new();
+    let (mut deferred, mut memberships) = (Vec::new(), ImportedMemberships::default());
     while let Some((position, outcome)) = outcomes.next().await {
-        match outcome {
-            ImportLineOutcome::Done(object) => report.done(position, object)?,
-            ImportLineOutcome::Rejected(line) => report.rejected(position, &line)?,
-            ImportLineOutcome::Waits(line, why) => waiting.push((position, line, why)),
+        let (mut object, line, references) = match outcome {
+            ImportLineOutcome::Done(object, line, references) => (object, line, references),
+            ImportLineOutcome::Rejected(line) => {
+                report.rejected(position, &line)?;
+                continue;
+            }
             ImportLineOutcome::Stopped(failure) => return Err(failure),
+        };
+        let login_name = object.name.clone();
+        if let Some(warning) = line.warning() {
+            report.warn(position, &login_name, warning);
+        }
+        for message in line.left_out {
+            report.left_out(position, &login_name, message)?;
+        }
+        memberships.add(position, &login_name, line.groups);
+        // Whether an existing account changes is known only when its references are compared.
+        let mut unreported = None;
+        if references.is_empty() || object.effect == ObjectImportEffect::Created {
+            references.iter().for_each(|it| object.adds(&it.name));
+            report.done(position, object)?;
+        } else {
+            unreported = Some(object);
+        }
+        if !references.is_empty() {
+            deferred.push(DeferredReferences {
+                position,
+                login_name,
+                references,
+                unreported,
+            });
         }
     }
-    Ok(waiting)
+    Ok((deferred, memberships))
 }
 
 fn send_lines(
@@ -324,23 +346,14 @@ async fn process(
         line: line.number,
         bytes: line.bytes,
     };
-    match line.content {
-        Err(bad) => (position, ImportLineOutcome::Rejected(bad.into())),
-        Ok(new) => import_line(turns, importer, position, new, Vec::new()).await,
-    }
-}
-
-async fn import_line(
-    turns: &LocksByLoginName,
-    importer: Arc<AccountImporter>,
-    position: FileLineAndOffset,
-    line: ParsedAccount,
-    later: Vec<Attribute>,
-) -> (FileLineAndOffset, ImportLineOutcome) {
+    let line = match line.content {
+        Ok(line) => line,
+        Err(bad) => return (position, ImportLineOutcome::Rejected(bad.into())),
+    };
     let _turn = turns.of(&line.login_name).lock().await;
     // Each line of the import file is processed in a task of its own, so that several lines are processed in parallel
     // on all cores.
-    let task = tokio::spawn(async move { importer.import(line, later).await });
+    let task = tokio::spawn(async move { importer.import(line).await });
     let outcome = task.await.unwrap_or_else(|error| {
         ImportLineOutcome::Stopped(CommandFailure::fault(format!("a task ended: {error}")))
     });

@@ -90,7 +90,8 @@ fn read_token() -> Result<String, CommandFailure> {
         return Err(CommandFailure::usage("the token is missing")
             .hint("quorid cluster invite NAME, where an operator is"));
     }
-    io::read_to_string(io::stdin()).or_failure(CommandFailure::input, "cannot read the token")
+    quorid_server::frontend::files::text::read_text(io::stdin())
+        .or_failure(CommandFailure::input, "cannot read the token")
 }
 
 /// Fails if the name of the invited server or operator cannot be in a certificate. This is checked before any file is

@@ -75,7 +75,7 @@ pub(crate) struct LdapMigrationArgs {
     #[arg(
         long,
         value_name = "FILTER",
-        default_value = "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup))"
+        default_value = "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass=group))"
     )]
     groups: String,
     #[command(flatten)]
@@ -112,7 +112,7 @@ pub(crate) async fn ldap(
         Some(base) => base,
         None => server.base().await?,
     };
-    let mut entries = LdifImportConverter::new(columns);
+    let mut entries = LdifImportConverter::new(columns.clone());
     let mut count = 0;
     for filter in [&args.people, &args.groups] {
         let take = |entry| {
@@ -153,8 +153,7 @@ pub(crate) async fn ldap(
         AccountImportFileReader::of(found),
         origin,
         args.how,
-        true,
-        schema,
+        &columns,
         context,
     )
     .await

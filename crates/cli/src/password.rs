@@ -8,6 +8,8 @@ use std::{
 
 use clap::Args;
 use quorid_api::Password;
+use quorid_directory::PresentedToken;
+use quorid_server::frontend::files::text::read_text;
 
 use super::{
     errors::{CommandFailure, IntoCommandFailure as _},
@@ -164,8 +166,10 @@ pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
             "the password file `{name}` has {bytes} bytes: is it the right one?"
         )));
     }
-    let text = fs::read_to_string(path).or_failure(CommandFailure::input, &doing)?;
-    not_empty(without_line_break(&text).to_owned(), &format!("`{name}`"))
+    let text = fs::File::open(path)
+        .and_then(read_text)
+        .or_failure(CommandFailure::input, &doing)?;
+    not_empty(bare_secret(&text).to_owned(), &format!("`{name}`"))
 }
 
 pub(super) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFailure> {
@@ -176,15 +180,21 @@ pub(super) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFai
             CommandFailure::input,
             "cannot read the password from standard input",
         )?;
-    not_empty(without_line_break(&line).to_owned(), "standard input")
+    not_empty(bare_secret(&line).to_owned(), "standard input")
 }
 
-fn without_line_break(text: &str) -> &str {
-    let text = text.strip_suffix('\n').unwrap_or(text);
-    text.strip_suffix('\r').unwrap_or(text)
+/// Removes what editors and shells put around a secret: a byte order mark and line ends. A token also loses white space,
+/// which may be a part of a password.
+fn bare_secret(text: &str) -> &str {
+    let text = text
+        .trim_start_matches('\u{feff}')
+        .trim_end_matches(['\r', '\n']);
+    match PresentedToken::parse(text.trim()) {
+        Some(_) => text.trim(),
+        None => text,
+    }
 }
 
-/// Refuses an empty password. Servers interpret an empty password as none, but here the user has given one.
 fn not_empty(password: String, source: &str) -> Result<Password, CommandFailure> {
     if password.is_empty() {
         return Err(
@@ -266,13 +276,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_line_break_of_a_file_is_ignored() {
+    fn only_line_breaks_at_the_end_of_a_file_are_ignored() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("pw");
         for (content, password) in [
             ("a b", "a b"),
             ("a\n", "a"),
-            ("a\n\n", "a\n"),
+            ("a\n\n", "a"),
             (" a\r\n", " a"),
         ] {
             fs::write(&path, content).unwrap();
@@ -290,5 +300,22 @@ mod tests {
                 .message
                 .contains("none")
         );
+    }
+
+    #[test]
+    fn a_password_file_is_read_as_editors_and_shells_save_it() {
+        let utf16: Vec<u8> = "\u{feff}open sesame \r\n"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for content in [
+            &b"\xef\xbb\xbfopen sesame \n"[..],
+            b"open sesame \r\n\r\n",
+            &utf16,
+        ] {
+            fs::write(file.path(), content).unwrap();
+            assert_eq!(from_file(file.path()).unwrap().reveal(), "open sesame ");
+        }
     }
 }

@@ -10,6 +10,7 @@ use std::{
 };
 
 use quorid_api::{Endpoint, Password};
+use quorid_server::{config::describe_toml_error, frontend::files::text::read_text};
 use serde::Deserialize;
 
 use super::{
@@ -223,7 +224,7 @@ fn read_config(
     let Some(path) = given.clone().or_else(usual) else {
         return Ok((None, ClientConfigFile::default()));
     };
-    let text = match fs::read_to_string(&path) {
+    let text = match fs::File::open(&path).and_then(read_text) {
         Ok(text) => text,
         Err(error) if given.is_none() && error.kind() == io::ErrorKind::NotFound => {
             return Ok((Some(path), ClientConfigFile::default()));
@@ -244,7 +245,7 @@ pub(super) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfi
         CommandFailure::usage(format!(
             "the configuration file `{}` is not valid: {}",
             path.display(),
-            error.to_string().trim_end()
+            describe_toml_error(&error)
         ))
         .hint("the keys that docs/reference/command-line.md describes")
     })

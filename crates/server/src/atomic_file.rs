@@ -4,7 +4,9 @@
 use std::{
     fs::{self, File, OpenOptions, TryLockError},
     io::{self, BufWriter, Write},
-    os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _},
+    os::unix::fs::{
+        FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
+    },
     path::{Path, PathBuf},
 };
 
@@ -135,12 +137,43 @@ impl AtomicFileWriter {
         self.writer.get_ref().sync_all()
     }
 
-    /// Completes the file: syncs the partial file and renames it to its final path.
+    /// Completes the file: syncs the partial file and renames it to its final path. It gets the owner, group
+    /// and mode of a file that it replaces.
     pub fn put_in_place(mut self) -> io::Result<()> {
+        inherit_access(self.writer.get_ref(), &self.target)?;
         self.sync()?;
         fs::rename(&self.partial, &self.target)?;
         self.in_place = true;
         File::open(folder_of(&self.target))?.sync_all()
+    }
+}
+
+/// Gives a new file the owner, group and mode of the file at `replaced`, if there is one, so that the same programs can
+/// read it. Only root may give a file away; and where the group cannot be kept, the new group gets no rights.
+pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
+    const STICKY: u32 = 0o1000;
+    const GROUP_RIGHTS: u32 = 0o070;
+    let old = match fs::metadata(replaced) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        old => old?,
+    };
+    // In a shared directory such as /tmp, anybody may have put a file there in order to get the new content.
+    let is_shared = fs::metadata(folder_of(replaced))?.mode() & STICKY != 0;
+    if is_shared && old.uid() != new.metadata()?.uid() {
+        return Ok(());
+    }
+    let kept = fchown(new, Some(old.uid()), Some(old.gid()))
+        .or_else(|_| fchown(new, None, Some(old.gid())));
+    let mode = old.mode()
+        & if kept.is_ok() {
+            0o777
+        } else {
+            0o777 & !GROUP_RIGHTS
+        };
+    // File systems without modes, such as FAT, refuse every change.
+    match new.metadata()?.mode() & 0o777 == mode {
+        true => Ok(()),
+        false => new.set_permissions(fs::Permissions::from_mode(mode)),
     }
 }
 
@@ -296,5 +329,24 @@ mod tests {
             "{refused}"
         );
         assert_eq!(names(folder.path()), ["link", "open"]);
+    }
+
+    #[test]
+    fn a_replaced_file_keeps_its_owner_group_and_mode() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("people.csv");
+        fs::write(&path, "old").expect("written");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("set");
+        // Only root can do this. Other users test the mode alone.
+        let _ = std::os::unix::fs::chown(&path, Some(12_345), Some(12_346));
+        let access = || {
+            fs::metadata(&path)
+                .map(|it| (it.uid(), it.gid(), it.mode(), it.len()))
+                .expect("a file")
+        };
+        let (uid, gid, mode, _) = access();
+        let writer = AtomicFileWriter::create(&path, true).expect("begun");
+        writer.put_in_place().expect("replaced");
+        assert_eq!(access(), (uid, gid, mode, 0));
     }
 }

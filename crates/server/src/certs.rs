@@ -344,7 +344,7 @@ fn write_pair(
 }
 
 /// Writes a file atomically with the permissions `mode`. Replaces an existing file only with
-/// `force`.
+/// `force`, and keeps its owner and permissions then.
 pub fn write_file(
     path: &Path,
     content: &str,
@@ -371,6 +371,9 @@ fn put_in_place(path: &Path, content: &str, mode: u32, force: bool) -> io::Resul
         .permissions(fs::Permissions::from_mode(mode))
         .tempfile_in(dir)?;
     file.write_all(content.as_bytes())?;
+    if force {
+        crate::atomic_file::inherit_access(file.as_file(), path)?;
+    }
     file.as_file().sync_all()?;
     if force {
         file.persist(path)?;

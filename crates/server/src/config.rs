@@ -17,7 +17,7 @@ use self::checks::{
     missing, of, parse_all, password, server_threads, tls, traces, within,
 };
 pub use self::error::ServerConfigError;
-pub use self::file::parse;
+pub use self::file::{describe_toml_error, parse};
 use self::settings::MergeableSettingsLayer as _;
 pub use self::settings::{
     BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection, ServeArgs,

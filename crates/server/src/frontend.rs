@@ -99,9 +99,8 @@ impl SharedFrontendServices {
             false => console::NEW_PASSWORD,
         };
         // The link omits the default HTTPS port, as browsers do.
-        let address = self.console_address.strip_suffix(":443");
-        let address = address.unwrap_or(&self.console_address);
-        format!("https://{address}/console/{path}/{code}")
+        let address = format!("{}/", self.console_address).replacen(":443/", "/", 1);
+        format!("https://{address}console/{path}/{code}")
     }
 
     fn phase(&self) -> ShutdownPhase {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn files_may_begin_with_a_byte_order_mark() {
+fn files_may_be_saved_by_editors_and_deployment_tools() {
     const CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     const KEY: &str = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
     let dir = tempfile::tempdir().expect("a directory");
@@ -12,9 +12,16 @@ fn files_may_begin_with_a_byte_order_mark() {
     fs::write(&path, file).expect("written");
     let read = certificates("the certificate", &path).expect("certificates");
     assert_eq!(read.len(), 2);
-    fs::write(&path, format!("\u{feff}{KEY}")).expect("written");
-    let key = private_key(&path).expect("a key");
-    assert_eq!(key.secret_der(), [0; 3]);
+    let marked = format!("\u{feff}{KEY}");
+    for saved in [
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.into_bytes(),
+        KEY.replace('\n', "\r\n    ").into_bytes(),
+        KEY.replace('\n', "\\n").into_bytes(),
+    ] {
+        fs::write(&path, saved).expect("written");
+        assert_eq!(private_key(&path).expect("a key").secret_der(), [0; 3]);
+    }
 }
 
 #[test]

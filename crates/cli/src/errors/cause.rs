@@ -57,6 +57,8 @@ causes! {
     NoLeader = "NO_LEADER",
     /// A line of an import file does not describe an account.
     InvalidLine = "INVALID_LINE",
+    /// An account of an import file is imported without an invalid value.
+    ValueLeftOut = "VALUE_LEFT_OUT",
     /// A line of an import file describes a person, but the account with this login name is a service account, or the
     /// reverse.
     KindDiffers = "KIND_DIFFERS",

@@ -67,7 +67,7 @@ pub(super) async fn export(
         to.add(&match format {
             AccountFileFormat::Csv => {
                 let texts: Vec<_> = fields.iter().map(|field| field.text(&line)).collect();
-                csv_line(&texts)
+                args.csv_record(&texts)
             }
             AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&line)?,
         })?;

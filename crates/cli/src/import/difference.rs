@@ -7,7 +7,7 @@ use quorid_api::{
     proto::ReferencedAccount,
 };
 use quorid_directory::{AttributeSyntax, Schema};
-use quorid_server::frontend::files::lines::{POSIX_NUMBER_NAME, ParsedAccount};
+use quorid_server::frontend::files::account::{POSIX_NUMBER_NAME, ParsedAccount};
 
 use crate::record::SERVICE;
 
@@ -44,6 +44,7 @@ impl ImportedAccountDifferences {
             real_name: line
                 .real_name
                 .clone()
+                .or_else(|| derived_real_name(account, line))
                 .filter(|name| !is_real_name(account, name)),
             edits: edits.chain(assigned).collect(),
             password,
@@ -76,17 +77,46 @@ impl ImportedAccountDifferences {
 }
 
 /// Whether an existing account has the real name, the kind and the attributes that the line of the import file would
-/// give to a new account.
+/// give to a new account. References, which an import sets last, may be missing.
 pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
     let real_name = line.new_real_name();
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
         && real_name.is_some_and(|name| is_real_name(account, &name))
-        && line
-            .attributes
-            .iter()
-            .all(|asked| has(schema, account, asked))
+        && line.attributes.iter().all(|asked| {
+            has(schema, account, asked) || is_missing_reference(schema, account, asked)
+        })
         && (!line.assign_posix_number || has_posix_number(account))
+}
+
+pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
+    let row = schema.by_name(&attribute.name);
+    row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference)
+}
+
+/// Whether an attribute of a line is a reference, and the account has no value of it.
+pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
+    is_reference(schema, asked) && account.attributes.iter().all(|it| it.name != asked.name)
+}
+
+/// The real name that follows from the line's given and family name, if the account's real name consists of its own.
+fn derived_real_name(account: &Account, line: &ParsedAccount) -> Option<String> {
+    let joined = |attributes: &[&[Attribute]]| {
+        let parts = ["given_name", "family_name"]
+            .into_iter()
+            .filter_map(|name| {
+                let attribute = attributes
+                    .iter()
+                    .copied()
+                    .flatten()
+                    .find(|it| it.name == name)?;
+                attribute.values.first().cloned()
+            });
+        parts.collect::<Vec<_>>().join(" ")
+    };
+    let before = joined(&[&account.attributes]);
+    let is_derived = !before.is_empty() && is_real_name(account, &before);
+    is_derived.then(|| joined(&[&line.attributes, &account.attributes]))
 }
 
 fn has_posix_number(account: &Account) -> bool {
@@ -107,7 +137,7 @@ fn is(syntax: AttributeSyntax, text: &str, there: &str) -> bool {
     value.is_ok_and(|value| value.as_text() == Some(there))
 }
 
-fn has(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
+pub(super) fn has(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
     has_values(schema, &account.attributes, &account.referenced, asked)
 }
 

@@ -7,8 +7,8 @@ use std::{
 };
 
 use quorid_api::{Attribute, Reason};
-use quorid_directory::{AttributeSyntax, LOGIN_NAME, Schema, UniqueValueKey};
-use quorid_server::frontend::files::{entries::normal_name, lines::ParsedAccount};
+use quorid_directory::{LOGIN_NAME, Schema, UniqueValueKey};
+use quorid_server::frontend::files::entries::normal_name;
 
 use super::{
     bad_line::RejectedLineWithReason,
@@ -44,27 +44,6 @@ impl DryRunCreatedObjects {
     /// Whether a line of the import file would create the account with this login name.
     pub(super) fn creates(&self, login_name: &str) -> bool {
         self.created.contains_key(&normal_name(login_name))
-    }
-
-    /// Removes from an import line the references to accounts that other lines would create,
-    /// because in a dry run the server does not have these accounts. Returns the removed values.
-    pub(super) fn take_references(&self, line: &mut ParsedAccount) -> Vec<Attribute> {
-        let mut taken = Vec::new();
-        for Attribute { name, values } in &mut line.attributes {
-            let row = self.schema.by_name(name);
-            if row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference) {
-                let all = std::mem::take(values).into_iter();
-                let (created, others) = all.partition(|it| self.creates(it));
-                *values = others;
-                taken.push(Attribute {
-                    name: name.clone(),
-                    values: created,
-                });
-            }
-        }
-        line.attributes.retain(|it| !it.values.is_empty());
-        taken.retain(|it| !it.values.is_empty());
-        taken
     }
 
     /// Records the dry-run result of an import line, and corrects the result if an earlier line

@@ -6,9 +6,10 @@ use std::io::{BufRead, BufReader};
 use quorid_directory::Schema;
 use quorid_server::frontend::files::{
     AccountFileFormat,
+    account::ParsedAccount,
     columns::{ImportColumnRules, mapping},
     ldif::LdifWriter,
-    lines::{AccountImportFileReader, ParsedAccount},
+    lines::AccountImportFileReader,
     text::TextDecodingReader,
 };
 use serde_json::json;
@@ -37,8 +38,9 @@ pub fn check(data: &[u8]) {
     };
     let (mut line_before, mut bytes_before) = (0, 0);
     let text = TextDecodingReader::open(file).map(|mut text| {
-        let ahead = text.ahead_until(|ahead| !ahead.trim_ascii_start().is_empty());
-        ahead.is_ok_and(|ahead| ahead.trim_ascii_start().starts_with(b"["))
+        // The array may be within an object.
+        let ahead = text.ahead_until(|ahead| ahead.contains(&b'['));
+        ahead.is_ok_and(|ahead| ahead.contains(&b'['))
     });
     let is_array = format == AccountFileFormat::Jsonl && text == Ok(true);
     for item in items {
@@ -66,7 +68,22 @@ pub fn check(data: &[u8]) {
         if let Ok(line) = content {
             assert_ne!(line.password.as_deref(), Some(""));
             let hash = line.password_hash.is_some() || line.service == Some(true);
-            if line.attributes.is_empty() && !line.assign_posix_number && !hash {
+            let has_more = !line.groups.is_empty() || !line.left_out.is_empty();
+            // Reading trims names, and removes one mark for spreadsheets.
+            let names = [
+                line.login_name.as_str(),
+                line.real_name.as_deref().unwrap_or("x"),
+            ];
+            let is_plain = |name: &&str| {
+                !name.is_empty() && !name.starts_with(['\'', '=']) && name.trim() == *name
+            };
+            let is_plain = names.iter().all(is_plain) && line.warning().is_none();
+            if line.attributes.is_empty()
+                && !line.assign_posix_number
+                && !hash
+                && !has_more
+                && is_plain
+            {
                 written_again(&line, format);
             }
         }

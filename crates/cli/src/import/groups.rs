@@ -248,7 +248,7 @@ impl GroupImporter<'_> {
     }
 
     /// Looks up the group that a line of the import file describes. `None` if it does not exist.
-    async fn find(&self, line: &ParsedGroup) -> Result<Option<Group>, CommandFailure> {
+    pub(super) async fn find(&self, line: &ParsedGroup) -> Result<Option<Group>, CommandFailure> {
         let name = GroupName::Name(line.group_name.clone());
         match self.client.get_group(&name, Read::Linearizable).await {
             Ok(group) => Ok(Some(group)),

@@ -1,18 +1,23 @@
 //! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    collections::HashSet,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
+use parking_lot::Mutex;
 use quorid_api::{
     Account, AccountName, Attribute, Client, Error, NewAccount, Password, Read, Reason,
 };
-use quorid_directory::Schema;
-use quorid_server::frontend::files::lines::{POSIX_NUMBER_NAME, ParsedAccount};
+use quorid_directory::{AttributeSyntax, Schema};
+use quorid_server::frontend::files::account::{POSIX_NUMBER_NAME, ParsedAccount};
 use uuid::Uuid;
 
 use super::{
     bad_line::RejectedLineWithReason,
-    difference::{ImportedAccountDifferences, is_as_new},
+    difference::{ImportedAccountDifferences, is_as_new, is_missing_reference, is_reference},
     dry_run::content_hash,
+    pace::PasswordRequestLimit,
 };
 use crate::errors::{CliFailureReasonCode, CommandFailure};
 use crate::record::SERVICE;
@@ -22,10 +27,9 @@ const TRIES: usize = 8;
 
 /// Result of importing one line.
 pub(super) enum ImportLineOutcome {
-    Done(ObjectImportResult),
+    /// The account was imported: the result, the line, and its references that are not set yet.
+    Done(ObjectImportResult, Box<ParsedAccount>, Vec<Attribute>),
     Rejected(RejectedLineWithReason),
-    /// The line of the import file refers to an account that does not exist yet. Another line may create it.
-    Waits(Box<ParsedAccount>, RejectedLineWithReason),
     /// Importing the line failed in a way that stops the whole import.
     Stopped(CommandFailure),
 }
@@ -70,10 +74,13 @@ impl ObjectImportResult {
 
 /// Creates and updates the accounts of an import.
 pub(super) struct AccountImporter {
-    client: Client,
-    schema: &'static Schema,
+    pub(super) client: Client,
+    pub(super) schema: &'static Schema,
     /// Whether the import changes accounts that exist already.
-    update: bool,
+    pub(super) update: bool,
+    /// Values of references whose accounts are known to exist.
+    existing: Mutex<HashSet<String>>,
+    passwords: PasswordRequestLimit,
     /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
     /// is looked up first. This saves the server from hashing a password that is not needed.
     last_existed: AtomicBool,
@@ -81,47 +88,62 @@ pub(super) struct AccountImporter {
 
 impl AccountImporter {
     /// Creates an importer. In a dry run, `client` only validates changes.
-    pub(super) fn new(client: Client, schema: &'static Schema, update: bool) -> Self {
+    pub(super) fn new(
+        client: Client,
+        schema: &'static Schema,
+        update: bool,
+        in_flight: usize,
+    ) -> Self {
         Self {
             client,
             schema,
             update,
+            existing: Mutex::default(),
+            passwords: PasswordRequestLimit::up_to(in_flight),
             last_existed: AtomicBool::new(false),
         }
     }
 
-    /// Imports the account of one line. In a dry run, `later` has the line's references to accounts
-    /// that other lines would create; they are not sent, because the server would refuse them.
-    pub(super) async fn import(
+    /// Imports the account of one line, without its references to accounts that do not exist yet.
+    pub(super) async fn import(&self, mut line: ParsedAccount) -> ImportLineOutcome {
+        match self.import_account(&mut line).await {
+            Ok((object, references)) => ImportLineOutcome::Done(object, Box::new(line), references),
+            // Any failure that concerns more than this line stops the import, because other lines would fail too.
+            Err(failure) => match RejectedLineWithReason::of_failure(line.login_name, failure) {
+                Ok(rejected) => ImportLineOutcome::Rejected(rejected),
+                Err(failure) => ImportLineOutcome::Stopped(failure),
+            },
+        }
+    }
+
+    async fn import_account(
         &self,
-        mut line: ParsedAccount,
-        later: Vec<Attribute>,
-    ) -> ImportLineOutcome {
-        let imported = match self.update {
-            true => self.update(&line).await,
-            false => self.create(&line).await,
+        line: &mut ParsedAccount,
+    ) -> Result<(ObjectImportResult, Vec<Attribute>), CommandFailure> {
+        let content = content_hash((
+            line.new_real_name(),
+            line.assign_posix_number,
+            &line.attributes,
+        ));
+        let mut references = self.take_unknown_references(line).await?;
+        let (effect, fields, account) = match self.update {
+            true => self.update(line).await?,
+            false => self.create(line).await?,
         };
-        let further: Vec<_> = later.iter().map(|it| it.name.clone()).collect();
-        line.attributes.extend(later);
-        let (effect, fields, account) = match imported {
-            Ok(imported) => imported,
-            Err(failure) => return stopped_or_rejected(line, failure),
-        };
-        // The existing account differs from the import line after all: it cannot have the line's
-        // references to accounts that do not exist yet.
-        if effect == ObjectImportEffect::Unchanged && !self.update && !further.is_empty() {
-            return stopped_or_rejected(line, already_exists(&account));
+        if effect == ObjectImportEffect::Unchanged {
+            // An import that was interrupted has created the account, but not set its references.
+            let missing = line
+                .attributes
+                .iter()
+                .filter(|it| is_missing_reference(self.schema, &account, it));
+            references.extend(missing.cloned());
         }
         let mut object = ObjectImportResult {
             effect,
             name: account.login_name.clone(),
             fields,
             attributes: Vec::new(),
-            content: content_hash((
-                line.new_real_name(),
-                line.assign_posix_number,
-                &line.attributes,
-            )),
+            content,
         };
         if effect != ObjectImportEffect::Unchanged {
             object.attributes = account.attributes;
@@ -133,10 +155,56 @@ impl AccountImporter {
                 values: vec![account.login_name],
             });
         }
-        for name in further {
-            object.adds(&name);
+        Ok((object, references))
+    }
+
+    /// Removes the attributes from a line that refer to an account which does not exist, and returns them.
+    async fn take_unknown_references(
+        &self,
+        line: &mut ParsedAccount,
+    ) -> Result<Vec<Attribute>, Error> {
+        let mut unknown = Vec::new();
+        for attribute in line
+            .attributes
+            .iter()
+            .filter(|it| is_reference(self.schema, it))
+        {
+            for value in &attribute.values {
+                if !self.exists(value).await? {
+                    unknown.push(attribute.clone());
+                    break;
+                }
+            }
         }
-        ImportLineOutcome::Done(object)
+        line.attributes.retain(|it| !unknown.contains(it));
+        Ok(unknown)
+    }
+
+    /// Whether there is an account with this login name or id.
+    pub(super) async fn exists(&self, reference: &str) -> Result<bool, Error> {
+        let Ok(reference) = AttributeSyntax::Reference
+            .parse(reference)
+            .map(|it| it.to_string())
+        else {
+            return Ok(false);
+        };
+        if self.existing.lock().contains(&reference) {
+            return Ok(true);
+        }
+        let exists = self
+            .account(&AccountName::meant_by(&reference))
+            .await?
+            .is_some();
+        self.existing.lock().extend(exists.then_some(reference));
+        Ok(exists)
+    }
+
+    /// Runs a request for a line, within the limit for passwords if the line has one.
+    async fn paced<T>(&self, line: &ParsedAccount, request: impl Future<Output = T>) -> T {
+        match line.password.is_some() {
+            true => self.passwords.run(request).await,
+            false => request.await,
+        }
     }
 
     async fn create(&self, line: &ParsedAccount) -> Result<AccountImportResult, CommandFailure> {
@@ -149,7 +217,10 @@ impl AccountImporter {
             }
             self.last_existed.store(false, Ordering::Relaxed);
         }
-        let rejected = match self.client.create_account(new_account(line)).await {
+        let rejected = match self
+            .paced(line, self.client.create_account(new_account(line)))
+            .await
+        {
             Ok(account) => return Ok((ObjectImportEffect::Created, fields_of_new(line), account)),
             Err(Error::Rejected(rejected)) if rejected.reason == Reason::LoginNameTaken => rejected,
             Err(error) => return Err(error.into()),
@@ -188,11 +259,17 @@ impl AccountImporter {
                         return Ok((ObjectImportEffect::Unchanged, fields, account));
                     }
                     let changed = self.client.update_account(difference.change(&account));
-                    (changed.await, ObjectImportEffect::Updated, fields)
+                    (
+                        self.paced(line, changed).await,
+                        ObjectImportEffect::Updated,
+                        fields,
+                    )
                 }
                 None => {
                     check_new_account(line)?;
-                    let created = self.client.create_account(new_account(line)).await;
+                    let created = self
+                        .paced(line, self.client.create_account(new_account(line)))
+                        .await;
                     (created, ObjectImportEffect::Created, fields_of_new(line))
                 }
             };
@@ -229,7 +306,7 @@ impl AccountImporter {
         self.account(&name).await
     }
 
-    async fn account(&self, name: &AccountName) -> Result<Option<Account>, Error> {
+    pub(super) async fn account(&self, name: &AccountName) -> Result<Option<Account>, Error> {
         match self.client.get_account(name, Read::Linearizable).await {
             Ok(account) => Ok(Some(account)),
             Err(Error::Rejected(rejected)) if rejected.reason == Reason::AccountNotFound => {
@@ -279,7 +356,7 @@ fn check_new_account(line: &ParsedAccount) -> Result<(), CommandFailure> {
 
 /// Failure for an import line whose login name belongs to an existing account with other values.
 /// Uses the same message as the server.
-fn already_exists(account: &Account) -> CommandFailure {
+pub(super) fn already_exists(account: &Account) -> CommandFailure {
     CommandFailure::check_failed(
         Reason::LoginNameTaken.into(),
         format!(
@@ -327,16 +404,5 @@ fn new_account(line: &ParsedAccount) -> NewAccount {
         password: line.password.clone().map(Password::from),
         password_hash: line.password_hash.clone().map(Password::from),
         request_id: None,
-    }
-}
-
-/// Rejects the line of the import file if the failure concerns only this line. Any other failure stops the import,
-/// because other lines would fail too.
-fn stopped_or_rejected(line: ParsedAccount, failure: CommandFailure) -> ImportLineOutcome {
-    let refers = failure.cause == CliFailureReasonCode::Reason(Reason::ReferenceInvalid);
-    match RejectedLineWithReason::of_failure(line.login_name.clone(), failure) {
-        Ok(bad) if refers => ImportLineOutcome::Waits(Box::new(line), bad),
-        Ok(bad) => ImportLineOutcome::Rejected(bad),
-        Err(failure) => ImportLineOutcome::Stopped(failure),
     }
 }

@@ -6,8 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use quorid_api::Attribute;
-use quorid_server::frontend::files::{entries::IgnoredLdifItemCounts, lines::ParsedAccount};
+use quorid_server::frontend::files::entries::IgnoredLdifItemCounts;
 
 use super::{
     FileLineAndOffset, ImportSourceNameAndSize,
@@ -74,7 +73,11 @@ pub(super) struct ImportProgressReporter {
     accounts: ImportOutcomeCounts,
     /// Counts of the imported groups. None while accounts are imported, and for sources without groups.
     groups: Option<ImportOutcomeCounts>,
-    passed_over: IgnoredLdifItemCounts,
+    pub(super) passed_over: IgnoredLdifItemCounts,
+    /// Unknown columns that were ignored because of `--ignore-others`.
+    pub(super) ignored: Vec<String>,
+    /// Number of invalid values that accounts were imported without.
+    invalid_values: u64,
     /// Number of persons that the import deleted because the migrated LDAP server does not have them. None if nobody
     /// was deleted.
     deleted: Option<u64>,
@@ -107,6 +110,8 @@ impl ImportProgressReporter {
             accounts: ImportOutcomeCounts::default(),
             groups: None,
             passed_over: IgnoredLdifItemCounts::default(),
+            ignored: Vec::new(),
+            invalid_values: 0,
             deleted: None,
             unit: origin.unit,
             only_groups: false,
@@ -123,17 +128,9 @@ impl ImportProgressReporter {
         ledger.is_some_and(|ledger| ledger.creates(login_name))
     }
 
-    /// In a dry run, removes from an import line the references to accounts that other lines would
-    /// create. Returns the removed values.
-    pub(super) fn take_references(&self, line: &mut ParsedAccount) -> Vec<Attribute> {
-        let ledger = self.ledger.as_ref();
-        ledger.map_or_else(Vec::new, |ledger| ledger.take_references(line))
-    }
-
     /// Switches the import report from counting accounts to counting groups.
-    pub(super) fn begin_groups(&mut self, passed_over: IgnoredLdifItemCounts) {
-        self.groups = Some(ImportOutcomeCounts::default());
-        self.passed_over = passed_over;
+    pub(super) fn begin_groups(&mut self) {
+        self.groups.get_or_insert_default();
     }
 
     /// Reports the deletion of a person who is not on the migrated LDAP server.
@@ -214,6 +211,38 @@ impl ImportProgressReporter {
     ) -> Result<(), CommandFailure> {
         self.counted().rejected += 1;
         self.advance(position);
+        self.list(position, line)
+    }
+
+    /// Reports a value that an account is imported without.
+    pub(super) fn left_out(
+        &mut self,
+        position: FileLineAndOffset,
+        login_name: &str,
+        message: String,
+    ) -> Result<(), CommandFailure> {
+        self.invalid_values += 1;
+        let line = RejectedLineWithReason {
+            login_name: login_name.to_owned(),
+            cause: CliFailureReasonCode::ValueLeftOut,
+            message,
+        };
+        self.list(position, &line)
+    }
+
+    /// Prints a remark on a line that was imported as it is.
+    pub(super) fn warn(&self, position: FileLineAndOffset, login_name: &str, text: &str) {
+        let (unit, name) = (self.unit.one, escape(login_name));
+        let text = format!("{unit} {} ({name}): {text}", position.line);
+        self.progress.suspend(|| self.out.warn(&text));
+    }
+
+    /// Writes a rejection to the file of `--rejected`, or to standard error.
+    fn list(
+        &mut self,
+        position: FileLineAndOffset,
+        line: &RejectedLineWithReason,
+    ) -> Result<(), CommandFailure> {
         if let Some(file) = &mut self.file {
             return file.add(&csv_line(&[
                 position.line.to_string().as_str(),
@@ -256,6 +285,10 @@ impl ImportProgressReporter {
     /// Tells the user about entries and values of the import source that were ignored.
     fn note_passed_over(&self) {
         let IgnoredLdifItemCounts { entries, values } = &self.passed_over;
+        if !self.ignored.is_empty() {
+            self.out
+                .note(&format!("ignored: {}", self.ignored.join(", ")));
+        }
         if *entries > 0 {
             let text = format!("ignored {entries} entries that are neither accounts nor groups");
             self.out.note(&text);
@@ -278,6 +311,8 @@ impl ImportProgressReporter {
             "updated": self.accounts.updated,
             "unchanged": self.accounts.unchanged,
             "rejected": self.accounts.rejected,
+            "invalid_values": self.invalid_values,
+            "ignored": self.ignored,
             "last_line": self.last_line,
             "complete": complete,
             "dry_run": self.ledger.is_some(),
@@ -348,17 +383,22 @@ impl ImportProgressReporter {
                 };
                 Err(failure.after(&done).hint(again))
             }
-            None if rejected > 0 => {
-                let SingularAndPluralNoun { one, many } = self.unit;
-                let lines = match (dry_run, rejected) {
-                    (true, 1) => format!("{one} would be"),
-                    (true, _) => format!("{many} would be"),
-                    (false, 1) => format!("{one} was"),
-                    (false, _) => format!("{many} were"),
+            None if rejected + self.invalid_values > 0 => {
+                let clause = |(count, one, many, done)| match (dry_run, count) {
+                    (_, 0) => None,
+                    (true, 1) => Some(format!("1 {one} would be {done}")),
+                    (true, _) => Some(format!("{count} {many} would be {done}")),
+                    (false, 1) => Some(format!("1 {one} was {done}")),
+                    (false, _) => Some(format!("{count} {many} were {done}")),
                 };
+                let clauses = [
+                    (rejected, self.unit.one, self.unit.many, "rejected"),
+                    (self.invalid_values, "value", "values", "left out"),
+                ];
+                let clauses: Vec<_> = clauses.into_iter().filter_map(clause).collect();
                 let failure = CommandFailure::partly_done(
                     CliFailureReasonCode::LinesRejected,
-                    format!("{source}: {rejected} {lines} rejected"),
+                    format!("{source}: {}", clauses.join(", and ")),
                 );
                 Err(match listed {
                     Some(path) => {

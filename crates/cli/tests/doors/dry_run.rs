@@ -57,7 +57,7 @@ async fn a_dry_run_of_groups_has_the_result_of_the_import() {
          dev;;\"ana\nben\nnobody\";;70001\n\
          same;;;;\n\
          twin;;;;70001\n\
-         a/b;;ana;;\n",
+         a\u{200b}b;;ana;;\n",
     );
     let import = |options: &[&str]| {
         let output = directory.run(&[&["group", "import", &file], options].concat());
@@ -80,7 +80,7 @@ async fn a_dry_run_of_groups_has_the_result_of_the_import() {
         "line 3 (group:dev): ",
         "`nobody`",
         "line 7 (group:twin): VALUE_TAKEN",
-        "line 8 (group:a/b): ",
+        "line 8 (group:a",
     ] {
         assert!(errors.contains(part), "{part} in {errors}");
     }
@@ -103,7 +103,8 @@ async fn a_dry_run_of_groups_has_the_result_of_the_import() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_of_a_dry_run_are_compared_as_the_import_compares_them() {
     let directory = CliTestCluster::start().await;
-    directory.succeed(&["create", "ana", "Ana"]);
+    directory.succeed(&["create", "zoe", "Zoe"]);
+    directory.succeed(&["create", "ana", "Ana", "--set", "manager=zoe"]);
     let people = "login_name,real_name,manager\nben,Ben,\nana,Ana,ben\n";
     let people = directory.write_file("people.csv", people);
     let groups = "group_name,members\nStaff,ana\nstaff,ana\n";

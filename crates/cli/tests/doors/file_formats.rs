@@ -71,16 +71,16 @@ async fn a_file_of_another_format_is_refused_with_the_name_of_the_format() {
         (
             "people.json",
             b"{\n  \"login_name\": \"ana\"\n}",
-            &["several lines", "in an array"],
+            &["several lines", "jq -c"],
         ),
         (
             "cloud.csv",
             cloud,
             &[
-                "unknown columns `Full name [fullName] *`, `Sign-in name [signIn] *`, ",
+                "unknown columns `Sign-in name [signIn] *`, ",
                 "`Family [family]`;",
                 "--map",
-                "--ignore 'Full name [fullName] *'",
+                "--ignore-others",
             ],
         ),
     ] {

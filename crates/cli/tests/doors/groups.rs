@@ -186,7 +186,7 @@ async fn members_that_are_missing_are_rejected_and_the_others_are_imported() {
     let directory = directory(&[]).await;
     let file = directory.file("groups.jsonl");
     let lines = r#"{"group_name":"staff","members":["ana","cleo","ben"],"member_groups":["none"]}
-{"group_name":"a/b"}
+{"group_name":"a\tb"}
 "#;
     std::fs::write(&file, lines).expect("written");
     let output = directory.run(&["group", "import", &file.to_string_lossy()]);
@@ -196,7 +196,7 @@ async fn members_that_are_missing_are_rejected_and_the_others_are_imported() {
         "line 1 (group:staff): ACCOUNT_NOT_FOUND",
         "`cleo`",
         "`none`",
-        "line 2 (group:a/b): ",
+        "line 2 (group:a",
     ] {
         assert!(told.contains(part), "{part} in {told}");
     }
@@ -211,10 +211,10 @@ async fn an_invalid_change_of_a_group_is_refused_and_changes_nothing() {
     let before = directory.group("staff");
     for (words, exit, reason) in [
         (&["group", "create", "Staff"][..], 1, "VALUE_TAKEN"),
-        (&["group", "create", "a,b"], 1, "INVALID_VALUE"),
+        (&["group", "create", "a\tb"], 1, "INVALID_VALUE"),
         (&["group", "rename", "staff", "dev"], 1, "VALUE_TAKEN"),
         (&["group", "show", "none"], 3, "GROUP_NOT_FOUND"),
-        (&["group", "show", "a/b"], 1, "INVALID_GROUP_NAME"),
+        (&["group", "show", "a\tb"], 1, "INVALID_GROUP_NAME"),
         (&["group", "delete", "none"], 3, "GROUP_NOT_FOUND"),
         (
             &["group", "add", "staff", "ana", "cleo"],

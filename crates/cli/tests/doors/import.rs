@@ -110,10 +110,6 @@ async fn an_invalid_mapping_is_refused_before_anything_is_sent() {
             &["username=login_name", "firstname=title", "lastname=title"],
             "`firstname` and `lastname` are read as title",
         ),
-        (
-            &["username=login_name"],
-            "unknown columns `firstname`, `lastname`, `email`;",
-        ),
     ] {
         let maps = maps.iter().flat_map(|map| ["--map", map]);
         let words: Vec<_> = ["import", &lms].into_iter().chain(maps).collect();
@@ -271,7 +267,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
         taken.as_str(),
         "line 6 (eve): VALUE_TAKEN: mail `Cleo@example.org` would belong to the account of line 4",
         "line 7 (f y): INVALID_LOGIN_NAME",
-        "line 8 (gil): INVALID_VALUE: mail",
+        "line 8 (gil): VALUE_LEFT_OUT: mail",
         "line 9 (hal): VALUE_TAKEN: posix number `65537` already belongs to group",
         "line 10 (Ian.M): SCHEMA_VIOLATION",
         "line 13 (ivy): ACCOUNT_NOT_FOUND",
@@ -355,17 +351,17 @@ async fn lines_refer_to_accounts_of_other_lines_in_any_order() {
          fay,Fay,01890a5d-ac96-774b-bcce-b302099a8057\n",
     );
     for (options, expected) in [
-        (&["--dry-run"][..], [3, 0, 0, 3]),
-        (&[], [3, 0, 0, 3]),
-        (&[], [0, 0, 3, 3]),
-        (&["--update"], [0, 0, 3, 3]),
-        (&["--update", "--dry-run"], [0, 0, 3, 3]),
+        (&["--dry-run"][..], [6, 0, 0, 0]),
+        (&[], [6, 0, 0, 0]),
+        (&[], [0, 0, 6, 0]),
+        (&["--update"], [0, 0, 6, 0]),
+        (&["--update", "--dry-run"], [0, 0, 6, 0]),
     ] {
         let words = [&["import", &file][..], options].concat();
         let output = directory.run(&words);
         let errors = String::from_utf8_lossy(&output.stderr);
-        for line in ["line 5 (dora)", "line 6 (eve)", "line 7 (fay)"] {
-            let line = format!("{line}: REFERENCE_INVALID: manager cannot be");
+        for line in ["line 5 (dora)", "line 7 (fay)"] {
+            let line = format!("{line}: VALUE_LEFT_OUT: manager");
             assert!(errors.contains(&line), "{line} in {errors}");
         }
         let (exit, summary) = directory.import(&[options, &[&file]].concat());
@@ -379,7 +375,12 @@ async fn lines_refer_to_accounts_of_other_lines_in_any_order() {
     }
     let id = |name: &str| directory.lookup(name)["id"].clone();
     let manager = |name: &str| directory.lookup(name)["attributes"]["manager"][0].clone();
-    for (name, by) in [("ana", "ben"), ("ben", "cleo"), ("cleo", "zoe")] {
+    for (name, by) in [
+        ("ana", "ben"),
+        ("ben", "cleo"),
+        ("cleo", "zoe"),
+        ("eve", "dora"),
+    ] {
         assert_eq!(manager(name), id(by));
     }
 }

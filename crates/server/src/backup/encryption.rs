@@ -11,6 +11,8 @@ use std::{fmt, io, path::Path, str::FromStr};
 
 use age::{Encryptor, IdentityFile};
 
+use crate::frontend::files::text::read_text;
+
 /// Public key for which a backup is encrypted, as printed by `age-keygen`.
 #[derive(Clone)]
 pub enum BackupPublicKey {
@@ -96,8 +98,8 @@ impl fmt::Debug for BackupDecryptionKeys {
 impl BackupDecryptionKeys {
     /// Adds the private keys of a file that `age-keygen` wrote.
     pub fn add_file(&mut self, path: &Path) -> io::Result<()> {
-        let file = io::BufReader::new(std::fs::File::open(path)?);
-        let identities = IdentityFile::from_buffer(file)?.into_identities();
+        let text = zeroize::Zeroizing::new(read_text(std::fs::File::open(path)?)?);
+        let identities = IdentityFile::from_buffer(text.trim().as_bytes())?.into_identities();
         self.0.extend(identities.map_err(io::Error::other)?);
         Ok(())
     }

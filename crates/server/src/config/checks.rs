@@ -79,7 +79,12 @@ pub(super) fn console_address(
     client_address: &str,
 ) -> Result<String, ServerConfigError> {
     let address = given.unwrap_or_else(|| client_address.to_owned());
-    check_reachable(&address).map_err(of("console_address"))?;
+    let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
+    check_reachable(host).map_err(of("console_address"))?;
+    if !path.is_empty() && !crate::frontend::console::is_plain_path(path) {
+        let why = format!("`{path}` is no path such as /id: use letters, digits and `-._~`");
+        return Err(of("console_address")(why));
+    }
     Ok(address)
 }
 

@@ -7,14 +7,17 @@ use super::{
     BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection,
     ServerConfigError, ServerSettings, SsoConfigSection, TlsConfigSection,
 };
+use crate::frontend::files::text::read_text;
 
 /// Reads the settings in a configuration file. Relative paths in the file are resolved against its
 /// folder.
 pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
-    let text = std::fs::read_to_string(path).map_err(|error| ServerConfigError::Unreadable {
-        file: path.to_owned(),
-        reason: error.to_string(),
-    })?;
+    let text = std::fs::File::open(path)
+        .and_then(read_text)
+        .map_err(|error| ServerConfigError::Unreadable {
+            file: path.to_owned(),
+            reason: error.to_string(),
+        })?;
     let mut settings = parse(path, &text)?;
     let from = path.parent().unwrap_or_else(|| Path::new(""));
     let tls = &mut settings.tls;
@@ -41,7 +44,7 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
 pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigError> {
     let malformed = |error: toml::de::Error| ServerConfigError::Malformed {
         file: path.to_owned(),
-        reason: error.to_string().trim_end().to_owned(),
+        reason: describe_toml_error(&error),
     };
     let table: toml::Table = toml::from_str(text).map_err(malformed)?;
     refuse_unknown(path, "", &table, ServerSettings::KEYS)?;
@@ -58,6 +61,20 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
         }
     }
     toml::from_str(text).map_err(malformed)
+}
+
+/// Formats a syntax error with the line that has it. Characters that look like a space or like nothing are written as
+/// escapes such as `\u{a0}`, because they are often the cause.
+#[must_use]
+pub fn describe_toml_error(error: &toml::de::Error) -> String {
+    let mut text = String::new();
+    for character in error.to_string().trim_end().chars() {
+        match character.is_ascii() {
+            true => text.push(character),
+            false => text.extend(character.escape_debug()),
+        }
+    }
+    text
 }
 
 fn refuse_unknown(
@@ -99,6 +116,11 @@ mod tests {
         parse(Path::new("quorid.toml"), text)
             .expect_err("refused")
             .to_string()
+    }
+
+    #[test]
+    fn an_error_shows_a_no_break_space() {
+        assert!(error("name =\u{a0}\"s1\"").contains("name =\\u{a0}"));
     }
 
     #[test]

@@ -165,8 +165,8 @@ settings! {
         /// Serve the web console on the port for clients [default: true]
         #[arg(long, with_env(), optional_bool())]
         pub console: Option<bool>,
-        /// Address at which browsers reach the web console, for example a load balancer. Links that
-        /// are sent to people start with it [default: the address for clients]
+        /// Address at which browsers reach the web console, for example a load balancer, and the
+        /// path of a reverse proxy if it has one. Links that are sent to people start with it [default: the address for clients]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
         /// Preset of time-outs: `lan` for servers in one location, `wan` for servers in several

@@ -21,6 +21,7 @@ mod own;
 mod own_apps;
 pub(super) mod page;
 mod password_reset;
+mod prefix;
 pub(super) mod problem;
 mod routes;
 mod tokens;
@@ -43,10 +44,13 @@ use tonic::Code;
 pub(super) use self::links::{NEW_PASSWORD, WELCOME};
 #[cfg(feature = "fuzzing")]
 pub use self::upload::fuzzing;
-pub use self::{importing::WebConsoleImportsByAccount, live::OpenLivePageCountsByAccount};
+pub use self::{
+    importing::WebConsoleImportsByAccount, live::OpenLivePageCountsByAccount, prefix::is_plain_path,
+};
 use self::{
     login::LoginForms,
     page::WebConsolePage,
+    prefix::ProxyPathPrefix,
     routes::{WebConsoleObjectRoute, WebConsoleRoute},
     visit::{LoggedInConsoleRequest, SubmittedFormValues},
 };
@@ -110,7 +114,12 @@ enum WebConsoleResponse {
 /// Creates the HTTP routes of the web console. `/` redirects to the console.
 pub(super) fn router(frontend: &Arc<SharedFrontendServices>) -> Router {
     Router::new()
-        .route("/", get(async || redirect("/console", [])))
+        .route(
+            "/",
+            get(async |headers: HeaderMap| {
+                with_prefix(ProxyPathPrefix::of(&headers), redirect("/console", [])).await
+            }),
+        )
         .route(
             CHANGE_PASSWORD,
             get(async || redirect("/console/password", [])),
@@ -164,7 +173,8 @@ async fn answer(State(frontend): State<Arc<SharedFrontendServices>>, request: Re
             plain(StatusCode::GATEWAY_TIMEOUT, text)
         }
     };
-    let answer = respond(&frontend, request);
+    let prefix = ProxyPathPrefix::of(request.headers());
+    let answer = async { with_prefix(prefix, respond(&frontend, request).await).await };
     let code = |response: &Response| code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     for (name, value) in HEADERS {
@@ -174,6 +184,13 @@ async fn answer(State(frontend): State<Arc<SharedFrontendServices>>, request: Re
         }
     }
     response.map(|body| until_taken(body, permit))
+}
+
+async fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
+    match prefix {
+        Some(prefix) => prefix.add_to_response(response).await,
+        None => response,
+    }
 }
 
 /// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
@@ -256,8 +273,7 @@ async fn form(
         }
     }
     if !visit::is_same_origin(&parts.headers, &parts.uri) {
-        let text = "Nothing was changed: the form came from another site, or the browser does not say from which one. \
-                    Open /console and send the form from there.";
+        let text = "Nothing was changed: the form came from another site. Open /console and send the form from there.";
         return Err((StatusCode::FORBIDDEN, text));
     }
     let Ok(bytes) = to_bytes(body, FORM_BYTES_MAX).await else {

@@ -4,7 +4,9 @@
 //! The parsers for import files need only the schema of the directory. An invalid line yields an error with its line
 //! number, and the parser continues with the next line.
 
+pub mod account;
 mod array_reader;
+mod column_names;
 pub mod columns;
 mod csv_reader;
 mod dialect;
@@ -14,6 +16,7 @@ mod json;
 pub mod ldif;
 pub mod lines;
 pub mod text;
+mod values;
 
 use std::io::{self, BufRead};
 
@@ -22,6 +25,7 @@ use quorid_directory::{Schema, SchemaAttribute};
 use uuid::Uuid;
 
 use self::text::TextDecodingReader;
+pub use self::values::with_text_mark;
 
 /// Columns of an exported file that servers compute, so an import ignores them. `password` is not among them, because
 /// exports do not contain it.
@@ -70,15 +74,15 @@ pub enum AccountFileFormat {
 }
 
 impl AccountFileFormat {
-    /// Detects the format of an import file from its extension: `.csv`; `.jsonl`, `.ndjson` and `.json`; `.ldif` and
-    /// `.ldi`.
+    /// Detects the format of an import file from its extension: `.csv`; `.jsonl`, `.ndjson` and `.json`; `.ldif`,
+    /// `.ldf` and `.ldi`.
     #[must_use]
     pub fn of(path: &std::path::Path) -> Option<Self> {
         let extension = path.extension()?.to_str()?.to_ascii_lowercase();
         match extension.as_str() {
             "csv" => Some(Self::Csv),
             "jsonl" | "ndjson" | "json" => Some(Self::Jsonl),
-            "ldif" | "ldi" => Some(Self::Ldif),
+            "ldif" | "ldf" | "ldi" => Some(Self::Ldif),
             _ => None,
         }
     }

@@ -1,6 +1,7 @@
 //! Tests of the web console over HTTP, as a browser uses it.
 
 mod apps;
+mod browsers;
 mod links;
 pub(crate) mod mail;
 mod passwords;
@@ -129,7 +130,8 @@ async fn a_session_is_valid_at_every_server_until_a_logout_or_disabled_account_a
     let page = servers[2].get_with("/console", &[&cookie]).await;
     let form = format!("seal={}", hidden(&page, "seal"));
     for (site, form) in [
-        ("X-Nothing: said", form.as_str()),
+        ("X-Nothing: said", "seal=0"),
+        ("Referer: https://evil.example/", form.as_str()),
         ("Sec-Fetch-Site: cross-site", form.as_str()),
         ("Origin: https://evil.example", form.as_str()),
         (OWN, "seal=0"),

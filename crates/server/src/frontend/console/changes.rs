@@ -149,7 +149,11 @@ fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
             to: "/console/revert".to_owned(),
             hidden: vec![("revision", change.revision.to_string())],
         };
-        let undo = change.record.object().is_some().then_some(undo);
+        let undo = change
+            .record
+            .object()
+            .filter(|it| it.may_be_reverted())
+            .map(|_| undo);
         let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
         vec![
             when,

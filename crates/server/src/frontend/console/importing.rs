@@ -1,6 +1,7 @@
 //! Import of accounts from a file that was uploaded to the web console. The server keeps the parsed file, shows a
 //! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
 
+mod links;
 mod page;
 mod rejections;
 
@@ -14,10 +15,11 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use http::{Method, StatusCode, header, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
 use quorid_api::proto::{Account, CreateAccountRequest};
-use quorid_directory::{ObjectId, Rejection, Role, Schema};
+use quorid_directory::{ObjectId, Role, Schema};
 use tokio::time::{Instant, sleep};
 
 use self::{
+    links::ImportedAccountLink,
     page::page,
     rejections::{RejectedImportLine, RejectedImportLines},
 };
@@ -31,9 +33,10 @@ use crate::{
         SharedFrontendServices,
         files::{
             AccountFileFormat, PERSON, SERVICE,
+            account::ParsedAccount,
             columns::{ImportColumnRules, mapping},
             format_of,
-            lines::{AccountImportFileReader, ParsedAccount},
+            lines::AccountImportFileReader,
             text::TextDecodingReader,
         },
         grpc::convert::new_account,
@@ -75,11 +78,24 @@ struct WebConsoleImportProgress {
     phase: WebConsoleImportPhase,
     /// Time at which the current phase of the import began.
     since: Instant,
-    /// Accounts that the import has not created yet, with their line numbers in the file.
-    left: Vec<(u64, ObjectCreationRequest)>,
+    /// Lines for which the import has something to do.
+    left: Vec<PendingImportLine>,
     created: usize,
     unchanged: usize,
     rejected: RejectedImportLines,
+    /// Values that accounts are imported without, and other remarks on lines that are not rejected.
+    remarks: RejectedImportLines,
+    /// Unknown columns that were ignored.
+    ignored: Vec<String>,
+}
+
+/// Line of an uploaded file that is not imported yet.
+struct PendingImportLine {
+    line: u64,
+    account: ObjectCreationRequest,
+    /// Whether the account exists already, so that at most its links are missing.
+    exists: bool,
+    links: Vec<ImportedAccountLink>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,11 +144,21 @@ impl WebConsoleImportProgress {
             created: 0,
             unchanged: 0,
             rejected: RejectedImportLines::default(),
+            remarks: RejectedImportLines::default(),
+            ignored: Vec::new(),
         }
     }
 
     fn enter(&mut self, phase: WebConsoleImportPhase) {
         (self.phase, self.since) = (phase, Instant::now());
+    }
+
+    fn remark(&mut self, line: u64, name: &str, text: &str) {
+        self.remarks.push(RejectedImportLine {
+            line,
+            name: name.to_owned(),
+            why: problem::sentence(text),
+        });
     }
 
     fn is_kept(&self) -> bool {
@@ -151,63 +177,78 @@ impl WebConsoleImportJob {
         }
     }
 
-    /// Creates the accounts of an import while the visitor's session is valid. Accounts that refer to missing accounts
-    /// are tried again after the others.
+    /// Creates the accounts of an import while the visitor's session is valid, and then their links.
     async fn run(&self, frontend: &SharedFrontendServices, caller: &RequestingClient) {
-        let mut left = std::mem::take(&mut self.state.lock().left);
-        loop {
-            let before = left.len();
-            let mut again = Vec::new();
-            let brought = stream::iter(left).map(|(line, account)| async move {
-                let brought = loop {
-                    match frontend
-                        .service
-                        .import_account(caller, account.clone())
-                        .await
-                    {
-                        // Logins use the same queue for password hashing. If the queue is full, the import waits and
-                        // then tries the account again.
-                        Err(ServiceError::Password(PasswordHashingError::Busy { .. })) => {
-                            sleep(BUSY).await
-                        }
-                        brought => break brought,
+        let phase = match self.create_all(frontend, caller).await {
+            Ok(()) => WebConsoleImportPhase::Done,
+            Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
+        };
+        self.state.lock().enter(phase);
+    }
+
+    async fn create_all(
+        &self,
+        frontend: &SharedFrontendServices,
+        caller: &RequestingClient,
+    ) -> Result<(), ServiceError> {
+        let left = std::mem::take(&mut self.state.lock().left);
+        let imports = stream::iter(left).map(|pending| async move {
+            while !pending.exists {
+                match frontend
+                    .service
+                    .import_account(caller, pending.account.clone())
+                    .await
+                {
+                    // Logins use the same queue for password hashing. If the queue is full, the import waits and then
+                    // tries the account again.
+                    Err(ServiceError::Password(PasswordHashingError::Busy { .. })) => {
+                        sleep(BUSY).await
                     }
-                };
-                (line, account, brought)
-            });
-            let mut brought = Box::pin(brought.buffered(IN_FLIGHT));
-            while let Some((line, account, brought)) = brought.next().await {
-                let mut state = self.state.lock();
-                match brought {
-                    Ok(AccountImportOutcome::Created) => state.created += 1,
-                    Ok(AccountImportOutcome::Unchanged) => state.unchanged += 1,
-                    Err(error) if refers(&error) => again.push((line, account, error)),
-                    Err(error) if is_of_line(&error) => {
-                        state
-                            .rejected
-                            .push(RejectedImportLine::of(line, &account, &error));
-                    }
-                    Err(error) => {
-                        state.enter(WebConsoleImportPhase::Stopped(problem::text(&error)));
-                        return;
-                    }
+                    outcome => return (pending, Some(outcome)),
                 }
             }
-            if again.is_empty() || again.len() == before {
-                let mut state = self.state.lock();
-                for (line, account, error) in &again {
+            (pending, None)
+        });
+        let mut imports = Box::pin(imports.buffered(IN_FLIGHT));
+        let mut links = Vec::new();
+        while let Some((pending, outcome)) = imports.next().await {
+            let PendingImportLine { line, account, .. } = &pending;
+            let mut state = self.state.lock();
+            match outcome {
+                None => {}
+                Some(Ok(AccountImportOutcome::Created)) => state.created += 1,
+                Some(Ok(AccountImportOutcome::Unchanged)) => state.unchanged += 1,
+                Some(Err(error)) if is_of_line(&error) => {
                     state
                         .rejected
-                        .push(RejectedImportLine::of(*line, account, error));
+                        .push(RejectedImportLine::of(*line, account, &error));
+                    continue;
                 }
-                state.enter(WebConsoleImportPhase::Done);
-                return;
+                Some(Err(error)) => return Err(error),
             }
-            left = again
-                .into_iter()
-                .map(|(line, account, _)| (line, account))
-                .collect();
+            let (line, name) = (*line, name_of(account));
+            links.extend(
+                pending
+                    .links
+                    .into_iter()
+                    .map(|link| (line, name.clone(), link)),
+            );
         }
+        let changes = stream::iter(links).map(|(line, name, link)| async move {
+            let changed = frontend.service.modify(caller, link.change.clone()).await;
+            (line, name, link, changed)
+        });
+        let mut changes = Box::pin(changes.buffered(IN_FLIGHT));
+        while let Some((line, name, link, changed)) = changes.next().await {
+            match changed {
+                Ok(_) => {}
+                Err(error) if is_of_line(&error) => {
+                    self.state.lock().remark(line, &name, &link.left_out(error))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 }
 
@@ -219,12 +260,6 @@ impl RejectedImportLine {
             why: problem::sentence(&error.to_string()),
         }
     }
-}
-
-/// Whether an account was refused because it refers to a missing account, which another line of the import file may
-/// create.
-fn refers(error: &ServiceError) -> bool {
-    matches!(error, ServiceError::Rejected { rejection, .. } if matches!(rejection, Rejection::ReferenceInvalid { .. }))
 }
 
 /// Whether the error concerns only one account of an import. Any other error would occur for the next accounts too.
@@ -307,6 +342,7 @@ pub(super) async fn upload(
         content,
         maps,
         ignored,
+        ignores_others: !visit.form.get("ignore-others").is_empty(),
     };
     let (schema, name) = (visit.service().schema(), upload.name.clone());
     let read = frontend.threads.run_in_pool(move || upload.read(&schema));
@@ -355,6 +391,7 @@ struct UploadedImportFile {
     content: Bytes,
     maps: Vec<String>,
     ignored: Vec<String>,
+    ignores_others: bool,
 }
 
 impl UploadedImportFile {
@@ -370,8 +407,14 @@ impl UploadedImportFile {
         let maps = self.maps.iter().map(|it| mapping(it));
         let columns =
             ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
+        let columns = columns.ignoring_others(self.ignores_others);
         let mut state = WebConsoleImportProgress::new();
-        for line in AccountImportFileReader::open(text, format, columns)? {
+        let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
+        for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
+            let text = "this group was left out: `quorid import` imports the groups of LDIF files";
+            state.remark(group.position.line, &group.line.group_name, text);
+        }
+        for line in lines {
             let line = line.map_err(|why| why.to_string())?;
             let number = line.number;
             let refused = |name, why: &str| RejectedImportLine {
@@ -379,7 +422,7 @@ impl UploadedImportFile {
                 name,
                 why: problem::sentence(why),
             };
-            let new = match line.content {
+            let mut new = match line.content {
                 Ok(new) => new,
                 Err(bad) => {
                     state.rejected.push(refused(bad.login_name, &bad.message));
@@ -387,11 +430,25 @@ impl UploadedImportFile {
                 }
             };
             let login_name = new.login_name.clone();
+            let links = ImportedAccountLink::take_all(schema, &mut new);
+            let mut remarks = std::mem::take(&mut new.left_out);
+            remarks.extend(new.warning().map(str::to_owned));
             match new_account(schema, request(new)) {
-                Ok(account) => state.left.push((number, account)),
+                Ok(account) => {
+                    remarks
+                        .iter()
+                        .for_each(|it| state.remark(number, &login_name, it));
+                    state.left.push(PendingImportLine {
+                        line: number,
+                        account,
+                        exists: false,
+                        links,
+                    });
+                }
                 Err(why) => state.rejected.push(refused(login_name, &why.to_string())),
             }
         }
+        state.ignored = columns.ignored_others();
         Ok(state)
     }
 }
@@ -418,36 +475,58 @@ fn request(line: ParsedAccount) -> CreateAccountRequest {
 }
 
 /// Checks all accounts of an import in a dry run. Afterwards, `left` has only the accounts that the import would
-/// create.
+/// create, and existing ones with links.
 async fn plan(
     visit: &LoggedInConsoleRequest,
     mut state: WebConsoleImportProgress,
 ) -> Result<WebConsoleImportProgress, ServiceError> {
-    let accounts = state.left.iter().map(|(_, account)| account.clone());
+    let accounts = state.left.iter().map(|it| it.account.clone());
     let planned = visit
         .service()
         .plan_accounts(&visit.caller, accounts.collect())
         .await?;
-    let lines: Vec<u64> = state.left.iter().map(|(line, _)| *line).collect();
-    for ((line, account), planned) in std::mem::take(&mut state.left).into_iter().zip(planned) {
+    let lines: Vec<u64> = state.left.iter().map(|it| it.line).collect();
+    let mut accepted = Vec::new();
+    for (mut pending, planned) in std::mem::take(&mut state.left).into_iter().zip(planned) {
+        let PendingImportLine { line, account, .. } = &pending;
         match planned {
-            AccountImportDryRunOutcome::Accepted(AccountImportOutcome::Unchanged) => {
-                state.unchanged += 1
+            AccountImportDryRunOutcome::Accepted(outcome) => {
+                pending.exists = outcome == AccountImportOutcome::Unchanged;
+                state.unchanged += usize::from(pending.exists);
+                accepted.push(pending);
             }
-            AccountImportDryRunOutcome::Accepted(AccountImportOutcome::Created) => {
-                state.left.push((line, account))
+            AccountImportDryRunOutcome::Refused(error) => {
+                state
+                    .rejected
+                    .push(RejectedImportLine::of(*line, account, &error));
             }
-            AccountImportDryRunOutcome::Refused(error) => state
-                .rejected
-                .push(RejectedImportLine::of(line, &account, &error)),
             AccountImportDryRunOutcome::Duplicate(other, value) => {
                 state.rejected.push(RejectedImportLine {
-                    line,
-                    name: name_of(&account),
+                    line: *line,
+                    name: name_of(account),
                     why: format!("{value} is also in line {}.", lines[other]),
                 })
             }
         }
+    }
+    let names = accepted.iter().map(|it| name_of(&it.account)).collect();
+    let (reading, mut since) = (visit.reading().await?, Instant::now());
+    for mut pending in accepted {
+        for link in std::mem::take(&mut pending.links) {
+            match link.check(&reading, &names)? {
+                Ok(true) => pending.links.push(link),
+                Ok(false) => {}
+                Err(why) => state.remark(
+                    pending.line,
+                    &name_of(&pending.account),
+                    &link.left_out(why),
+                ),
+            }
+        }
+        if !pending.exists || !pending.links.is_empty() {
+            state.left.push(pending);
+        }
+        reading.yield_after_long_work(&mut since).await;
     }
     Ok(state)
 }

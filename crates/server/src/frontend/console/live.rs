@@ -155,7 +155,10 @@ impl LivePageEventStream {
             let Ok(WebConsoleResponse::Page(page)) = page(&self.visit, &self.headers).await else {
                 return None;
             };
-            let html = page.html(Some(self.visit.frame())).ok()?;
+            let mut html = page.html(Some(self.visit.frame())).ok()?;
+            if let Some(prefix) = super::ProxyPathPrefix::of(&self.headers) {
+                html = prefix.add_to_page(html);
+            }
             if html != self.sent {
                 self.sent_at = Instant::now();
                 let event = event(&html);

@@ -145,16 +145,24 @@ pub(in crate::frontend) fn form_token(session: &str) -> String {
     fingerprint(b"quorid console form", session)
 }
 
-/// Whether a page of this web console sent the request, according to headers that browsers add. Requests without these
-/// headers are refused, because programs use the API instead.
+/// Whether a page of this web console sent the request, according to headers that browsers add. Every browser that runs
+/// scripts sends `Origin` with a form. Text browsers send `Referer` or nothing; their forms of a session are still
+/// protected by its CSRF token.
 pub(in crate::frontend) fn is_same_origin(headers: &HeaderMap, uri: &Uri) -> bool {
-    let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    if let Some(site) = text(header::HeaderName::from_static("sec-fetch-site")) {
+    if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";
     }
-    let host = text(header::HOST).or(uri.authority().map(|it| it.as_str()));
-    let origin = text(header::ORIGIN).and_then(|it| it.strip_prefix("https://"));
-    origin.is_some() && origin == host
+    let Some(from) = headers.get(header::ORIGIN).or(headers.get(header::REFERER)) else {
+        return true;
+    };
+    let host = headers.get(header::HOST).and_then(|it| it.to_str().ok());
+    let host = host.or(uri.authority().map(|it| it.as_str()));
+    let from = from
+        .to_str()
+        .ok()
+        .and_then(|it| it.strip_prefix("https://"));
+    let from = from.and_then(|it| it.split('/').next());
+    from.is_some() && from == host
 }
 
 impl LoggedInConsoleRequest {
@@ -269,7 +277,9 @@ mod tests {
     fn only_pages_of_the_same_host_send_forms() {
         let host = ("host", "id.example.org:7400");
         for (headers, own) in [
-            (vec![host], false),
+            // Text browsers send at most `Referer`. The forms of a session also have a token.
+            (vec![host], true),
+            (vec![host, ("referer", "https://other.example/")], false),
             (vec![host, ("sec-fetch-site", "same-origin")], true),
             (vec![host, ("sec-fetch-site", "same-site")], false),
             (vec![host, ("sec-fetch-site", "cross-site")], false),

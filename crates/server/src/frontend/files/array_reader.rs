@@ -1,8 +1,47 @@
 //! Reader for a JSON array that yields one element at a time, so that the array may be larger than the memory.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read as _};
 
 use super::text::next_byte;
+
+/// Arrangement of the objects in a JSON file.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum JsonFileShape {
+    /// The objects are the elements of the array that begins at this offset: the whole file, or a member of its object.
+    Array { offset: usize },
+    /// The objects follow each other.
+    Lines,
+}
+
+impl JsonFileShape {
+    /// Detects the shape from the beginning of a file. `None` if that is too short to tell. `keys` are those under
+    /// which an object may have the array, in lower case.
+    pub(super) fn of(text: &[u8], keys: &[&str]) -> Option<Self> {
+        let mut first = PartialJsonElement::default();
+        // The key of the present member, which is the last text directly within the first object.
+        let mut key = Vec::new();
+        for (offset, byte) in text.iter().copied().enumerate() {
+            match (first.depth, first.in_string, byte) {
+                (0, _, b'[') => return Some(Self::Array { offset }),
+                (0, _, byte) if byte != b'{' && !byte.is_ascii_whitespace() => {
+                    return Some(Self::Lines);
+                }
+                (1, false, b'}') => return Some(Self::Lines),
+                (1, false, b'"') => key.clear(),
+                (1, true, byte) if byte != b'"' => key.push(byte.to_ascii_lowercase()),
+                (1, false, b'[')
+                    if keys.iter().any(|it| it.as_bytes() == key)
+                        && *text[offset + 1..].trim_ascii_start().first()? == b'{' =>
+                {
+                    return Some(Self::Array { offset });
+                }
+                _ => {}
+            }
+            first.enter(byte);
+        }
+        None
+    }
+}
 
 /// Element of a JSON array, as JSON text.
 pub(super) struct JsonArrayElement {
@@ -38,11 +77,13 @@ pub(super) struct JsonArrayReader<R> {
 }
 
 impl<R: BufRead> JsonArrayReader<R> {
-    /// Starts to read a JSON array. Its first character, after white space, must be `[`. Elements of more than
-    /// `element_bytes_max` bytes are skipped.
-    pub(super) fn open(mut input: R, element_bytes_max: usize) -> io::Result<Self> {
+    /// Starts to read a JSON array. Its `[` is at `offset`. Elements of more than `element_bytes_max` bytes are
+    /// skipped.
+    pub(super) fn open(mut input: R, offset: usize, element_bytes_max: usize) -> io::Result<Self> {
         let mut before = Vec::new();
-        input.read_until(b'[', &mut before)?;
+        (&mut input)
+            .take(offset as u64 + 1)
+            .read_to_end(&mut before)?;
         let lines = before.iter().filter(|byte| **byte == b'\n').count();
         Ok(Self {
             input,
@@ -134,7 +175,9 @@ mod tests {
     /// Reads all elements of a JSON array as pairs of line number and text. The second value is the line where an
     /// incomplete array ends.
     fn read(text: &str) -> (Vec<(u64, Option<String>)>, Option<u64>) {
-        let mut reader = JsonArrayReader::open(text.as_bytes(), 20).expect("opened");
+        let mut reader =
+            JsonArrayReader::open(text.as_bytes(), text.find('[').expect("an array"), 20)
+                .expect("opened");
         let mut elements = Vec::new();
         loop {
             match reader.next_element() {

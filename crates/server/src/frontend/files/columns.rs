@@ -1,12 +1,19 @@
 //! Mapping from the columns of a CSV import file, or the keys of JSON objects, to account fields.
 
+use std::{collections::BTreeSet, sync::Arc};
+
+use parking_lot::Mutex;
 use quorid_directory::{Schema, SchemaAttribute};
 
 use super::{
-    COMPUTED_COLUMNS, KIND, attributes, is_read_only_attribute, json,
+    COMPUTED_COLUMNS, KIND,
+    account::ParsedAccount,
+    attributes,
+    column_names::{GOOGLE_LOGIN, loosely, may_limit_logins, usual_field},
+    is_read_only_attribute, json,
     lines::{
         ACCOUNT_LINE, CsvHeader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
-        ParsedAccount,
+        split_cell,
     },
 };
 
@@ -23,11 +30,28 @@ pub enum ImportColumnAccountField<'s> {
     Id,
     /// Whether the account belongs to a person or a service.
     Kind,
+    /// Names of groups that get the account as a member.
+    Groups,
+    /// Whether the account may log in: the opposite of the attribute `disabled`.
+    Active,
+    /// Flags of Active Directory, of which one disables the account.
+    UserAccountControl,
+    /// Time at which the account expires, as Active Directory counts it.
+    AccountExpires,
 }
 
 impl<'s> ImportColumnAccountField<'s> {
     /// Account fields that are not attributes of the schema.
-    const OTHERS: [Self; 4] = [Self::Password, Self::PasswordHash, Self::Id, Self::Kind];
+    const OTHERS: [Self; 8] = [
+        Self::Password,
+        Self::PasswordHash,
+        Self::Id,
+        Self::Kind,
+        Self::Groups,
+        Self::Active,
+        Self::UserAccountControl,
+        Self::AccountExpires,
+    ];
 
     /// All account fields that an import accepts, in the column order of an export.
     fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
@@ -42,6 +66,10 @@ impl<'s> ImportColumnAccountField<'s> {
             Self::PasswordHash => "password_hash",
             Self::Id => "id",
             Self::Kind => KIND,
+            Self::Groups => "groups",
+            Self::Active => "active",
+            Self::UserAccountControl => "userAccountControl",
+            Self::AccountExpires => "accountExpires",
         }
     }
 
@@ -49,7 +77,13 @@ impl<'s> ImportColumnAccountField<'s> {
     pub fn is_single(self) -> bool {
         match self {
             Self::Attribute(attribute) => attribute.values_max == 1,
-            Self::Password | Self::PasswordHash | Self::Id | Self::Kind => true,
+            Self::Password
+            | Self::PasswordHash
+            | Self::Id
+            | Self::Kind
+            | Self::UserAccountControl
+            | Self::AccountExpires => true,
+            Self::Groups | Self::Active => false,
         }
     }
 
@@ -109,6 +143,12 @@ impl ImportColumnMapping {
             let (name, names) = (name.escape_debug(), names(schema));
             format!("a column cannot be read as `{name}`; there are {names}")
         })?;
+        let is_active = loosely(&column) == "active" || usual_field(&column) == Some("active");
+        if is_active && field.name() == "disabled" {
+            return Err(format!(
+                "the column `{column}` has the opposite meaning of disabled, and is read rightly without --map"
+            ));
+        }
         Ok(ResolvedImportColumnMapping { column, field })
     }
 }
@@ -116,11 +156,14 @@ impl ImportColumnMapping {
 /// Rules for the columns of an import file: the schema and the options `--map` and `--ignore`.
 #[derive(Clone, Debug)]
 pub struct ImportColumnRules<'s> {
-    pub(super) schema: &'s Schema,
+    /// Schema of the directory that the file is imported to.
+    pub schema: &'s Schema,
     mappings: Vec<ResolvedImportColumnMapping<'s>>,
     ignored: Vec<String>,
+    /// Unknown columns that the import has ignored so far. `None` if an unknown column is an error.
+    others: Option<Arc<Mutex<BTreeSet<String>>>>,
     /// Whether the import updates existing accounts. If so, the file may have account ids, and needs no real names.
-    pub(super) update: bool,
+    pub update: bool,
 }
 
 impl<'s> ImportColumnRules<'s> {
@@ -156,8 +199,37 @@ impl<'s> ImportColumnRules<'s> {
             schema,
             mappings,
             ignored,
+            others: None,
             update,
         })
+    }
+
+    /// Sets whether unknown columns are ignored, as the option `--ignore-others` asks.
+    #[must_use]
+    pub fn ignoring_others(self, ignores: bool) -> Self {
+        Self {
+            others: ignores.then(Arc::default),
+            ..self
+        }
+    }
+
+    /// Names of the unknown columns that these rules and their clones have ignored.
+    #[must_use]
+    pub fn ignored_others(&self) -> Vec<String> {
+        let others = self.others.iter().map(|it| it.lock().clone());
+        others.flatten().collect()
+    }
+
+    /// Whether an unknown column is ignored. One that may limit logins must be named by `--ignore`.
+    pub(super) fn ignores_unknown(&self, column: &str) -> bool {
+        let Some(others) = self.others.as_ref().filter(|_| !may_limit_logins(column)) else {
+            return false;
+        };
+        let mut others = others.lock();
+        if others.len() < OTHERS_LISTED_MAX {
+            others.insert(column.to_owned());
+        }
+        true
     }
 
     /// Account fields to which the option `--map` assigns this column of an import file.
@@ -178,6 +250,28 @@ impl<'s> ImportColumnRules<'s> {
     /// Account fields that a column of an import file provides. Empty for a column that is ignored, `None` for an
     /// unknown column.
     pub(super) fn fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+        self.named_fields(column)
+            .or_else(|| self.usual_fields(column))
+    }
+
+    /// Account fields that people and other programs mean by a column, unless `--map` names another column for them.
+    fn usual_fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+        let (usual, loose) = (usual_field(column), loosely(column));
+        let is_meant = |field: &ImportColumnAccountField<'s>| {
+            let name = field.name();
+            let is_login = name == "login_name" && same(column, GOOGLE_LOGIN);
+            (Some(name) == usual || loosely(name) == loose || is_login)
+                && *field != ImportColumnAccountField::Id
+                && !(field.is_single() && self.maps_to(*field))
+        };
+        let fields: Vec<_> = ImportColumnAccountField::all(self.schema)
+            .filter(is_meant)
+            .collect();
+        (!fields.is_empty()).then_some(fields)
+    }
+
+    /// Account fields that a column provides by `--map` or by having their name.
+    fn named_fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
         let mapped = self.mapped(column);
         if !mapped.is_empty() {
             return Some(mapped);
@@ -203,9 +297,25 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     type Line = ParsedAccount;
     type Field = ImportColumnAccountField<'s>;
     const LIMIT: ImportLineLengthLimit = ACCOUNT_LINE;
+    const ARRAY_KEYS: &'static [&'static str] = &[
+        "accounts", "data", "items", "people", "records", "users", "value",
+    ];
 
-    fn is_single(field: ImportColumnAccountField<'s>) -> bool {
-        field.is_single()
+    fn knows(&self, column: &str) -> bool {
+        self.fields(column).is_some()
+    }
+
+    fn values_in(field: ImportColumnAccountField<'s>, cell: &str) -> Vec<String> {
+        let separators: &[char] = match field == ImportColumnAccountField::Groups {
+            true => &['\n', ';'],
+            false if field.is_single() => return vec![cell.to_owned()],
+            // People separate these by semicolons, which no valid value has.
+            false if ["mail", "phone"].contains(&field.name()) && !cell.contains(";ext=") => {
+                &['\n', ';']
+            }
+            false => &['\n'],
+        };
+        split_cell(cell, separators)
     }
 
     fn put(
@@ -243,13 +353,31 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         }
         let mut fields: Vec<(ImportColumnAccountField<'s>, usize)> = Vec::new();
         let (mut unnamed, mut unknown) = (Vec::new(), Vec::new());
+        let named: Vec<_> = cells
+            .iter()
+            .filter_map(|it| self.named_fields(it))
+            .flatten()
+            .collect();
         for (index, cell) in cells.iter().enumerate() {
             if cell.is_empty() && !self.ignores(cell) {
                 unnamed.push(index);
                 continue;
             }
-            let Some(read_as) = self.fields(cell) else {
-                unknown.push(cell.as_str());
+            // A column of another program's name yields to any other column for the same field.
+            let is_free = |field: &ImportColumnAccountField<'s>| {
+                !field.is_single()
+                    || !named.contains(field) && fields.iter().all(|(other, _)| other != field)
+            };
+            let usual = || {
+                let free: Vec<_> = self
+                    .usual_fields(cell)?
+                    .into_iter()
+                    .filter(is_free)
+                    .collect();
+                (!free.is_empty()).then_some(free)
+            };
+            let Some(read_as) = self.named_fields(cell).or_else(usual) else {
+                unknown.extend((!self.ignores_unknown(cell)).then_some(cell.as_str()));
                 continue;
             };
             if !self.ignores(cell) && cells[..index].iter().any(|before| same(before, cell)) {
@@ -266,7 +394,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             }
         }
         if !unknown.is_empty() {
-            return Err(unknown_columns(self.schema, &unknown));
+            return Err(unknown_names("column", &unknown));
         }
         let of = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
         let login_name = of("login_name").map(|(_, index)| *index);
@@ -292,15 +420,23 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
 const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; \
                       --map reads columns of other names";
 
-fn unknown_columns(schema: &Schema, unknown: &[&str]) -> String {
-    format!(
-        "unknown {}; known are {}, and those that an export adds: {}; {HEADER}; \
-         --ignore '{}' skips one",
-        quoted("column", unknown),
-        names(schema),
-        COMPUTED_COLUMNS.join(", "),
-        unknown[0]
-    )
+/// Maximum number of ignored columns whose names are kept for the report.
+const OTHERS_LISTED_MAX: usize = 100;
+
+/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let people in.
+pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
+    let names = quoted(what, unknown);
+    match unknown.iter().find(|it| may_limit_logins(it)) {
+        Some(name) => format!(
+            "unknown {names}; `{name}` may say who must not log in: read it by --map '{name}=active', \
+             '{name}=disabled' or '{name}=expires', and --ignore it only if it says none of these"
+        ),
+        None => format!(
+            "unknown {names}; --map '{}=FIELD' reads one as login_name, real_name or another attribute of `quorid \
+             schema list`; --ignore leaves one out, and --ignore-others all",
+            unknown[0]
+        ),
+    }
 }
 
 /// Formats names for an error message, for example ``columns `one`, `two` ``.
@@ -425,9 +561,14 @@ mod tests {
             ),
             (&["x=group_name"], "x", "`group_name`"),
             (
+                &["accountEnabled=disabled"],
+                "accountEnabled",
+                "opposite meaning",
+            ),
+            (
                 &["username=login_name"],
-                "username,first name,real_name,city",
-                "unknown columns `first name`, `city`;",
+                "username,nick name,real_name,city",
+                "unknown columns `nick name`, `city`;",
             ),
         ] {
             let error = header(maps, text).expect_err(text);

@@ -8,7 +8,7 @@
 use std::io::{self, BufRead};
 
 use super::{
-    dialect::{CsvDialect, first_line},
+    dialect::CsvDialect,
     lines::ImportLineLengthLimit,
     text::{TextDecodingReader, next_byte},
 };
@@ -62,12 +62,12 @@ enum CsvParserState {
 }
 
 impl<R: BufRead> CsvReader<R> {
-    /// Creates a CSV reader. Detects the separator and the line end from the first line of the file.
+    /// Creates a CSV reader. Detects the separator and the line end from the first lines of the file.
     pub(super) fn open(
         mut input: TextDecodingReader<R>,
         limit: ImportLineLengthLimit,
     ) -> io::Result<Self> {
-        let ahead = input.ahead_until(|ahead| first_line(ahead).is_some())?;
+        let ahead = input.ahead_until(CsvDialect::is_decided_by)?;
         Ok(Self {
             dialect: CsvDialect::of(ahead),
             input,
@@ -83,8 +83,7 @@ impl<R: BufRead> CsvReader<R> {
 
     /// Returns the next CSV record, or `None` at the end of the file. Empty lines are skipped.
     pub(super) fn next_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
-        let separator = self.dialect.separator;
-        let mut record = PartialCsvRecord::new(self.line, separator);
+        let mut record = PartialCsvRecord::new(self.line, self.dialect);
         loop {
             let Some(byte) = self.next_byte()? else {
                 return match record.state {
@@ -105,7 +104,7 @@ impl<R: BufRead> CsvReader<R> {
             }
             if ends_line && record.state != CsvParserState::Quoted {
                 if record.is_blank() {
-                    record = PartialCsvRecord::new(self.line, separator);
+                    record = PartialCsvRecord::new(self.line, self.dialect);
                     continue;
                 }
                 return Ok(Some(record.finish(false)));
@@ -132,9 +131,11 @@ impl<R: BufRead> CsvReader<R> {
 /// CSV record of which a part has been read.
 struct PartialCsvRecord {
     line: u64,
-    separator: u8,
+    dialect: CsvDialect,
     state: CsvParserState,
     quote_line: u64,
+    /// Whether white space has followed the last quote, which therefore ended the field.
+    is_closed: bool,
     fields: Vec<Vec<u8>>,
     field: Vec<u8>,
     error: Option<&'static str>,
@@ -142,12 +143,13 @@ struct PartialCsvRecord {
 }
 
 impl PartialCsvRecord {
-    fn new(line: u64, separator: u8) -> Self {
+    fn new(line: u64, dialect: CsvDialect) -> Self {
         Self {
             line,
-            separator,
+            dialect,
             state: CsvParserState::FieldStart,
             quote_line: line,
+            is_closed: false,
             fields: Vec::new(),
             field: Vec::new(),
             error: None,
@@ -170,14 +172,19 @@ impl PartialCsvRecord {
     fn push(&mut self, byte: u8, line: u64) {
         self.length += 1;
         match (self.state, byte) {
-            (CsvParserState::FieldStart, b'"') => {
+            (CsvParserState::FieldStart, b' ') if self.dialect.has_padding => {}
+            // People put spaces before the opening quote.
+            (CsvParserState::FieldStart | CsvParserState::Plain, b'"')
+                if self.field.iter().all(|it| *it == b' ') =>
+            {
+                self.field.clear();
                 self.state = CsvParserState::Quoted;
                 self.quote_line = line;
             }
             (
                 CsvParserState::FieldStart | CsvParserState::Plain | CsvParserState::QuoteInQuoted,
                 byte,
-            ) if byte == self.separator => {
+            ) if byte == self.dialect.separator => {
                 self.end_field();
             }
             (CsvParserState::FieldStart | CsvParserState::Plain, byte) => {
@@ -186,12 +193,12 @@ impl PartialCsvRecord {
             }
             (CsvParserState::Quoted, b'"') => self.state = CsvParserState::QuoteInQuoted,
             (CsvParserState::Quoted, byte) => self.field.push(byte),
-            (CsvParserState::QuoteInQuoted, b'"') => {
+            (CsvParserState::QuoteInQuoted, b'"') if !self.is_closed => {
                 self.state = CsvParserState::Quoted;
                 self.field.push(b'"');
             }
-            // The carriage return of the line end CR LF belongs to no CSV field.
-            (CsvParserState::QuoteInQuoted, b'\r') => {}
+            // Spaces after the closing quote, and the carriage return of the line end CR LF, belong to no CSV field.
+            (CsvParserState::QuoteInQuoted, b' ' | b'\r') => self.is_closed = true,
             (CsvParserState::QuoteInQuoted, _) => {
                 self.fail("a closing quote is followed by something other than a separator");
             }
@@ -201,7 +208,7 @@ impl PartialCsvRecord {
 
     fn end_field(&mut self) {
         self.fields.push(std::mem::take(&mut self.field));
-        self.state = CsvParserState::FieldStart;
+        (self.state, self.is_closed) = (CsvParserState::FieldStart, false);
     }
 
     fn fail(&mut self, error: &'static str) {
@@ -269,7 +276,9 @@ mod tests {
             ("\"a,b\",\"c\"\"d\"", &["a,b", "c\"d"]),
             (",", &["", ""]),
             ("\"\",", &["", ""]),
-            (" a , b ", &[" a ", " b "]),
+            (" a ,b ", &[" a ", "b "]),
+            ("a,  b, \"c,d\" ", &["a", "b", "c,d"]),
+            ("a,b, \"c\"", &["a", "b", "c"]),
             ("=1+1,@x", &["=1+1", "@x"]),
             ("a\"b,c", &["a\"b", "c"]),
             ("\"\"", &[""]),

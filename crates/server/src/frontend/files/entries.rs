@@ -9,12 +9,13 @@ use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
 
 use super::{
     FileLineAndOffset,
-    columns::{ImportColumnRules, quoted},
+    account::ParsedAccount,
+    columns::{ImportColumnRules, unknown_names},
     groups::ParsedGroup,
     ldif::LdifEntry,
-    lines::{InvalidImportLine, ParsedAccount, ParsedImportLine},
+    lines::{InvalidImportLine, ParsedImportLine},
 };
-use crate::frontend::ldap::LdapDistinguishedName;
+use crate::frontend::ldap::{LdapDistinguishedName, usual_attribute_name};
 use names::{LdapAttributeImportMapping, LdapAttributeImportTarget};
 
 /// LDAP object classes of groups, in lower case.
@@ -42,14 +43,15 @@ pub struct LdifImportConverter<'s> {
     names: LdapAttributeImportMapping<'s>,
     accounts: Vec<ParsedImportLine>,
     groups: Vec<LdifGroup>,
-    /// Account or group to which each DN in the LDIF file refers. DNs that contain the login name as `uid` are left
-    /// out.
+    /// Account or group to which each DN in the LDIF file refers.
     named: HashMap<String, ObjectNamedByDn>,
+    /// DN of the entry that has each name, by the name's normal form. Entries in different units may have the same name,
+    /// but they are different people or groups.
+    owners: HashMap<ObjectNamedByDn, String>,
     /// Login names of the accounts in the LDIF file, by POSIX number (`uidNumber`).
     numbers: HashMap<String, String>,
-    /// Pairs of primary group number and login name, for accounts of the LDIF file whose primary group is not a private
-    /// group of their own.
-    first_groups: Vec<(String, String)>,
+    /// Primary groups of the accounts of the LDIF file, except private groups of their own.
+    first_groups: Vec<PrimaryGroupMembership>,
     passed_over: IgnoredLdifItemCounts,
     unknown: BTreeSet<String>,
 }
@@ -65,11 +67,23 @@ pub struct LdifAccountsAndGroups {
 pub struct LdifGroupsAndIgnoredCounts {
     /// Groups of the LDIF file.
     pub groups: Vec<LdifGroup>,
+    /// Primary groups of accounts that the LDIF file has no entry for. The directory may have them.
+    pub primary_groups: Vec<PrimaryGroupMembership>,
     /// Numbers of ignored LDIF entries and values.
     pub passed_over: IgnoredLdifItemCounts,
     /// Login names of all people in the LDIF file, if the import deletes everybody else. With `None`, the import
     /// deletes no accounts and removes no group members.
     pub only: Option<HashSet<String>>,
+}
+
+/// Membership of an account in the group that its `gidNumber` names.
+pub struct PrimaryGroupMembership {
+    /// Position of the account's entry in the import file.
+    pub position: FileLineAndOffset,
+    /// POSIX number of the group.
+    pub number: String,
+    /// Login name of the account.
+    pub login_name: String,
 }
 
 impl LdifAccountsAndGroups {
@@ -112,10 +126,20 @@ pub struct LdifGroup {
 }
 
 /// Account or group to which a DN in an LDIF file refers, by its login name or group name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum ObjectNamedByDn {
     Account(String),
     Group(String),
+}
+
+impl ObjectNamedByDn {
+    /// The same account or group, by the form of its name that the directory compares.
+    fn normal(&self) -> Self {
+        match self {
+            Self::Account(name) => Self::Account(normal_name(name)),
+            Self::Group(name) => Self::Group(name.trim().to_ascii_lowercase()),
+        }
+    }
 }
 
 /// Numbers of LDIF entries and values that an import ignores.
@@ -128,7 +152,8 @@ pub struct IgnoredLdifItemCounts {
 }
 
 impl IgnoredLdifItemCounts {
-    fn value(&mut self, what: impl Into<String>) {
+    /// Counts a value that the import ignores.
+    pub fn value(&mut self, what: impl Into<String>) {
         *self.values.entry(what.into()).or_default() += 1;
     }
 }
@@ -150,7 +175,7 @@ impl<'e> ParsedLdifEntry<'e> {
         let own = parts.next();
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
         for (name, value) in &entry.attributes {
-            let name = name.to_ascii_lowercase();
+            let name = usual_attribute_name(name).to_ascii_lowercase();
             match values.iter_mut().find(|(there, _)| *there == name) {
                 Some((_, there)) => there.push(value),
                 None => values.push((name, vec![value])),
@@ -172,7 +197,7 @@ impl<'e> ParsedLdifEntry<'e> {
 
     fn has_class(&self, classes: &[&str]) -> bool {
         let mut own = self.texts("objectclass");
-        own.any(|own| classes.iter().any(|it| own.eq_ignore_ascii_case(it)))
+        own.any(|own| classes.iter().any(|it| own.trim().eq_ignore_ascii_case(it)))
     }
 
     /// Whether the LDIF entry is a service account. Some LDAP servers use the object class `account` for people too, so
@@ -219,6 +244,7 @@ impl<'s> LdifImportConverter<'s> {
             accounts: Vec::new(),
             groups: Vec::new(),
             named: HashMap::new(),
+            owners: HashMap::new(),
             numbers: HashMap::new(),
             first_groups: Vec::new(),
             passed_over: IgnoredLdifItemCounts::default(),
@@ -233,6 +259,11 @@ impl<'s> LdifImportConverter<'s> {
             Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
         };
         let said = ParsedLdifEntry::by(&entry);
+        // The computers of Active Directory are of the class `person`, too.
+        if said.has_class(&["computer"]) {
+            self.passed_over.entries += 1;
+            return;
+        }
         if said.has_class(&GROUPS) {
             return self.group(position, &said);
         }
@@ -241,7 +272,7 @@ impl<'s> LdifImportConverter<'s> {
             false => ObjectKind::Person,
         };
         if self.has_login_name(&said) {
-            let account = self.read_account(&said, kind);
+            let account = self.read_account(position, &said, kind);
             return self.account(position, account);
         }
         if said.has_class(&PEOPLE) {
@@ -267,14 +298,34 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
+    /// Records the name of an entry's account or group. Fails if an earlier entry with another DN has the name.
+    fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
+        let owner = self
+            .owners
+            .entry(named.normal())
+            .or_insert_with(|| dn.to_owned());
+        if compared(owner) != compared(dn) {
+            return Err(format!(
+                "`{dn}` has the same name as `{owner}`, and the directory has no units to keep them apart; rename one \
+                 of them"
+            ));
+        }
+        self.named.insert(compared(dn), named);
+        Ok(())
+    }
+
     fn group(&mut self, position: FileLineAndOffset, said: &ParsedLdifEntry<'_>) {
         let names = said.named_by("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn, which would be its name", said.dn);
             return self.account(position, Err(InvalidImportLine::invalid("", why)));
         };
+        if let Err(why) = self.claim(said.dn, ObjectNamedByDn::Group(name.clone())) {
+            let name = format!("group:{name}");
+            return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
+        }
         let mut line = ParsedGroup {
-            group_name: name.clone(),
+            group_name: name,
             ..ParsedGroup::default()
         };
         let mut members = Vec::new();
@@ -294,8 +345,6 @@ impl<'s> LdifImportConverter<'s> {
         if !members.is_empty() {
             line.members.clear();
         }
-        self.named
-            .insert(compared(said.dn), ObjectNamedByDn::Group(name));
         self.groups.push(LdifGroup {
             position,
             line,
@@ -316,13 +365,17 @@ impl<'s> LdifImportConverter<'s> {
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
-            Err(LdapAttributeImportTarget::Unknown) if name != "userpassword" => self.unknown(name),
+            Err(LdapAttributeImportTarget::Unknown) if !self.names.is_of_accounts(name) => {
+                self.unknown(name)
+            }
             Err(_) => self.passed_over.value(format!("{name} of groups")),
         }
     }
 
     fn unknown(&mut self, attribute: &str) {
-        self.unknown.insert(attribute.to_owned());
+        if !self.names.ignores_unknown(attribute) {
+            self.unknown.insert(attribute.to_owned());
+        }
     }
 
     /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the login
@@ -333,7 +386,9 @@ impl<'s> LdifImportConverter<'s> {
         }
         let dn = LdapDistinguishedName::parse(dn).ok()?;
         let own = dn.parts().first().filter(|part| part.attribute == "uid")?;
-        Some(ObjectNamedByDn::Account(own.value.clone()))
+        let named = ObjectNamedByDn::Account(own.value.clone());
+        // If the file has this login name in another unit, that is another person.
+        (!self.owners.contains_key(&named.normal())).then_some(named)
     }
 
     /// Resolves all references between LDIF entries after the last entry. Fails if the file has unknown attributes, and
@@ -341,16 +396,7 @@ impl<'s> LdifImportConverter<'s> {
     pub fn finish(mut self) -> Result<LdifAccountsAndGroups, String> {
         if !self.unknown.is_empty() {
             let unknown: Vec<_> = self.unknown.iter().map(String::as_str).collect();
-            let ignored: Vec<_> = unknown
-                .iter()
-                .map(|name| format!("--ignore {name}"))
-                .collect();
-            return Err(format!(
-                "unknown {}; --map reads one as another, as in --map {}=title, and this leaves them out: {}",
-                quoted("attribute", &unknown),
-                unknown[0],
-                ignored.join(" ")
-            ));
+            return Err(unknown_names("attribute", &unknown));
         }
         self.resolve_references();
         self.resolve_members();
@@ -360,14 +406,15 @@ impl<'s> LdifImportConverter<'s> {
             accounts: self.accounts,
             others: LdifGroupsAndIgnoredCounts {
                 groups: self.groups,
+                primary_groups: self.first_groups,
                 passed_over: self.passed_over,
                 only: None,
             },
         })
     }
 
-    /// Replaces the DNs in attributes of LDIF accounts by login names. DNs of unknown accounts stay, and the server
-    /// refuses them.
+    /// Replaces the DNs in attributes of LDIF accounts by login names. DNs of unknown accounts stay, and the
+    /// import leaves them out.
     fn resolve_references(&mut self) {
         let mut accounts = std::mem::take(&mut self.accounts);
         let lines = accounts
@@ -428,14 +475,16 @@ impl<'s> LdifImportConverter<'s> {
         let numbered = self.groups.iter().enumerate();
         let numbered = numbered.filter_map(|(index, group)| Some((number(group)?, index)));
         let numbered: HashMap<_, _> = numbered.collect();
-        for (number, name) in std::mem::take(&mut self.first_groups) {
-            let Some(index) = numbered.get(&number) else {
-                self.passed_over
-                    .value("gidnumber of accounts whose group is missing");
-                continue;
-            };
-            self.groups[*index].line.members.push(name);
-        }
+        self.first_groups.retain(|membership| {
+            let index = numbered.get(&membership.number);
+            if let Some(index) = index {
+                self.groups[*index]
+                    .line
+                    .members
+                    .push(membership.login_name.clone());
+            }
+            index.is_none()
+        });
     }
 
     fn name_members_once(&mut self) {

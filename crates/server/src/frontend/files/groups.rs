@@ -6,10 +6,13 @@ use quorid_directory::{GROUP_NAME, ObjectKind, Schema, SchemaAttribute};
 use serde::{Deserialize, Serialize};
 
 use super::{
+    column_names::loosely,
     columns::quoted,
     lines::{
         CsvHeader, ImportFileReader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
+        split_cell,
     },
+    values,
 };
 
 /// Group as a line of a file describes it.
@@ -100,6 +103,11 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         text: "64 MiB",
         exceeded: "the line is longer than 64 MiB",
     };
+    const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
+
+    fn knows(&self, column: &str) -> bool {
+        ImportColumnGroupField::all(self.0).any(|it| loosely(it.name()) == loosely(column))
+    }
 
     fn of_header(
         &self,
@@ -110,7 +118,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         let known: Vec<_> = ImportColumnGroupField::all(self.0).collect();
         let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for (index, cell) in cells.iter().enumerate() {
-            let field = known.iter().find(|it| it.name().eq_ignore_ascii_case(cell));
+            let field = known.iter().find(|it| loosely(it.name()) == loosely(cell));
             match field {
                 _ if cell.is_empty() => unnamed.push(index),
                 Some(field) if fields.iter().any(|(before, _)| before == field) => {
@@ -142,11 +150,18 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         })
     }
 
-    fn is_single(field: ImportColumnGroupField<'s>) -> bool {
+    fn values_in(field: ImportColumnGroupField<'s>, cell: &str) -> Vec<String> {
+        let cell = values::without_text_mark(cell.trim());
         match field {
-            ImportColumnGroupField::Attribute(attribute) => attribute.values_max == 1,
-            ImportColumnGroupField::Name | ImportColumnGroupField::Id => true,
-            ImportColumnGroupField::Members | ImportColumnGroupField::MemberGroups => false,
+            // No login name has one of these characters.
+            ImportColumnGroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
+            ImportColumnGroupField::Attribute(attribute) if attribute.values_max == 1 => {
+                vec![values::usual(attribute, cell)]
+            }
+            ImportColumnGroupField::Attribute(_) | ImportColumnGroupField::MemberGroups => {
+                split_cell(cell, &['\n'])
+            }
+            ImportColumnGroupField::Name | ImportColumnGroupField::Id => vec![cell.to_owned()],
         }
     }
 
@@ -230,6 +245,9 @@ mod tests {
         for text in [
             "group_name;members;\nstaff;ana;\n;;\ndev;ana;\n;;\n",
             "sep=;\r\ngroup_name;members\r\nstaff;ana\r\ndev;ana\r\n",
+            "Group Name, Members\nstaff, ana\n , \ndev, \" ana \"\n",
+            "Our groups\n\ngroup_name;members\nstaff;ana\ndev;ana\n",
+            "{\"groups\": [{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]}",
             "group_name\tmembers\nstaff\tana\ndev\tana\n",
             "[{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]",
         ] {

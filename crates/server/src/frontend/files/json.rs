@@ -11,8 +11,9 @@ use serde::{
 use serde_json::Value;
 
 use super::{
-    columns::{ImportColumnAccountField, ImportColumnRules, quoted},
-    lines::{InvalidImportLine, ParsedAccount},
+    account::ParsedAccount,
+    columns::{ImportColumnAccountField, ImportColumnRules, unknown_names},
+    lines::InvalidImportLine,
 };
 
 /// Members of a JSON object in their order, including duplicate keys.
@@ -72,7 +73,7 @@ pub(super) fn line(
                 continue;
             }
             None => {
-                unknown.push(key.as_str());
+                unknown.extend((!columns.ignores_unknown(key)).then_some(key.as_str()));
                 continue;
             }
         };
@@ -83,11 +84,8 @@ pub(super) fn line(
             }
         }
     }
-    if let Some(first) = unknown.first() {
-        return Err(bad(format!(
-            "unknown {}; --ignore '{first}' skips one, and --map reads it as another field",
-            quoted("key", &unknown)
-        )));
+    if !unknown.is_empty() {
+        return Err(bad(unknown_names("key", &unknown)));
     }
     let line = line.whole().map_err(bad)?;
     if columns.update {
@@ -112,7 +110,7 @@ fn put(
     value: &Value,
 ) -> Result<(), String> {
     let values = texts(key, value)?;
-    if value == "" || values.is_empty() {
+    if values.is_empty() || value.as_str().is_some_and(|it| it.trim().is_empty()) {
         return Ok(());
     }
     line.put(field, values)
@@ -137,13 +135,21 @@ fn put_attributes(
         }
         let is_ignored =
             columns.ignores(&key) || super::is_read_only_attribute(columns.schema, &key);
-        if mapped.is_empty() && !is_ignored {
-            let values = texts(&key, &value)?;
-            if line.attributes.iter().any(|known| known.name == key) {
-                return Err(format!("{key} is given twice"));
+        if !mapped.is_empty() || is_ignored {
+            continue;
+        }
+        if line.attributes.iter().any(|known| known.name == key) {
+            return Err(format!("{key} is given twice"));
+        }
+        match columns.schema.by_name(&key) {
+            Ok(row) if !row.required => {
+                put(line, ImportColumnAccountField::Attribute(row), &key, &value)?
             }
-            if !values.is_empty() {
-                line.attributes.push(Attribute { name: key, values });
+            Err(_) if columns.ignores_unknown(&key) => {}
+            Ok(_) | Err(_) => {
+                let values = texts(&key, &value)?;
+                line.attributes
+                    .extend((!values.is_empty()).then_some(Attribute { name: key, values }));
             }
         }
     }

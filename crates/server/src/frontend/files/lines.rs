@@ -6,28 +6,22 @@ use std::{
     vec,
 };
 
-use quorid_api::Attribute;
-use quorid_directory::{LOGIN_NAME, REAL_NAME};
-use uuid::Uuid;
-
 use super::{
-    AccountFileFormat, FileLineAndOffset, PERSON, SERVICE,
-    array_reader::{JsonArrayReadError, JsonArrayReader},
-    columns::{ImportColumnAccountField, ImportColumnRules},
+    AccountFileFormat, FileLineAndOffset,
+    account::ParsedAccount,
+    array_reader::{JsonArrayReadError, JsonArrayReader, JsonFileShape},
+    columns::ImportColumnRules,
     csv_reader::{CsvReadError, CsvReader, CsvRecord},
+    dialect::TITLE_LINES_MAX,
     entries::{LdifAccountsAndGroups, LdifGroupsAndIgnoredCounts, LdifImportConverter},
     json,
     ldif::{LdifReader, LdifRecord},
-    parse_uuid,
     text::TextDecodingReader,
 };
 
 const NOT_UTF8: &str = "the line is not valid UTF-8; save the file as UTF-8, or convert it, such as by \
                         `iconv -f WINDOWS-1252 -t UTF-8`";
-
-/// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server for the next free
-/// number.
-pub const POSIX_NUMBER_NAME: &str = "posix_number";
+const EMPTY: &str = "it is empty: has the export failed?";
 
 /// Maximum length of a CSV record, of a line with a JSON object, or of an element of a JSON array in an import file.
 #[derive(Clone, Copy, Debug)]
@@ -54,13 +48,17 @@ pub trait ImportLineParser {
     type Field: Copy;
     /// Maximum length of a line in the import file.
     const LIMIT: ImportLineLengthLimit;
+    /// Keys under which the exports of other programs have their array of objects, in lower case.
+    const ARRAY_KEYS: &'static [&'static str];
 
     /// Interprets the header of a CSV file. Errors name unknown, duplicate and missing columns.
     fn of_header(&self, cells: &[Vec<u8>]) -> Result<CsvHeader<Self::Field>, String>;
 
-    /// Whether a field has at most one value. A field with several values has one on each line of
-    /// its CSV cell.
-    fn is_single(field: Self::Field) -> bool;
+    /// Whether a column has this name. A line of a CSV file without any such name is a title, and no header.
+    fn knows(&self, column: &str) -> bool;
+
+    /// Returns the values of a field in a CSV cell. A field with several values has one on each line of the cell.
+    fn values_in(field: Self::Field, cell: &str) -> Vec<String>;
 
     /// Adds the values of a field to the account or group that is being parsed.
     fn put(line: &mut Self::Line, field: Self::Field, values: Vec<String>) -> Result<(), String>;
@@ -71,6 +69,15 @@ pub trait ImportLineParser {
     /// Parses an account or group from a JSON object. The outer `Result` reports JSON syntax
     /// errors, the inner one invalid content.
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<Self::Line, InvalidImportLine>>;
+}
+
+/// Splits a CSV cell into values without surrounding white space. Empty values are left out.
+pub(super) fn split_cell(cell: &str, separators: &[char]) -> Vec<String> {
+    let values = cell.split(separators).map(str::trim);
+    values
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Header of a CSV import file: the fields that its columns provide.
@@ -97,141 +104,6 @@ pub struct ParsedImportLine<L = ParsedAccount> {
     pub bytes: u64,
     /// Account or group in the line of the import file, or the error of the line.
     pub content: Result<L, InvalidImportLine>,
-}
-
-/// Account that was parsed from a line of an import file.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct ParsedAccount {
-    /// Id of an existing account that the import updates.
-    pub id: Option<Uuid>,
-    /// Login name of the account. Empty if the line of the import file has none.
-    pub login_name: String,
-    /// Real name of the account. `None` if the line of the import file has none.
-    pub real_name: Option<String>,
-    /// Whether the account is a service account. `None` if the line of the import file does not state the kind of
-    /// account.
-    pub service: Option<bool>,
-    /// Attributes of the account other than the login name and the real name.
-    pub attributes: Vec<Attribute>,
-    /// Whether the server assigns the next free POSIX number, if the account has none.
-    pub assign_posix_number: bool,
-    /// Clear-text password of the imported account.
-    pub password: Option<String>,
-    /// Password hash that another program computed, instead of a clear-text password.
-    pub password_hash: Option<String>,
-    /// Whether the import replaces the password of an account that already has one.
-    pub replaces_password: bool,
-}
-
-impl ParsedAccount {
-    /// Checks an imported account after its last field was added. Fails if the account has both a password and a
-    /// password hash. Converts the POSIX number `auto` to `assign_posix_number`.
-    pub fn whole(mut self) -> Result<Self, String> {
-        if self.password.is_some() && self.password_hash.is_some() {
-            return Err("password and password_hash are both given; give one of them".to_owned());
-        }
-        let is_auto = |it: &Attribute| {
-            it.name == POSIX_NUMBER_NAME
-                && matches!(it.values.as_slice(), [value] if value.trim().eq_ignore_ascii_case("auto"))
-        };
-        let before = self.attributes.len();
-        self.attributes.retain(|attribute| !is_auto(attribute));
-        self.assign_posix_number = self.attributes.len() < before;
-        Ok(self)
-    }
-
-    /// Adds the values of a field to an imported account. Several columns can provide values of one attribute. Fails if
-    /// a field that can have only one value gets a second one.
-    pub fn put(
-        &mut self,
-        field: ImportColumnAccountField<'_>,
-        values: Vec<String>,
-    ) -> Result<(), String> {
-        let single = |values: Vec<String>| match <[String; 1]>::try_from(values) {
-            Ok([value]) => Ok(value),
-            Err(values) => Err(format!(
-                "{} has {} values instead of one",
-                field.name(),
-                values.len()
-            )),
-        };
-        let twice = || Err(format!("{} is given twice", field.name()));
-        match field {
-            ImportColumnAccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
-                if !self.login_name.is_empty() {
-                    return twice();
-                }
-                self.login_name = single(values)?;
-            }
-            ImportColumnAccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
-                if self.real_name.replace(single(values)?).is_some() {
-                    return twice();
-                }
-            }
-            ImportColumnAccountField::Attribute(attribute) => {
-                let mut known = self.attributes.iter_mut();
-                match known.find(|known| known.name == attribute.name) {
-                    Some(_) if field.is_single() => return twice(),
-                    Some(known) => known.values.extend(values),
-                    None => self.attributes.push(Attribute {
-                        name: attribute.name.to_string(),
-                        values,
-                    }),
-                }
-            }
-            ImportColumnAccountField::Id => {
-                let id = parse_uuid(&single(values)?).map_err(|why| format!("id: {why}"))?;
-                if self.id.replace(id).is_some() {
-                    return twice();
-                }
-            }
-            ImportColumnAccountField::Kind => {
-                let kind = single(values)?;
-                self.service = match kind.trim() {
-                    PERSON => Some(false),
-                    SERVICE => Some(true),
-                    _ => {
-                        return Err(format!(
-                            "`{kind}` is not a kind of account; use {PERSON} or {SERVICE}"
-                        ));
-                    }
-                };
-            }
-            ImportColumnAccountField::PasswordHash => {
-                let hash = single(values)?.trim().to_owned();
-                if self.password_hash.replace(hash).is_some() {
-                    return twice();
-                }
-            }
-            ImportColumnAccountField::Password => {
-                if self.password.replace(single(values)?).is_some() {
-                    return twice();
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether the import creates a service account for this line if the account does not exist.
-    pub fn is_new_service(&self) -> bool {
-        self.service.unwrap_or_default()
-    }
-
-    /// Real name with which the import creates the account. If the line of the file has none, the given name and family
-    /// name are joined.
-    pub fn new_real_name(&self) -> Option<String> {
-        let of = |name: &str| {
-            let attribute = self.attributes.iter().find(|it| it.name == name)?;
-            attribute.values.first().map(|value| value.trim())
-        };
-        if self.is_new_service() {
-            return self.real_name.clone().or(Some(String::new()));
-        }
-        let parts = [of("given_name"), of("family_name")];
-        let parts: Vec<_> = parts.into_iter().flatten().collect();
-        let made = (!parts.is_empty()).then(|| parts.join(" "));
-        self.real_name.clone().or(made)
-    }
 }
 
 /// Invalid line of an import file.
@@ -303,6 +175,8 @@ enum FormatSpecificImportReader<R, C: ImportLineParser> {
     Csv {
         reader: CsvReader<R>,
         header: CsvHeader<C::Field>,
+        /// Cells of the header, which a file that was joined from several has again.
+        names: Vec<Vec<u8>>,
     },
     Jsonl {
         input: TextDecodingReader<R>,
@@ -347,33 +221,37 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a CSV file and reads its header.
     pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
         let mut reader = CsvReader::open(input, C::LIMIT).map_err(|error| error.to_string())?;
-        let header = read_header(&mut reader, columns)?;
+        let names = read_header(&mut reader, columns)?;
         Ok(Self::with(FormatSpecificImportReader::Csv {
             reader,
-            header,
+            header: columns.of_header(&names)?,
+            names,
         }))
     }
 
-    /// Opens a JSON file. Detects whether it has one object on each line, or an array of objects.
+    /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or an object with such an
+    /// array.
     pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
         let failed = |error: io::Error| error.to_string();
-        let has_line = |ahead: &[u8]| ahead.trim_ascii_start().contains(&b'\n');
-        let ahead = input.ahead_until(has_line).map_err(failed)?;
-        let ahead = ahead.trim_ascii_start();
-        if ahead.starts_with(b"[") {
-            let reader = JsonArrayReader::open(input, C::LIMIT.bytes).map_err(failed)?;
+        let ahead = input.ahead_until(|ahead| JsonFileShape::of(ahead, C::ARRAY_KEYS).is_some());
+        let ahead = ahead.map_err(failed)?;
+        if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, C::ARRAY_KEYS) {
+            let reader = JsonArrayReader::open(input, offset, C::LIMIT.bytes).map_err(failed)?;
             return Ok(Self::with(FormatSpecificImportReader::Array {
                 reader,
                 columns,
             }));
         }
-        let first = ahead.split(|byte| *byte == b'\n').next();
-        if first.is_some_and(|line| line.trim_ascii() == b"{") {
-            return Err(
-                "its first object spans several lines; write each object on one line, as `jq -c .` does, or all of \
-                 them in an array"
-                    .to_owned(),
-            );
+        match ahead.trim_ascii_start().split(|byte| *byte == b'\n').next() {
+            Some([]) | None => return Err(EMPTY.to_owned()),
+            Some(line) if line.trim_ascii() == b"{" => {
+                return Err(
+                    "its first object spans several lines; write each object on one line, as `jq -c .` does, or \
+                     `jq -c '.users[]'` for an array in it"
+                        .to_owned(),
+                );
+            }
+            Some(_) => {}
         }
         let line = 0;
         Ok(Self::with(FormatSpecificImportReader::Jsonl {
@@ -400,7 +278,11 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
             return None;
         }
         let next = match &mut self.format {
-            FormatSpecificImportReader::Csv { reader, header } => next_csv::<R, C>(reader, header),
+            FormatSpecificImportReader::Csv {
+                reader,
+                header,
+                names,
+            } => next_csv::<R, C>(reader, header, names),
             FormatSpecificImportReader::Jsonl {
                 input,
                 line,
@@ -420,36 +302,56 @@ fn read_entries<R: BufRead>(
 ) -> Result<LdifAccountsAndGroups, String> {
     let mut reader = LdifReader::new(input);
     let mut entries = LdifImportConverter::new(columns);
+    let mut is_empty = true;
     while let Some(LdifRecord { line, content }) =
         reader.next_record().map_err(|it| it.to_string())?
     {
         let bytes = reader.input().position();
         entries.add(FileLineAndOffset { line, bytes }, content);
+        is_empty = false;
     }
-    entries.finish()
+    match is_empty {
+        true => Err(EMPTY.to_owned()),
+        false => entries.finish(),
+    }
 }
 
-/// Reads the CSV record with the column names. Some programs write an additional line before it that has only a title
-/// or a version, such as `version:v1.0`. That line is skipped.
+/// Reads the CSV record with the column names: the first one with a known name. Titles, empty rows and lines such as
+/// `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first record with several names.
 fn read_header<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
     columns: &C,
-) -> Result<CsvHeader<C::Field>, String> {
-    let mut next = || match reader.next_record() {
-        Ok(Some(record)) => record
-            .fields
-            .map_err(|error| format!("line {}: {error}", record.line)),
-        Ok(None) => Err("the file ends before a line names its columns".to_owned()),
-        Err(error) => Err(unreadable(error, C::LIMIT).to_string()),
+) -> Result<Vec<Vec<u8>>, String> {
+    let mut unknown: Vec<Vec<Vec<u8>>> = Vec::new();
+    let names = |cells: &[Vec<u8>]| {
+        let names = cells
+            .iter()
+            .map(|it| String::from_utf8_lossy(it).trim().to_owned());
+        names.filter(|it| !it.is_empty()).collect::<Vec<_>>()
     };
-    let mut fields = next()?;
-    let is_version = |first: &Vec<u8>| first.to_ascii_lowercase().starts_with(b"version:");
-    let is_alone = fields.iter().skip(1).all(Vec::is_empty);
-    let is_title = || fields.len() > 1 && columns.of_header(&fields).is_err();
-    if is_alone && (fields.first().is_some_and(is_version) || is_title()) {
-        fields = next()?;
+    while unknown.len() <= TITLE_LINES_MAX {
+        let next = reader.next_record();
+        let Some(record) = next.map_err(|error| unreadable(error, C::LIMIT).to_string())? else {
+            break;
+        };
+        let cells = record
+            .fields
+            .map_err(|error| format!("line {}: {error}", record.line))?;
+        let names = names(&cells);
+        // A title may be a word that also names a column, such as `Groups`.
+        let is_title = names.len() == 1 && columns.of_header(&cells).is_err();
+        if !is_title && names.iter().any(|name| columns.knows(name)) {
+            return Ok(cells);
+        }
+        unknown.push(cells);
     }
-    columns.of_header(&fields)
+    let first = unknown
+        .iter()
+        .find(|it| names(it).len() > 1)
+        .or(unknown.first());
+    first
+        .cloned()
+        .ok_or_else(|| "the file ends before a line names its columns".to_owned())
 }
 
 fn unreadable(error: CsvReadError, limit: ImportLineLengthLimit) -> ImportReadError {
@@ -471,12 +373,14 @@ fn unreadable(error: CsvReadError, limit: ImportLineLengthLimit) -> ImportReadEr
 fn next_csv<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
     header: &CsvHeader<C::Field>,
+    names: &[Vec<u8>],
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let record = loop {
         let next = reader.next_record();
         match next.map_err(|error| unreadable(error, C::LIMIT))? {
             // Spreadsheets write CSV records without any values for rows that are empty.
             Some(record) if record.has_no_value() => {}
+            Some(record) if record.fields.as_deref() == Ok(names) => {}
             Some(record) => break record,
             None => return Ok(None),
         }
@@ -505,20 +409,26 @@ fn csv_line<C: ImportLineParser>(
     record: CsvRecord,
     header: &CsvHeader<C::Field>,
 ) -> Result<C::Line, InvalidImportLine> {
-    let fields = record
+    let mut fields = record
         .fields
         .map_err(|error| InvalidImportLine::invalid("", error))?;
     let name = header.name.and_then(|index| fields.get(index));
     let name = name.map(|field| String::from_utf8_lossy(field).into_owned());
     let bad =
         |message: String| InvalidImportLine::invalid(name.as_deref().unwrap_or_default(), message);
-    if fields.len() != header.count {
+    if fields
+        .iter()
+        .skip(header.count)
+        .any(|it| !it.trim_ascii().is_empty())
+    {
         return Err(bad(format!(
             "{} fields instead of {}; a field with a separator in it needs quotes",
             fields.len(),
             header.count
         )));
     }
+    // Spreadsheets and people leave out the empty cells at the end of a row.
+    fields.resize(header.count, Vec::new());
     let has_value = |index: &&usize| !fields[**index].trim_ascii().is_empty();
     if let Some(index) = header.unnamed.iter().find(has_value) {
         return Err(bad(format!(
@@ -529,12 +439,8 @@ fn csv_line<C: ImportLineParser>(
     let mut line = C::Line::default();
     for (field, index) in &header.fields {
         let text = str::from_utf8(&fields[*index]).map_err(|_| bad(NOT_UTF8.to_owned()))?;
-        let values = match C::is_single(*field) {
-            true => vec![text.to_owned()],
-            false => text.lines().map(str::to_owned).collect(),
-        };
-        if !text.is_empty() {
-            C::put(&mut line, *field, values).map_err(bad)?;
+        if !text.trim().is_empty() {
+            C::put(&mut line, *field, C::values_in(*field, text)).map_err(bad)?;
         }
     }
     C::whole(line).map_err(bad)

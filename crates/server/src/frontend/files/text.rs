@@ -141,6 +141,19 @@ impl<R: BufRead> TextDecodingReader<R> {
     }
 }
 
+/// Reads a whole text in UTF-8 or UTF-16, as Notepad and PowerShell write it, without its byte order mark.
+pub fn read_text(input: impl Read) -> io::Result<String> {
+    let mut text = TextDecodingReader::open(io::BufReader::new(input)).map_err(io::Error::other)?;
+    let mut bytes = Vec::new();
+    text.read_to_end(&mut bytes)?;
+    String::from_utf8(bytes).map_err(|error| {
+        let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = before.split(|byte| *byte == b'\n').count();
+        let why = format!("line {line} is not valid UTF-8; save the file as UTF-8");
+        io::Error::new(io::ErrorKind::InvalidData, why)
+    })
+}
+
 impl<R: BufRead> BufRead for TextDecodingReader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.ahead().is_empty() {

@@ -115,7 +115,7 @@ async fn page_or_login(
         return SsoBrowserResponse::Page(forms.first_page(login_name));
     }
     if !visit::is_same_origin(&request.headers, &request.uri) {
-        let text = "The form came from another site, or the browser does not say from which one. Log in here.";
+        let text = "The form came from another site. Log in here.";
         let page = forms.first_page("");
         return SsoBrowserResponse::Page(page.error(StatusCode::FORBIDDEN, text));
     }

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::Role;
 
-use super::{WebConsoleImportJob, WebConsoleImportPhase, name_of};
+use super::{WebConsoleImportJob, WebConsoleImportPhase, name_of, rejections::RejectedImportLines};
 use crate::frontend::console::{
     page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
@@ -31,7 +31,7 @@ pub(super) fn page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
 fn form() -> PageSection {
     let lead = "CSV with column names in the first line, JSON, or LDIF, up to 1 MiB. You see a preview before anything \
                 is changed. Existing accounts stay as they are. For larger files, changes of existing accounts, and \
-                groups, use `quorid import`.";
+                new groups, use `quorid import`.";
     let lines = |name, label, help: &str| HtmlFormField {
         input: FormInputType::Lines,
         help: help.to_owned(),
@@ -48,13 +48,21 @@ fn form() -> PageSection {
             lines(
                 "map",
                 "Columns with other names (--map)",
-                "One on each line, for example E-mail=mail.",
+                "One on each line, for example Konto=login_name.",
             ),
             lines(
                 "ignore",
                 "Columns to ignore (--ignore)",
                 "One on each line.",
             ),
+            HtmlFormField {
+                input: FormInputType::Checkbox { is_checked: false },
+                ..HtmlFormField::new(
+                    "ignore-others",
+                    "Ignore all unknown columns (--ignore-others)",
+                    "",
+                )
+            },
         ],
         submit: "Show preview",
         ..PageForm::default()
@@ -71,12 +79,16 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
         is_danger,
         ..PageForm::default()
     };
-    let section = PageSection::new(&import.file);
+    let mut section = PageSection::new(&import.file);
+    if !state.ignored.is_empty() {
+        section = section.fact("Ignored columns", state.ignored.join(", "));
+    }
+    let new = || state.left.iter().filter(|it| !it.exists);
     let rejected = format!("{} lines", state.rejected.count());
     let section = match &state.phase {
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
-            .fact("Would be created", state.left.len())
+            .fact("Would be created", new().count())
             .fact("Are there already", state.unchanged)
             .fact("Would be rejected", rejected),
         WebConsoleImportPhase::Running => section
@@ -102,26 +114,19 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
     };
-    if state.rejected.count() > 0 {
-        let rows = state.rejected.first().iter().map(|it| {
-            let cells = [it.line.to_string(), it.name.clone(), it.why.clone()];
-            cells.into_iter().map(HtmlTableCell::text).collect()
-        });
-        let mut section = PageSection::new("Rejected lines").table(HtmlTable::new(
-            &["Line", "Login name", "Reason"],
-            "",
-            rows,
-        ));
-        if state.rejected.count() > SHOWN_MAX {
-            section = section.lead(format!("The first {SHOWN_MAX}."));
+    for (title, lines) in [
+        ("Rejected lines", &state.rejected),
+        ("Remarks", &state.remarks),
+    ] {
+        if lines.count() > 0 {
+            page = page.section(list(title, lines));
         }
-        page = page.section(section);
     }
-    if state.phase == WebConsoleImportPhase::Planned && !state.left.is_empty() {
-        let rows = state.left.iter().take(SHOWN_MAX).map(|(line, account)| {
+    if state.phase == WebConsoleImportPhase::Planned && new().count() > 0 {
+        let rows = new().take(SHOWN_MAX).map(|pending| {
             vec![
-                HtmlTableCell::text(line.to_string()),
-                HtmlTableCell::text(name_of(account)),
+                HtmlTableCell::text(pending.line.to_string()),
+                HtmlTableCell::text(name_of(&pending.account)),
             ]
         });
         let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
@@ -129,7 +134,7 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
             "",
             rows,
         ));
-        if state.left.len() > SHOWN_MAX {
+        if new().count() > SHOWN_MAX {
             section = section.lead(format!("The first {SHOWN_MAX}."));
         }
         page = page.section(section);
@@ -146,5 +151,18 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
         // waiting browser shows the result.
         is_live: state.phase != WebConsoleImportPhase::Planned,
         ..page
+    }
+}
+
+fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
+    let rows = lines.first().iter().map(|it| {
+        let cells = [it.line.to_string(), it.name.clone(), it.why.clone()];
+        cells.into_iter().map(HtmlTableCell::text).collect()
+    });
+    let section =
+        PageSection::new(title).table(HtmlTable::new(&["Line", "Login name", "Reason"], "", rows));
+    match lines.count() > SHOWN_MAX {
+        true => section.lead(format!("The first {SHOWN_MAX}.")),
+        false => section,
     }
 }

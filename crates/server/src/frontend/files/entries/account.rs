@@ -6,17 +6,20 @@ use quorid_api::Attribute;
 use quorid_directory::{LOGIN_NAME, ObjectKind, Time};
 
 use super::{
-    LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, compared, further,
+    LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, PrimaryGroupMembership, further,
     names::{self, LdapAttributeImportTarget, POSIX_NUMBER},
 };
-use crate::frontend::files::{
-    columns::ImportColumnAccountField,
-    lines::{InvalidImportLine, ParsedAccount},
+use crate::{
+    frontend::{
+        files::{
+            FileLineAndOffset, account::ParsedAccount, columns::ImportColumnAccountField,
+            lines::InvalidImportLine,
+        },
+        ldap::LOCKED_FOR_GOOD,
+    },
+    passwords::has_hash_scheme,
 };
 
-/// Value of the LDAP attribute `pwdAccountLockedTime` with which OpenLDAP's password policy locks an account
-/// permanently.
-const LOCKED_FOR_GOOD: &str = "000001010000Z";
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
 /// Attributes of Quorid that decide whether an account may log in.
 const LOCKS: [&str; 4] = ["disabled", "valid_from", "expires", "locked_until"];
@@ -45,6 +48,7 @@ impl<'s> LdifImportConverter<'s> {
                 | LdapAttributeImportTarget::Password
                 | LdapAttributeImportTarget::Lock
                 | LdapAttributeImportTarget::ReadOnly
+                | LdapAttributeImportTarget::Dropped
                 | LdapAttributeImportTarget::Nothing
                 | LdapAttributeImportTarget::OfAnotherKind
                 | LdapAttributeImportTarget::Unknown => Vec::new(),
@@ -57,6 +61,7 @@ impl<'s> LdifImportConverter<'s> {
 
     pub(super) fn read_account(
         &mut self,
+        position: FileLineAndOffset,
         said: &ParsedLdifEntry<'_>,
         kind: ObjectKind,
     ) -> Result<ParsedAccount, InvalidImportLine> {
@@ -67,15 +72,18 @@ impl<'s> LdifImportConverter<'s> {
         let all = said.values.iter();
         let all = all.map(|(name, values)| (name.as_str(), values.clone()));
         let mut attributes: Vec<_> = own.chain(all).collect();
-        // In LDIF accounts, `displayName` is read first, because only the first value becomes the real name.
-        attributes.sort_by_key(|(name, _)| *name != "displayname");
+        // In LDIF accounts, `displayName` is read first, because only the first value becomes the real name. For the
+        // same reason `sAMAccountName` is read after `uid`.
+        attributes.sort_by_key(|(name, _)| (*name != "displayname", *name == "samaccountname"));
         for (name, values) in attributes {
             let taken = self.add_attribute(&mut reading, name, &values, kind);
             taken.map_err(|why| InvalidImportLine::invalid(&reading.line.login_name, why))?;
         }
         let first_group = reading.first_group.take();
         let line = reading.done();
-        self.remember(said, &line, first_group);
+        let claimed = self.claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
+        claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
+        self.remember_numbers(position, &line, first_group);
         Ok(line)
     }
 
@@ -118,6 +126,7 @@ impl<'s> LdifImportConverter<'s> {
                 let what = format!("{name}, which only a backup restores");
                 self.passed_over.value(what);
             }
+            LdapAttributeImportTarget::Dropped => self.passed_over.value(name),
             LdapAttributeImportTarget::Unknown => self.unknown(name),
             // The LDAP attribute `cn` of a service account is ignored without a message, because the object class
             // requires one.
@@ -129,19 +138,14 @@ impl<'s> LdifImportConverter<'s> {
         Ok(())
     }
 
-    /// Remembers the DN and the numbers of an LDIF account, to which other entries can refer.
-    fn remember(
+    /// Remembers the numbers of an LDIF account, to which groups can refer.
+    fn remember_numbers(
         &mut self,
-        said: &ParsedLdifEntry<'_>,
+        position: FileLineAndOffset,
         line: &ParsedAccount,
         first_group: Option<String>,
     ) {
         let name = &line.login_name;
-        let in_dn = |(by, value): &(String, String)| by == "uid" && value == name;
-        if !said.own.as_ref().is_some_and(in_dn) {
-            let named = ObjectNamedByDn::Account(name.clone());
-            self.named.insert(compared(said.dn), named);
-        }
         let mut attributes = line.attributes.iter();
         let number = attributes.find(|it| it.name == POSIX_NUMBER);
         let number = number.and_then(|it| it.values.first());
@@ -149,7 +153,11 @@ impl<'s> LdifImportConverter<'s> {
             self.numbers.insert(number.clone(), name.clone());
         }
         if let Some(group) = first_group.filter(|group| Some(group) != number) {
-            self.first_groups.push((group, name.clone()));
+            self.first_groups.push(PrimaryGroupMembership {
+                position,
+                number: group,
+                login_name: name.clone(),
+            });
         }
     }
 }
@@ -159,12 +167,11 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
     /// was ignored.
     fn put(&mut self, field: ImportColumnAccountField<'s>, texts: &[&str]) -> Result<bool, String> {
         let texts = texts.iter().filter(|text| !text.is_empty());
-        let mut values = texts.map(|text| match field {
-            ImportColumnAccountField::Attribute(row) => names::value(row, text),
-            ImportColumnAccountField::Password
-            | ImportColumnAccountField::PasswordHash
-            | ImportColumnAccountField::Id
-            | ImportColumnAccountField::Kind => (*text).to_owned(),
+        let mut values = texts.map(|text| {
+            if let ImportColumnAccountField::Attribute(row) = field {
+                return names::value(row, text);
+            }
+            (*text).to_owned()
         });
         if !field.is_single() {
             let values: Vec<_> = values.collect();
@@ -191,10 +198,11 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         let is_none = |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
         match scheme {
             Some((scheme, hash)) if scheme.eq_ignore_ascii_case("crypt") && is_none(hash) => {}
-            Some(_) => self.line.password_hash = Some(text.to_owned()),
-            None if text.starts_with('$') => self.line.password_hash = Some(text.to_owned()),
-            None if text.is_empty() => {}
-            None => self.line.password = Some(text.to_owned()),
+            _ if has_hash_scheme(text) || text.starts_with('$') => {
+                self.line.password_hash = Some(text.to_owned())
+            }
+            _ if text.is_empty() => {}
+            _ => self.line.password = Some(text.to_owned()),
         }
     }
 
@@ -207,7 +215,9 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
                 self.expires = Some(Time(day.saturating_mul(DAY_MS)).to_string());
             }
             ("pwdaccountlockedtime", _) => self.disabled |= value == LOCKED_FOR_GOOD,
-            ("nsaccountlock", _) => self.disabled |= value.eq_ignore_ascii_case("true"),
+            ("nsaccountlock" | "logindisabled", _) => {
+                self.disabled |= value.eq_ignore_ascii_case("true")
+            }
             _ => {}
         }
     }
@@ -216,20 +226,21 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         let mut line = self.line;
         // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of other LDAP servers.
         // Quorid's attributes take precedence.
-        if line
-            .attributes
-            .iter()
-            .any(|it| LOCKS.contains(&it.name.as_str()))
-        {
+        if LOCKS.iter().any(|name| self.single.contains_key(name)) {
             return line;
         }
         let disabled = self.disabled.then(|| ("disabled", "true".to_owned()));
         let expires = self.expires.map(|expires| ("expires", expires));
         let locks = disabled.into_iter().chain(expires);
-        line.attributes.extend(locks.map(|(name, value)| Attribute {
-            name: name.to_owned(),
-            values: vec![value],
-        }));
+        // The attributes of Active Directory may have set them already.
+        let locks: Vec<_> = locks
+            .filter(|(name, _)| line.attributes.iter().all(|it| it.name != *name))
+            .collect();
+        line.attributes
+            .extend(locks.into_iter().map(|(name, value)| Attribute {
+                name: name.to_owned(),
+                values: vec![value],
+            }));
         line
     }
 }

@@ -9,18 +9,9 @@ use crate::frontend::{
 
 pub(super) const POSIX_NUMBER: &str = "posix_number";
 
-/// Alternative names of LDAP attributes with the usual names, in lower case.
-const SYNONYMS: [(&str, &str); 5] = [
-    ("surname", "sn"),
-    ("gn", "givenname"),
-    ("commonname", "cn"),
-    ("userid", "uid"),
-    ("rfc822mailbox", "mail"),
-];
-
 /// Operational LDAP attributes, which servers maintain themselves, and attributes for password
 /// aging. An import ignores them.
-const OF_SERVERS: [&str; 55] = [
+const OF_SERVERS: &[&str] = &[
     "objectclass",
     "structuralobjectclass",
     "subschemasubentry",
@@ -74,6 +65,34 @@ const OF_SERVERS: [&str; 55] = [
     "copiedfrom",
     "copyingfrom",
     "uuid",
+    // Active Directory maintains these.
+    "admincount",
+    "badpasswordtime",
+    "badpwdcount",
+    "codepage",
+    "countrycode",
+    "distinguishedname",
+    "dscorepropagationdata",
+    "grouptype",
+    "instancetype",
+    "iscriticalsystemobject",
+    "lastlogoff",
+    "lastlogon",
+    "lastlogontimestamp",
+    "lockouttime",
+    "logoncount",
+    "name",
+    "objectcategory",
+    "objectguid",
+    "objectsid",
+    "primarygroupid",
+    "pwdlastset",
+    "samaccounttype",
+    "systemflags",
+    "usnchanged",
+    "usncreated",
+    "whenchanged",
+    "whencreated",
     // The LDAP server LLDAP exports these attributes in addition to the standard ones.
     "first_name",
     "last_name",
@@ -91,6 +110,8 @@ pub(super) enum LdapAttributeImportTarget<'s> {
     Lock,
     /// The LDAP attribute is one that only Quorid's servers change, such as `second-factors`.
     ReadOnly,
+    /// The LDAP attribute is well known, but has no counterpart. The report counts its values.
+    Dropped,
     Nothing,
     /// The LDAP attribute exists in Quorid, but not for this kind of object.
     OfAnotherKind,
@@ -118,38 +139,55 @@ impl<'s> LdapAttributeImportMapping<'s> {
         if self.is_ignored(name) {
             return LdapAttributeImportTarget::Nothing;
         }
-        let synonym = SYNONYMS.iter().find(|(other, _)| *other == name);
-        match synonym.map_or(name, |(_, usual)| usual) {
+        match name {
+            "useraccountcontrol" => LdapAttributeImportTarget::Fields(vec![
+                ImportColumnAccountField::UserAccountControl,
+            ]),
+            "accountexpires" => {
+                LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::AccountExpires])
+            }
+            // Active Directory has no `uid` as a rule. If an entry has both, `uid` is read first.
+            "samaccountname" => self.by_schema("uid", kind),
+            "userprincipalname" => LdapAttributeImportTarget::Dropped,
+            "department" => self.by_schema("departmentnumber", kind),
             "userpassword" => LdapAttributeImportTarget::Password,
-            "nsaccountlock" | "shadowexpire" | "pwdaccountlockedtime" => {
+            "nsaccountlock" | "logindisabled" | "shadowexpire" | "pwdaccountlockedtime" => {
                 LdapAttributeImportTarget::Lock
             }
             "gidnumber" => LdapAttributeImportTarget::GroupNumber,
-            name => {
-                match self.attribute(name, kind) {
-                    Ok(row) if row.is_read_only() => LdapAttributeImportTarget::ReadOnly,
-                    // The import option `--map` names another source for this attribute, which can have only one value. So
-                    // the LDAP attribute is ignored.
-                    Ok(row)
-                        if self
-                            .columns
-                            .maps_to(ImportColumnAccountField::Attribute(row))
-                            && row.values_max == 1 =>
-                    {
-                        LdapAttributeImportTarget::Nothing
-                    }
-                    Ok(row) => LdapAttributeImportTarget::Fields(vec![
-                        ImportColumnAccountField::Attribute(row),
-                    ]),
-                    Err(meaning) => meaning,
+            name => self.by_schema(name, kind),
+        }
+    }
+
+    fn by_schema(&self, name: &str, kind: ObjectKind) -> LdapAttributeImportTarget<'s> {
+        match self.attribute(name, kind) {
+            Ok(row) if row.is_read_only() => LdapAttributeImportTarget::ReadOnly,
+            Ok(row) => {
+                let field = ImportColumnAccountField::Attribute(row);
+                // If the import option `--map` names another source for an attribute of one value, only that is read.
+                match field.is_single() && self.columns.maps_to(field) {
+                    true => LdapAttributeImportTarget::Nothing,
+                    false => LdapAttributeImportTarget::Fields(vec![field]),
                 }
             }
+            Err(meaning) => meaning,
         }
+    }
+
+    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is then no error in a
+    /// group either.
+    pub(super) fn is_of_accounts(&self, name: &str) -> bool {
+        self.meaning(name, ObjectKind::Person) != LdapAttributeImportTarget::Unknown
+    }
+
+    pub(super) fn ignores_unknown(&self, name: &str) -> bool {
+        self.columns.ignores_unknown(name)
     }
 
     /// Whether the import ignores the LDAP attribute, because of the option `--ignore` or because servers maintain it.
     pub(super) fn is_ignored(&self, name: &str) -> bool {
-        self.columns.ignores(name) || OF_SERVERS.contains(&name)
+        self.columns.ignores(name)
+            || OF_SERVERS.contains(&name) && self.schema.by_ldap_name(name).next().is_none()
     }
 
     /// Returns the attribute of Quorid's schema with this LDAP name. The error is `OfAnotherKind` or `Unknown`.

@@ -38,12 +38,18 @@ pub struct LdifReader<R> {
     input: R,
     /// Number of lines of the LDIF file that were read.
     line: u64,
+    /// Line that was read too early, with its number: an empty one after a folded line, or the first of the next record.
+    ahead: Option<(u64, Vec<u8>)>,
 }
 
 impl<R: BufRead> LdifReader<R> {
     /// Creates a reader at the beginning of an LDIF file.
     pub fn new(input: R) -> Self {
-        Self { input, line: 0 }
+        Self {
+            input,
+            line: 0,
+            ahead: None,
+        }
     }
 
     /// Input from which the LDIF file is read.
@@ -55,8 +61,16 @@ impl<R: BufRead> LdifReader<R> {
     pub fn next_record(&mut self) -> Result<Option<LdifRecord>, LdifReadError> {
         let mut record: Option<PartialLdifRecord> = None;
         loop {
-            let number = self.line + 1;
-            match self.next_line()? {
+            let (number, line) = match self.ahead.take() {
+                Some((number, line)) => (number, Some(line)),
+                None => (self.line + 1, self.next_line()?),
+            };
+            match line {
+                // The empty line before this record is missing.
+                Some(line) if record.is_some() && begins(&line, "dn:").is_some() => {
+                    self.ahead = Some((number, line));
+                    return Ok(record.map(PartialLdifRecord::done));
+                }
                 Some(line) if line.is_empty() && record.is_none() => {}
                 Some(line) if !line.is_empty() => match &mut record {
                     Some(record) => record.take(number, &line),
@@ -80,9 +94,19 @@ impl<R: BufRead> LdifReader<R> {
         if !self.read_on(&mut line)? {
             return Ok(None);
         }
-        while !line.is_empty() && self.is_continued()? {
+        // Editors leave white space in lines that look empty. Such a line ends the record, too.
+        if line.trim_ascii().is_empty() {
+            return Ok(Some(Vec::new()));
+        }
+        while self.is_continued()? {
             self.input.consume(1);
+            let before = line.len();
             self.read_on(&mut line)?;
+            if line[before..].trim_ascii().is_empty() {
+                line.truncate(before);
+                self.ahead = Some((self.line, Vec::new()));
+                break;
+            }
         }
         Ok(Some(line))
     }
@@ -226,6 +250,12 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
         .ok_or("it has no `:` between a name and a value")?;
     let named = |byte: &u8| byte.is_ascii_alphanumeric() || b"-.;_".contains(byte);
     let name = String::from_utf8_lossy(name).into_owned();
+    if name.contains(";range=") {
+        return Err(format!(
+            "`{}` has only some values, because Active Directory lists at most 1,500; import the members by the column `groups` of a CSV file",
+            name.escape_debug()
+        ));
+    }
     if name.is_empty() || !name.as_bytes().iter().all(named) {
         return Err(format!(
             "`{}` is not the name of an attribute",
@@ -244,7 +274,11 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             .map_err(|_| format!("the value of {name} is not valid base64"))?,
         Some(_) | None => {
             let spaces = rest.iter().take_while(|byte| **byte == b' ').count();
-            rest[spaces..].to_vec()
+            // A value that really ends with a space is written in base64 (RFC 2849, note 8). A password keeps it anyway.
+            match name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
+                true => rest[spaces..].to_vec(),
+                false => rest[spaces..].trim_ascii_end().to_vec(),
+            }
         }
     };
     Ok((name, value))
@@ -307,6 +341,24 @@ mod tests {
         ] {
             let expected = (vec![(line, Ok(ana.clone()))], None);
             assert_eq!(read(text.as_bytes()), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn entries_stay_apart_and_whole_after_an_editor() {
+        let expected = [entry("dc=a", &[("cn", "A")]), entry("dc=b", &[("cn", "B")])];
+        for between in ["\n \n", "\r\n  \t\r\n", "\n\t\n", " \n\n \n", "\n"] {
+            let (records, error) =
+                read(format!("dn: dc=a\ncn: A{between}dn: dc=b \ncn: B\n").as_bytes());
+            let entries: Vec<_> = records
+                .into_iter()
+                .map(|(_, it)| it.expect("an entry"))
+                .collect();
+            assert_eq!(
+                (entries.as_slice(), error),
+                (&expected[..], None),
+                "{between:?}"
+            );
         }
     }
 

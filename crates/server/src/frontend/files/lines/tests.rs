@@ -35,7 +35,7 @@ fn account(login_name: &str, real_name: &str, password: Option<&str>) -> ParsedA
         service: None,
         password: password.map(str::to_owned),
         password_hash: None,
-        replaces_password: false,
+        ..ParsedAccount::default()
     }
 }
 
@@ -179,7 +179,7 @@ fn invalid_csv_header_is_refused() {
     for (text, part) in [
         ("", "the file ends"),
         ("ana,Ana\n", "unknown columns `ana`, `Ana`;"),
-        ("login_name,e-mail,real_name\n", "unknown column `e-mail`"),
+        ("login_name,floor,real_name\n", "unknown column `floor`"),
         ("login_name\n", "`real_name` is missing"),
         ("real_name,password\n", "`login_name` is missing"),
         ("login_name,real_name,login_name\n", "twice"),
@@ -194,7 +194,7 @@ fn invalid_csv_header_is_refused() {
 fn invalid_csv_lines_are_reported_and_skipped() {
     let lines = read(
         AccountFileFormat::Csv,
-        b"login_name,real_name\nana,Ana,x\nbo\n\"cy\"x,Cy\nd\xff,D\neve,Eve",
+        b"login_name,real_name\nana,Ana,x\nbo,Bo,,x\n\"cy\"x,Cy\nd\xff,D\neve,Eve",
     );
     let bad: Vec<_> = lines[..4]
         .iter()
@@ -264,7 +264,7 @@ fn json_lines_of_an_export_are_read() {
 fn invalid_json_lines_are_reported_and_skipped() {
     let long = format!("{{\"login_name\":\"{}\"}}", "x".repeat(70_000));
     let text = format!(
-        "{{\"login_name\":\"ana\"}}\n{{\"login_name\":\"bo\",\"real_name\":\"Bo\",\"e-mail\":1}}\n\
+        "{{\"login_name\":\"ana\"}}\n{{\"login_name\":\"bo\",\"real_name\":\"Bo\",\"floor\":1}}\n\
          {{\"login_name\":\"cy\"\n[]\nnonsense\n{long}\n{{\"login_name\":\"eve\",\"real_name\":\"Eve\"}}\n"
     );
     let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
@@ -276,7 +276,7 @@ fn invalid_json_lines_are_reported_and_skipped() {
     assert_eq!(messages[0].login_name, "ana");
     assert!(messages[2].message.contains("EOF"));
     assert!(messages[3].message.contains("expected an object"));
-    assert!(messages[1].message.contains("unknown key `e-mail`"));
+    assert!(messages[1].message.contains("unknown key `floor`"));
     assert!(messages[5].message.contains("65,536"));
     let last = lines[6].as_ref().unwrap();
     assert_eq!(last.number, 7);

@@ -1,0 +1,74 @@
+//! Limits the number of passwords that an import has a server hash at the same time.
+//!
+//! A small machine needs half a second for a hash. With many passwords under way, the last ones would time out in its
+//! queue, and people who log in would wait behind them.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::{sync::Semaphore, time::Instant};
+
+/// Number of requests with a password that are under way at first.
+const FIRST_LIMIT: usize = 2;
+/// The limit grows by one with each request that is faster than this, and shrinks with each that takes twice as long.
+const FAST: Duration = Duration::from_millis(500);
+
+/// Adaptive limit for requests with a password.
+pub(super) struct PasswordRequestLimit {
+    permits: Semaphore,
+    limit: Mutex<usize>,
+    limit_max: usize,
+}
+
+impl PasswordRequestLimit {
+    pub(super) fn up_to(limit_max: usize) -> Self {
+        Self {
+            permits: Semaphore::new(FIRST_LIMIT),
+            limit: Mutex::new(FIRST_LIMIT),
+            limit_max,
+        }
+    }
+
+    /// Runs a request as soon as the limit allows it, and adapts the limit to its duration.
+    pub(super) async fn run<T>(&self, request: impl Future<Output = T>) -> T {
+        let permit = self
+            .permits
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
+        let began = Instant::now();
+        let result = request.await;
+        let (took, mut limit) = (began.elapsed(), self.limit.lock());
+        if took < FAST && *limit < self.limit_max {
+            *limit += 1;
+            self.permits.add_permits(1);
+        } else if took > 2 * FAST && *limit > 1 {
+            *limit -= 1;
+            permit.forget();
+        }
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::future::join_all;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn no_request_waits_long_in_the_queue_of_a_server_and_a_fast_one_gets_many() {
+        for (hash_ms, limit_min) in [(600, 1), (5, 64)] {
+            let (limit, thread) = (PasswordRequestLimit::up_to(64), Semaphore::new(1));
+            let request = || async {
+                let began = Instant::now();
+                let _hashing = thread.acquire().await;
+                tokio::time::sleep(Duration::from_millis(hash_ms)).await;
+                began.elapsed()
+            };
+            let took = join_all((0..200).map(|_| limit.run(request()))).await;
+            assert!(took.iter().all(|it| *it < 3 * FAST), "{hash_ms}: {took:?}");
+            assert!(*limit.limit.lock() >= limit_min, "{hash_ms}");
+        }
+    }
+}

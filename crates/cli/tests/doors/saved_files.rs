@@ -1,0 +1,106 @@
+//! Tests of files as people and spreadsheets save them: each gives the clean file's result, or a message with the cause.
+
+use serde_json::json;
+
+use crate::{directory::CliTestCluster, import::counts};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn spaces_titles_and_short_rows_make_no_difference() {
+    let directory = CliTestCluster::start().await;
+    let entry =
+        "objectClass: inetOrgPerson \nuid: ana\ncn: Lima, Ana\nuserPassword: quiet harbour 41";
+    for (name, text) in [
+        (
+            "a.csv",
+            "login_name, real_name, password\nana, \"Lima, Ana\", quiet harbour 41\n",
+        ),
+        (
+            "b.csv",
+            "Login Name,Real Name,password,title\n ana ,\"Lima, Ana\" ,quiet harbour 41, \n",
+        ),
+        (
+            "c.csv",
+            "Staff 2026\n;;\nlogin_name;real_name;password;title\nana;Lima, Ana;quiet harbour 41\n",
+        ),
+        (
+            "d.csv",
+            "login_name|real_name|password\nana|Lima, Ana|quiet harbour 41||\nlogin_name|real_name|password\n",
+        ),
+        (
+            "e.ldif",
+            &format!(
+                "dn: dc=x\nobjectClass: domain\n \ndn: uid=ana,dc=x\n{entry}\n \ndn: ou=y,dc=x\n"
+            ),
+        ),
+    ] {
+        let (exit, summary, stderr) = directory.import_text(name, text, &[]);
+        assert_eq!(
+            (exit, counts(&summary)),
+            (0, [1, 0, 0, 0]),
+            "{name}: {stderr}"
+        );
+        let ana = directory.lookup("ana");
+        assert_eq!(
+            (&ana["real_name"], &ana["attributes"]),
+            (&json!("Lima, Ana"), &json!({})),
+            "{name}"
+        );
+        assert!(
+            directory
+                .run_as("ana", "quiet harbour 41", &["lookup", "ana"])
+                .status
+                .success(),
+            "{name}"
+        );
+        directory.erase("ana");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_may_be_a_mistake_is_named() {
+    let directory = CliTestCluster::start().await;
+    for (name, text, expected, part) in [
+        (
+            "a.csv",
+            "login_name,real_name,password\nana,Ana,quiet harbour 41 \n",
+            0,
+            "ends with a space",
+        ),
+        (
+            "b.csv",
+            "login_name,real_name\n'ben','Ben'\n",
+            0,
+            "single quotes",
+        ),
+        (
+            "c.csv",
+            "login_name,real_name\njose,Jos\u{fffd}\n",
+            7,
+            "U+FFFD",
+        ),
+        ("d.jsonl", "\n", 2, "empty"),
+        ("e.ldif", "version: 1\n", 2, "empty"),
+    ] {
+        let (exit, _, stderr) = directory.import_text(name, text, &[]);
+        assert!(
+            exit == expected && stderr.contains(part),
+            "{name}: {exit}: {stderr}"
+        );
+    }
+    let refused = directory.run(&["group", "create", "staff\u{200b}"]);
+    let why = String::from_utf8_lossy(&refused.stderr);
+    assert!(why.contains("U+200B"), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_for_spreadsheets_has_no_formula_and_is_imported_unchanged() {
+    let directory = CliTestCluster::start().await;
+    directory.succeed(&["create", "ana", "=1+1", "--set", "phone=+351 21"]);
+    let text = directory.succeed(&["export", "--for-spreadsheet"]);
+    assert!(
+        text.contains("ana,'=1+1,") && text.contains(",'+351 21,"),
+        "{text}"
+    );
+    let (exit, summary, stderr) = directory.import_text("a.csv", &text, &[]);
+    assert_eq!((exit, counts(&summary)), (0, [0, 0, 1, 0]), "{stderr}");
+}
