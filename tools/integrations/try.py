@@ -13,7 +13,8 @@ they are. Comments in the pages, invisible to readers, say what happens to the n
     <!-- try sssd: run -->                              run as commands
     <!-- try filters: filter -->                        searched for: it must find exactly the people who may log in
 
-Programs that are not installed are listed and skipped. The exit code is 1 if one fails, and 77 if none can be tested.
+The first run downloads Gitea and Vault from conda-forge by micromamba (programs.txt). Programs that are not installed
+are listed and skipped. The exit code is 1 if one fails, and 77 if none can be tested.
 """
 
 import importlib
@@ -22,7 +23,10 @@ import shutil
 import subprocess
 import sys
 import time
+from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import programs
 from trial import stage
 from trial.cluster import HOME, QUORID, WITH_LDAP3, Cluster
 
@@ -39,7 +43,10 @@ TRIALS = {
     "java": ("libraries", ["java", "keytool"]),
     "rust": ("libraries", [str(WITH_LDAP3)]),
     "nginx": ("services", ["nginx", "curl"]),
+    "gitea": ("applications", ["gitea", "git"]),
+    "vault": ("applications", ["vault"]),
     "filters": ("filters", ["slapd", f"{PACKAGES}/ldap"]),
+    "modifications": ("modifications", ["slapd", f"{PACKAGES}/ldap", f"{PACKAGES}/ldap3", "java", "keytool"]),
 }
 
 
@@ -86,6 +93,8 @@ def attempt(name, cluster):
 
 def main():
     asked = sys.argv[1:]
+    if not stage.objection() and "QUORID_TRIAL" not in os.environ:
+        programs.install()
     if asked == ["--list"]:
         for name in TRIALS:
             lacks = missing(name)

@@ -8,16 +8,14 @@
     try.py --can            only installs what can be installed; exit code 77 if no program can be tested here
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run downloads programs from conda-forge by micromamba
-(programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/sso. Apache, nginx and GitLab's library
+(../programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx and GitLab's library
 are Debian packages. What is not installed is listed and skipped.
 """
 
 from __future__ import annotations
 
 import os
-import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -29,8 +27,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parents[1])]
+sys.path[:0] = [str(HERE), str(HERE.parent), str(HERE.parents[1])]
 import environment  # noqa: E402
+import programs  # noqa: E402
 from apache import Apache  # noqa: E402
 from app import ANA, PASSWORD, App  # noqa: E402
 from authlib_client import Authlib  # noqa: E402
@@ -50,7 +49,6 @@ APPS: list[type[App]] = [Oauth2Proxy, Gitea, Vault, Minio, Apache, Authlib, Gitl
 # Programs that take long to build, and so are tested only if they are named.
 ON_REQUEST: list[type[App]] = [Openidconnect]
 WORK = environment.target() / "sso"
-PROGRAMS = WORK / "programs"
 BEGAN = time.monotonic()
 
 
@@ -62,8 +60,8 @@ def main() -> None:
     environment.enter(WORK / "venv", HERE / "requirements.txt", (3, 11))
     chosen = [known[it] for it in arguments if it in known] or APPS
     if any(app in APPS for app in chosen):
-        install_programs()
-    os.environ["PATH"] = f"{PROGRAMS / 'bin'}:{os.environ['PATH']}:/usr/sbin"
+        programs.install()
+    os.environ["PATH"] = f"{os.environ['PATH']}:/usr/sbin"
     missing = {app.name: app.missing() for app in chosen}
     for name, lacks in missing.items():
         if "--list" in arguments or lacks:
@@ -85,22 +83,6 @@ def main() -> None:
         os.chmod(folder, 0o755)
         with Processes(Path(folder)) as processes, Cluster(program, processes) as cluster:
             test(cluster, apps, Path(folder))
-
-
-def install_programs() -> None:
-    """Downloads the programs from conda-forge, once. Without micromamba, only installed ones are tested."""
-    wanted = (HERE / "programs.txt").read_text()
-    stamp = PROGRAMS / "installed"
-    if not shutil.which("micromamba") or (stamp.exists() and stamp.read_text() == wanted):
-        return
-    print(f"Downloading programs to {os.path.relpath(PROGRAMS)}, once", file=sys.stderr)
-    shutil.rmtree(PROGRAMS, ignore_errors=True)
-    cache = WORK / "download"
-    command = ["micromamba", "create", "--yes", "--quiet", "--no-rc", "--root-prefix", cache, "--prefix", PROGRAMS]
-    command += ["--channel", "conda-forge", "--no-deps", "--file", HERE / "programs.txt"]
-    if subprocess.run(command, check=False).returncode == 0:
-        stamp.write_text(wanted)
-    shutil.rmtree(cache, ignore_errors=True)
 
 
 def test(cluster: Cluster, classes: list[type[App]], folder: Path) -> None:

@@ -29,10 +29,10 @@ def check(what, seen, expected):
     print(f"ok: {what}", flush=True)
 
 
-def listens(port):
+def listens(port, address="127.0.0.1"):
     """Whether somebody does on this machine."""
     try:
-        socket.create_connection(("127.0.0.1", port), timeout=5).close()
+        socket.create_connection((address, port), timeout=5).close()
     except OSError:
         return False
     return True

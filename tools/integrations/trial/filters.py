@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import tempfile
 from pathlib import Path
 from string import Template
 
@@ -17,19 +18,14 @@ REFERENCE = page.PAGES.parent / "reference/ldap.md"
 BASE = "dc=example,dc=org"
 OPENLDAP = "ldap://127.0.0.1:3389"
 # What OpenLDAP works out by itself.
-COMPUTED = {"entryDN", "hasSubordinates", "subschemaSubentry"}
+COMPUTED = {"entryDN", "hasSubordinates", "pwdAccountLockedTime", "subschemaSubentry"}
 ROW = re.compile(r"^\| `(?P<filter>\(.*?\))` \|", re.M)
 
 
 def filters(cluster, ended):
     """The reference explains every difference, and the filters on the pages find only people who may log in."""
     people()
-    ours = ldap.initialize("ldaps://10.0.0.1")
-    ours.set_option(ldap.OPT_X_TLS_CACERTFILE, f"{HOME}/certs/ca.crt")
-    ours.set_option(ldap.OPT_X_TLS_CERTFILE, f"{HOME}/certs/admin.crt")
-    ours.set_option(ldap.OPT_X_TLS_KEYFILE, f"{HOME}/certs/admin.key")
-    ours.set_option(ldap.OPT_X_TLS_NEWCTX, 0)
-    ours.sasl_external_bind_s()
+    ours = as_operator()
     may_log_in(ours)
     theirs = openldap(ours, ended)
 
@@ -59,6 +55,17 @@ def filters(cluster, ended):
         without, idle = sorted(differ - explained), sorted(explained - differ)
         raise AssertionError(f"without a reason in the page: {without}; no difference any more: {idle}")
     print(f"ok: {len(asked)} filters, of which {len(differ)} differ as the page says")
+
+
+def as_operator():
+    """A connection to the first server, with the certificate of an operator."""
+    ours = ldap.initialize("ldaps://10.0.0.1")
+    ours.set_option(ldap.OPT_X_TLS_CACERTFILE, f"{HOME}/certs/ca.crt")
+    ours.set_option(ldap.OPT_X_TLS_CERTFILE, f"{HOME}/certs/admin.crt")
+    ours.set_option(ldap.OPT_X_TLS_KEYFILE, f"{HOME}/certs/admin.key")
+    ours.set_option(ldap.OPT_X_TLS_NEWCTX, 0)
+    ours.sasl_external_bind_s()
+    return ours
 
 
 def may_log_in(connection):
@@ -95,8 +102,8 @@ def answer(connection, text):
 
 def openldap(ours, ended):
     """OpenLDAP with the entries that are found here."""
-    folder = HOME / "openldap"
-    (folder / "data").mkdir(parents=True)
+    folder = Path(tempfile.mkdtemp(dir=HOME))
+    (folder / "data").mkdir()
     _, schema = ours.search_s("cn=Subschema", ldap.SCOPE_BASE, attrlist=["attributeTypes"])[0]
     own = [it.decode() for it in schema["attributeTypes"] if b"-oid" in it or b"sshPublicKey" in it]
     numbered = (re.sub(r"^\( \S+", f"( 1.1.2.{number}", it) for number, it in enumerate(own))

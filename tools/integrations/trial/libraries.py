@@ -9,6 +9,7 @@ from trial.checks import check, logins
 from trial.cluster import HOME, PASSWORD, WITH_LDAP3
 
 EXAMPLES = page.PAGES / "examples"
+JAVA_TRUST = ["-Djavax.net.ssl.trustStore=/etc/ssl/quorid.p12", "-Djavax.net.ssl.trustStorePassword=changeit"]
 
 
 def python(cluster, ended):
@@ -23,11 +24,10 @@ def python(cluster, ended):
 
 def java(cluster, ended):
     page.follow("java")
-    store = ["-Djavax.net.ssl.trustStore=/etc/ssl/quorid.p12", "-Djavax.net.ssl.trustStorePassword=changeit"]
     asked = [("ben", PASSWORD), ("cleo", PASSWORD), ("ben", "wrong horse battery"), ("eve", PASSWORD)]
     typed = "".join(f"{name}\n{password}\n" for name, password in asked)
     # All at once, since a virtual machine takes its time to start.
-    groups = output(["java", *store, EXAMPLES / "LogIn.java"], typed).splitlines()
+    groups = output(["java", *JAVA_TRUST, EXAMPLES / "LogIn.java"], typed).splitlines()
     expected = ["[developers, engineers]", "[]", "null", "null"]
     check("groups of ben and cleo; nothing for who is refused", groups, expected)
 

@@ -36,11 +36,11 @@ def blocks(program):
 def follow(program):
     """Writes all files and runs all commands for a program."""
     for block, code in blocks(program):
+        if TOKEN in code:
+            code = code.replace(TOKEN, new_token(program))
         if block["action"] == "run":
             run(code)
             continue
-        if TOKEN in code:
-            code = code.replace(TOKEN, new_token(program))
         written = Path(block["path"])
         written.write_text(code)
         written.chmod(int(block["mode"] or "644", 8))
