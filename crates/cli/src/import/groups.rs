@@ -11,6 +11,7 @@ use quorid_api::{
 };
 use quorid_directory::Schema;
 use quorid_server::frontend::files::{
+    columns::ImportColumnRules,
     entries::{LdifGroup, normal_name},
     groups::{GroupFileColumns, GroupImportFileReader, ParsedGroup},
 };
@@ -42,6 +43,12 @@ pub(crate) struct ImportGroupsArgs {
     /// The file's format [default: by the file's extension, or else by its content]
     #[arg(long, value_enum)]
     format: Option<AccountFileFormat>,
+    /// Ignore this column or JSON key; can be repeated
+    #[arg(long, value_name = "COLUMN")]
+    ignore: Vec<String>,
+    /// Ignore all unknown columns and JSON keys, except those that may say who must not log in
+    #[arg(long)]
+    ignore_others: bool,
     /// Change the attributes of existing groups to the values of the file
     #[arg(long)]
     update: bool,
@@ -57,7 +64,11 @@ pub(crate) async fn import_groups(
 ) -> Result<(), CommandFailure> {
     let source = source::open(&args.file, args.format, AccountFileFormat::Jsonl)?;
     let schema = schema::load_schema(context).await?;
-    let columns = GroupFileColumns(schema);
+    let rules = ImportColumnRules::new(schema, Vec::new(), args.ignore, args.update);
+    let rules = rules
+        .map_err(CommandFailure::usage)?
+        .ignoring_others(args.ignore_others);
+    let columns = GroupFileColumns(rules.clone());
     let lines = match source.format {
         AccountFileFormat::Csv => GroupImportFileReader::open_csv(source.input, &columns),
         AccountFileFormat::Jsonl => GroupImportFileReader::open_json(source.input, columns),
@@ -81,6 +92,7 @@ pub(crate) async fn import_groups(
         .then(|| DryRunCreatedObjects::new(schema, true));
     let mut report = ImportProgressReporter::new(context.out, &origin, None, ledger)?;
     report.only_groups = true;
+    report.ignored = rules.ignored_others();
     let mut groups = Vec::new();
     for line in lines {
         let position = FileLineAndOffset {

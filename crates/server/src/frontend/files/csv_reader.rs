@@ -25,10 +25,11 @@ pub(super) struct CsvRecord {
 }
 
 impl CsvRecord {
-    /// Whether all fields of the CSV record are empty.
+    /// Whether all fields of the CSV record are empty, or the record is the end of a block of code in Markdown.
     pub(super) fn has_no_value(&self) -> bool {
         let fields = self.fields.as_ref();
-        fields.is_ok_and(|fields| fields.iter().all(|field| field.trim_ascii().is_empty()))
+        let is_empty = |field: &Vec<u8>| field.trim_ascii().is_empty();
+        fields.is_ok_and(|fields| fields.iter().all(is_empty) || fields == &[b"```"])
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     column_names::loosely,
-    columns::quoted,
+    columns::{ImportColumnRules, quoted},
     lines::{
         CsvHeader, ImportFileReader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
         split_cell,
@@ -88,8 +88,8 @@ impl<'s> ImportColumnGroupField<'s> {
     }
 }
 
-/// Columns of files with groups.
-pub struct GroupFileColumns<'s>(pub &'s Schema);
+/// Columns of files with groups. Of the rules, the schema and the ignored columns apply.
+pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
 
 /// Iterator over the groups of a CSV or JSON file.
 pub type GroupImportFileReader<'s, R> = ImportFileReader<R, GroupFileColumns<'s>>;
@@ -106,7 +106,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
 
     fn knows(&self, column: &str) -> bool {
-        ImportColumnGroupField::all(self.0).any(|it| loosely(it.name()) == loosely(column))
+        ImportColumnGroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
     }
 
     fn of_header(
@@ -115,12 +115,14 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     ) -> Result<CsvHeader<ImportColumnGroupField<'s>>, String> {
         let cells = cells.iter().map(|cell| String::from_utf8_lossy(cell));
         let cells: Vec<_> = cells.map(|cell| cell.trim().to_owned()).collect();
-        let known: Vec<_> = ImportColumnGroupField::all(self.0).collect();
+        let known: Vec<_> = ImportColumnGroupField::all(self.0.schema).collect();
         let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for (index, cell) in cells.iter().enumerate() {
             let field = known.iter().find(|it| loosely(it.name()) == loosely(cell));
             match field {
                 _ if cell.is_empty() => unnamed.push(index),
+                _ if self.0.ignores(cell) => {}
+                None if self.0.ignores_unknown(cell) => {}
                 Some(field) if fields.iter().any(|(before, _)| before == field) => {
                     return Err(format!("the column `{cell}` is there twice"));
                 }
@@ -134,7 +136,10 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
                 .map(ImportColumnGroupField::name)
                 .collect();
             let unknown = quoted("column", &unknown);
-            return Err(format!("unknown {unknown}; there are {}", known.join(", ")));
+            return Err(format!(
+                "unknown {unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
+                known.join(", ")
+            ));
         }
         let name = fields
             .iter()
@@ -187,7 +192,17 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     }
 
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<ParsedGroup, InvalidImportLine>> {
-        serde_json::from_slice(text).map(Ok)
+        const KEYS: [&str; 5] = ["group_name", "attributes", "members", "member_groups", "id"];
+        let mut object: serde_json::Map<_, _> = serde_json::from_slice(text)?;
+        let keys = object.len();
+        object.retain(|key: &String, _| {
+            !self.0.ignores(key) && (KEYS.contains(&key.as_str()) || !self.0.ignores_unknown(key))
+        });
+        // Errors in the text itself have a position.
+        match object.len() == keys {
+            true => serde_json::from_slice(text).map(Ok),
+            false => serde_json::from_value(object.into()).map(Ok),
+        }
     }
 }
 
@@ -199,7 +214,13 @@ mod tests {
     type ReadGroups = Vec<(u64, Result<ParsedGroup, InvalidImportLine>)>;
 
     fn read(text: &str) -> Result<ReadGroups, String> {
-        let columns = GroupFileColumns(Schema::builtin());
+        let rules = ImportColumnRules::new(
+            Schema::builtin(),
+            Vec::new(),
+            vec!["remarks".to_owned()],
+            false,
+        );
+        let columns = GroupFileColumns(rules?);
         let input = TextDecodingReader::open(text.as_bytes())?;
         let reader = match text.starts_with(['{', '[']) {
             true => GroupImportFileReader::open_json(input, columns),
@@ -249,6 +270,8 @@ mod tests {
             "Our groups\n\ngroup_name;members\nstaff;ana\ndev;ana\n",
             "{\"groups\": [{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]}",
             "group_name\tmembers\nstaff\tana\ndev\tana\n",
+            "```csv\ngroup_name,members,Remarks\nstaff,ana,x\ndev,ana,\n```\n",
+            "{\"group_name\":\"staff\",\"members\":[\"ana\"],\"remarks\":1}\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}",
             "[{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]",
         ] {
             assert_eq!(groups(text), [staff("staff"), staff("dev")], "{text:?}");
