@@ -193,7 +193,10 @@ impl WebConsoleImportJob {
     ) -> Result<(), ServiceError> {
         let left = std::mem::take(&mut self.state.lock().left);
         let imports = stream::iter(left).map(|pending| async move {
-            while !pending.exists {
+            if pending.exists {
+                return (pending, None);
+            }
+            loop {
                 match frontend
                     .service
                     .import_account(caller, pending.account.clone())
@@ -207,7 +210,6 @@ impl WebConsoleImportJob {
                     outcome => return (pending, Some(outcome)),
                 }
             }
-            (pending, None)
         });
         let mut imports = Box::pin(imports.buffered(IN_FLIGHT));
         let mut links = Vec::new();

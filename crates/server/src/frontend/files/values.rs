@@ -43,11 +43,10 @@ const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 /// Converts a value to the spelling that servers accept. A value that has no such spelling is only trimmed.
 pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
     let text = without_text_mark(text.trim());
-    let converted = match attribute.syntax {
-        AttributeSyntax::Flag => flag(text).map(|it| it.to_string()),
-        syntax => (syntax == AttributeSyntax::Time)
-            .then(|| time(text))
-            .flatten(),
+    let converted = if attribute.syntax == AttributeSyntax::Flag {
+        flag(text).map(|it| it.to_string())
+    } else {
+        time(text).filter(|_| attribute.syntax == AttributeSyntax::Time)
     };
     converted.unwrap_or_else(|| text.to_owned())
 }

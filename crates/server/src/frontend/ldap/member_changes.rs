@@ -42,10 +42,11 @@ pub(super) fn named_members(
             continue;
         }
         let dn = parse(value)?;
-        match tree.entry_kind(&dn) {
-            LdapEntryNamedByDn::Nowhere { .. }
-                if dn.parts().len() == 1 && dn.parts()[0].attribute == "cn" => {}
-            entry => members.push(tree.object(entry)?.1),
+        let entry = tree.entry_kind(&dn);
+        let is_placeholder = matches!(entry, LdapEntryNamedByDn::Nowhere { .. })
+            && matches!(dn.parts(), [only] if only.attribute == "cn");
+        if !is_placeholder {
+            members.push(tree.object(entry)?.1);
         }
     }
     Ok(members)

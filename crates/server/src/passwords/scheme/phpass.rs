@@ -20,10 +20,12 @@ const PHPASS: PasswordHashSchemeExample = PasswordHashSchemeExample {
     example: "$P$ or $H$ and 31 letters, digits, `.` and `/`, or $S$ and 52",
 };
 
+/// Hash function of one round, which gets the previous result and the password.
+type RoundFunction = fn([&[u8]; 2]) -> Vec<u8>;
+
 /// Hash of phpass, parsed.
 pub(in crate::passwords) struct PhpassHash<'t> {
-    /// Hash function, which gets the previous result and the password.
-    function: fn([&[u8]; 2]) -> Vec<u8>,
+    function: RoundFunction,
     cost: usize,
     salt: &'t str,
     hash: &'t str,
@@ -32,7 +34,7 @@ pub(in crate::passwords) struct PhpassHash<'t> {
 impl<'t> PhpassHash<'t> {
     /// Parses a hash that is given as its id, such as `P`, and the text after its second `$`.
     pub(super) fn parse(id: &str, rest: &'t str) -> Result<Self, UnsupportedPasswordHashReason> {
-        let (function, hash_chars): (fn([&[u8]; 2]) -> Vec<u8>, _) = match id {
+        let (function, hash_chars): (RoundFunction, _) = match id {
             // Drupal cuts the hash off.
             "S" => (digest::<Sha512>, 43),
             _ => (digest::<Md5>, 22),
