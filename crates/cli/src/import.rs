@@ -19,6 +19,7 @@ mod report;
 pub(crate) mod source;
 
 use std::{
+    collections::HashSet,
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     io::BufRead,
     path::PathBuf,
@@ -209,11 +210,11 @@ pub(crate) async fn import_lines(
         let outcomes = tokio_stream::wrappers::ReceiverStream::new(receiver)
             .map(|item| process(&turns, Arc::clone(&importer), item))
             .buffered(in_flight);
-        let (deferred, mut memberships) = report_lines(outcomes, &mut report).await?;
+        let (deferred, mut memberships) = report_lines(outcomes, schema, &mut report).await?;
         reader
             .join()
             .map_err(|_| CommandFailure::fault("the thread that reads the file panicked"))?;
-        references::set_all(&importer, deferred, in_flight, &mut report).await?;
+        references::set_all(&importer, &turns, deferred, in_flight, &mut report).await?;
         let mut groups = GroupImporter {
             client: &client,
             schema,
@@ -250,14 +251,17 @@ pub(crate) async fn import_lines(
 /// which are set when all accounts exist.
 async fn report_lines(
     outcomes: impl Stream<Item = (FileLineAndOffset, ImportLineOutcome)>,
+    schema: &Schema,
     report: &mut ImportProgressReporter,
 ) -> Result<(Vec<DeferredReferences>, ImportedMemberships), CommandFailure> {
     let mut outcomes = pin!(outcomes);
     let (mut deferred, mut memberships) = (Vec::new(), ImportedMemberships::default());
+    let mut waiting_names = HashSet::new();
     while let Some((position, outcome)) = outcomes.next().await {
-        let (mut object, line, references) = match outcome {
+        let (mut object, line, mut references) = match outcome {
             ImportLineOutcome::Done(object, line, references) => (object, line, references),
             ImportLineOutcome::Rejected(line) => {
+                memberships.rejected.insert(position.line);
                 report.rejected(position, &line)?;
                 continue;
             }
@@ -271,6 +275,12 @@ async fn report_lines(
             report.left_out(position, &login_name, message)?;
         }
         memberships.add(position, &login_name, line.groups);
+        // References of an earlier line of the account are set later, and must not replace those of this line.
+        if waiting_names.contains(&login_name) {
+            let mut own = line.attributes;
+            own.retain(|it| difference::is_reference(schema, it) && !references.contains(it));
+            references.extend(own);
+        }
         // Whether an existing account changes is known only when its references are compared.
         let mut unreported = None;
         if references.is_empty() || object.effect == ObjectImportEffect::Created {
@@ -280,6 +290,7 @@ async fn report_lines(
             unreported = Some(object);
         }
         if !references.is_empty() {
+            waiting_names.insert(login_name.clone());
             deferred.push(DeferredReferences {
                 position,
                 login_name,

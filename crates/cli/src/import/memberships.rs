@@ -1,7 +1,7 @@
 //! Memberships that the accounts of an import name: by the column `groups`, or by the number of their primary group.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     pin::pin,
 };
 
@@ -16,9 +16,14 @@ use quorid_server::frontend::files::{
 use super::{FileLineAndOffset, groups::GroupImporter, report::ImportProgressReporter};
 use crate::errors::CommandFailure;
 
-/// Groups with the imported accounts that are to be their members, by the group's name in lower case.
+/// Memberships that are added when all accounts exist.
 #[derive(Default)]
-pub(super) struct ImportedMemberships(BTreeMap<String, LdifGroup>);
+pub(super) struct ImportedMemberships {
+    /// Groups with their new members, by the group's name in lower case.
+    groups: BTreeMap<String, LdifGroup>,
+    /// Numbers of the rejected lines. Their login names may belong to other people.
+    pub(super) rejected: HashSet<u64>,
+}
 
 impl ImportedMemberships {
     pub(super) fn add(
@@ -29,7 +34,7 @@ impl ImportedMemberships {
     ) {
         for group_name in groups {
             let group = self
-                .0
+                .groups
                 .entry(group_name.to_ascii_lowercase())
                 .or_insert_with(|| LdifGroup {
                     position,
@@ -47,9 +52,10 @@ impl ImportedMemberships {
     pub(super) async fn add_primary_groups(
         &mut self,
         client: &Client,
-        memberships: Vec<PrimaryGroupMembership>,
+        mut memberships: Vec<PrimaryGroupMembership>,
         passed_over: &mut IgnoredLdifItemCounts,
     ) -> Result<(), CommandFailure> {
+        memberships.retain(|it| !self.rejected.contains(&it.position.line));
         if memberships.is_empty() {
             return Ok(());
         }
@@ -87,7 +93,7 @@ impl ImportedMemberships {
         report: &mut ImportProgressReporter,
     ) -> Result<(), CommandFailure> {
         let mut groups = Vec::new();
-        for group in self.0.into_values() {
+        for group in self.groups.into_values() {
             let ParsedGroup {
                 group_name,
                 members,

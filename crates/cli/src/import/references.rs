@@ -8,7 +8,7 @@ use quorid_api::{AccountName, Attribute, AttributeEdit, UpdateAccount};
 use quorid_server::frontend::files::account::left_out;
 
 use super::{
-    FileLineAndOffset,
+    FileLineAndOffset, LocksByLoginName,
     bad_line::RejectedLineWithReason,
     difference::has,
     importer::{AccountImporter, ObjectImportResult, already_exists},
@@ -25,9 +25,10 @@ pub(super) struct DeferredReferences {
     pub(super) unreported: Option<ObjectImportResult>,
 }
 
-/// Sets the references, and reports those to accounts that do not exist.
+/// Sets the references, for each account in the order of its lines. Reports those to accounts that do not exist.
 pub(super) async fn set_all(
     importer: &AccountImporter,
+    turns: &LocksByLoginName,
     deferred: Vec<DeferredReferences>,
     in_flight: usize,
     report: &mut ImportProgressReporter,
@@ -41,6 +42,7 @@ pub(super) async fn set_all(
     };
     let deferred: Vec<_> = deferred.into_iter().map(|it| (planned(&it), it)).collect();
     let results = stream::iter(deferred).map(async |(planned, mut line)| {
+        let _turn = turns.of(&line.login_name).lock().await;
         let result = line.set(importer, &planned).await;
         (line, result)
     });

@@ -298,3 +298,99 @@ async fn an_update_changes_a_real_name_that_consists_of_the_names() {
         ["Ana Ro", "Dr. Okri"]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_untidy_file_lets_in_somebody_who_has_left() {
+    const ENTRY: &str = "dn: uid=ana,dc=x\nobjectClass: inetOrgPerson\nuid: ana\ncn: Ana\n";
+    let directory = CliTestCluster::start().await;
+    for (name, text, options, expected) in [
+        (
+            "a.csv",
+            "login_name,real_name,Deactivated\nana,Ana,yes\n",
+            &["--ignore-others"][..],
+            2,
+        ),
+        (
+            "b.csv",
+            "login_name,real_name,title,disabled\nana,Ana,true\n",
+            &[],
+            7,
+        ),
+        (
+            "c.csv",
+            "login_name,real_name,active,disabled\nana,Ana,false,false\n",
+            &[],
+            0,
+        ),
+        (
+            "d.csv",
+            "login_name,real_name,Status\nana,Ana,true\n",
+            &["--map", "Status=disabled"],
+            0,
+        ),
+        (
+            "e.ldif",
+            &format!("{ENTRY} \nnsAccountLock: true\n"),
+            &[],
+            0,
+        ),
+        (
+            "f.ldif",
+            &format!("{ENTRY}state: active\nnsAccountLock: true\n"),
+            &["--map", "state=active"],
+            0,
+        ),
+    ] {
+        let (exit, _, stderr) = directory.import_text(name, text, options);
+        assert_eq!(exit, expected, "{name}: {stderr}");
+        if exit == 0 {
+            assert_eq!(
+                directory.lookup("ana")["attributes"]["disabled"][0],
+                "true",
+                "{name}"
+            );
+            directory.erase("ana");
+        }
+        assert_eq!(directory.succeed(&["get", "users"]), "", "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_page_of_json_is_not_dropped_without_a_message() {
+    let directory = CliTestCluster::start().await;
+    let page = |name| {
+        format!("{{\"value\":[{{\"login_name\":\"{name}\",\"real_name\":\"A\"}}],\"next\":[]}}\n")
+    };
+    let (exit, _, stderr) = directory.import_text("a.json", &(page("ana") + &page("ben")), &[]);
+    assert!(
+        exit != 0 && stderr.contains("another array or object"),
+        "{stderr}"
+    );
+    let line = r#"{"data":[{"a":1}],"login_name":"cleo","real_name":"Cleo"}"#;
+    let (exit, summary, stderr) = directory.import_text("b.jsonl", line, &["--ignore", "data"]);
+    assert_eq!((exit, counts(&summary)), (0, [1, 0, 0, 0]), "{stderr}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_entry_adds_no_namesake_to_its_primary_group() {
+    let directory = CliTestCluster::start().await;
+    directory.succeed(&["create", "ana", "Ana"]);
+    directory.succeed(&["group", "create", "ops", "--set", "posix_number=5100"]);
+    let text = "dn: uid=ana,dc=x\nobjectClass: inetOrgPerson\nuid: ana\ncn: Somebody Else\ngidNumber: 5100\n";
+    let (exit, _, stderr) = directory.import_text("a.ldif", text, &[]);
+    assert_eq!(exit, 7, "{stderr}");
+    assert!(!directory.succeed(&["group", "show", "ops"]).contains("ana"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_line_of_an_account_names_its_manager() {
+    let directory = CliTestCluster::start().await;
+    directory.succeed(&["create", "zoe", "Zoe"]);
+    let text = "login_name,real_name,manager\nana,Ana,ben\nana,Ana,zoe\nben,Ben,\n";
+    let (exit, _, stderr) = directory.import_text("a.csv", text, &["--update", "--in-flight", "1"]);
+    assert_eq!(exit, 0, "{stderr}");
+    assert_eq!(
+        directory.lookup("ana")["attributes"]["manager"][0],
+        directory.lookup("zoe")["id"]
+    );
+}

@@ -1,7 +1,7 @@
 //! Account that a line of an import file describes.
 
 use quorid_api::Attribute;
-use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, SchemaAttribute};
+use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
 use uuid::Uuid;
 
 use super::{PERSON, SERVICE, columns::ImportColumnAccountField, parse_uuid, values};
@@ -89,6 +89,11 @@ impl ParsedAccount {
                     return twice();
                 }
             }
+            ImportColumnAccountField::Attribute(attribute)
+                if attribute.name == "disabled" || attribute.name == "expires" =>
+            {
+                self.limit_logins(&attribute.name, single(values)?);
+            }
             ImportColumnAccountField::Attribute(attribute) => {
                 let mut known = self.attributes.iter_mut();
                 match known.find(|known| known.name == attribute.name) {
@@ -127,18 +132,18 @@ impl ParsedAccount {
             }
             ImportColumnAccountField::Active => {
                 for value in values {
-                    self.set_disabled(!values::is_active(&value)?);
+                    self.limit_logins("disabled", (!values::is_active(&value)?).to_string());
                 }
             }
             ImportColumnAccountField::UserAccountControl => {
                 if values::is_disabled_by_account_control(&single(values)?)? {
-                    self.set_disabled(true);
+                    self.limit_logins("disabled", true.to_string());
                 }
             }
             ImportColumnAccountField::AccountExpires => {
-                let expires = values::account_expires(&single(values)?)?;
-                self.attributes
-                    .extend(expires.map(|it| attribute("expires", it)));
+                if let Some(expires) = values::account_expires(&single(values)?)? {
+                    self.limit_logins("expires", expires);
+                }
             }
             ImportColumnAccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
@@ -172,17 +177,30 @@ impl ParsedAccount {
         usable
     }
 
-    /// Sets the attribute `disabled`. Of several columns, one is enough to disable the account.
-    fn set_disabled(&mut self, is_disabled: bool) {
-        let disabled = attribute("disabled", is_disabled.to_string());
-        match self
-            .attributes
-            .iter_mut()
-            .find(|it| it.name == disabled.name)
-        {
-            Some(there) if is_disabled => *there = disabled,
-            Some(_) => {}
-            None => self.attributes.push(disabled),
+    /// Sets the attribute `disabled` or `expires`. Of several columns, the stricter one counts. An invalid value counts
+    /// before all, so that the server refuses it.
+    pub(super) fn limit_logins(&mut self, name: &str, value: String) {
+        let leniency = |text: &str| {
+            let value = Schema::builtin()
+                .by_name(name)
+                .ok()?
+                .syntax
+                .parse(text)
+                .ok()?
+                .to_string();
+            Some((value != "true", value))
+        };
+        match self.attributes.iter_mut().find(|it| it.name == name) {
+            Some(there)
+                if there
+                    .values
+                    .iter()
+                    .all(|it| leniency(it) <= leniency(&value)) => {}
+            Some(there) => there.values = vec![value],
+            None => self.attributes.push(Attribute {
+                name: name.to_owned(),
+                values: vec![value],
+            }),
         }
     }
 
@@ -224,11 +242,4 @@ impl ParsedAccount {
 pub fn left_out(attribute: &str, value: &str, why: impl std::fmt::Display) -> String {
     let shown: String = value.chars().take(80).collect();
     format!("{attribute} `{shown}` was left out: {why}")
-}
-
-fn attribute(name: &str, value: String) -> Attribute {
-    Attribute {
-        name: name.to_owned(),
-        values: vec![value],
-    }
 }

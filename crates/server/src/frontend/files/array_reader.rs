@@ -14,9 +14,9 @@ pub(super) enum JsonFileShape {
 }
 
 impl JsonFileShape {
-    /// Detects the shape from the beginning of a file. `None` if that is too short to tell. `keys` are those under
-    /// which an object may have the array, in lower case.
-    pub(super) fn of(text: &[u8], keys: &[&str]) -> Option<Self> {
+    /// Detects the shape from the beginning of a file. `None` if that is too short to tell. `is_array_key` gets a key in
+    /// lower case, and says whether an object may have the array under it.
+    pub(super) fn of(text: &[u8], is_array_key: impl Fn(&str) -> bool) -> Option<Self> {
         let mut first = PartialJsonElement::default();
         // The key of the present member, which is the last text directly within the first object.
         let mut key = Vec::new();
@@ -27,10 +27,11 @@ impl JsonFileShape {
                     return Some(Self::Lines);
                 }
                 (1, false, b'}') => return Some(Self::Lines),
+                (1, false, b':') if key == b"login_name" => return Some(Self::Lines),
                 (1, false, b'"') => key.clear(),
                 (1, true, byte) if byte != b'"' => key.push(byte.to_ascii_lowercase()),
                 (1, false, b'[')
-                    if keys.iter().any(|it| it.as_bytes() == key)
+                    if str::from_utf8(&key).is_ok_and(&is_array_key)
                         && *text[offset + 1..].trim_ascii_start().first()? == b'{' =>
                 {
                     return Some(Self::Array { offset });
@@ -59,6 +60,11 @@ pub(super) enum JsonArrayReadError {
         /// Line number at which the incomplete array element begins.
         line: u64,
     },
+    /// Another object or array follows the one that was read, such as the next page of an export.
+    MoreFollows {
+        /// Line number at which the other object or array begins.
+        line: u64,
+    },
     /// The operating system could not read the JSON file.
     Io {
         /// Line number at which reading the JSON file failed.
@@ -74,6 +80,8 @@ pub(super) struct JsonArrayReader<R> {
     line: u64,
     element_bytes_max: usize,
     ended: bool,
+    /// The object that has the array, if there is one.
+    around: PartialJsonElement,
 }
 
 impl<R: BufRead> JsonArrayReader<R> {
@@ -85,7 +93,13 @@ impl<R: BufRead> JsonArrayReader<R> {
             .take(offset as u64 + 1)
             .read_to_end(&mut before)?;
         let lines = before.iter().filter(|byte| **byte == b'\n').count();
+        let mut around = PartialJsonElement::default();
+        before
+            .iter()
+            .take(offset)
+            .for_each(|byte| around.enter(*byte));
         Ok(Self {
+            around,
             input,
             line: 1 + lines as u64,
             element_bytes_max,
@@ -103,9 +117,7 @@ impl<R: BufRead> JsonArrayReader<R> {
         let mut element = PartialJsonElement::default();
         while !self.ended {
             let line = self.line;
-            let byte = next_byte(&mut self.input)
-                .map_err(|error| JsonArrayReadError::Io { line, error })?;
-            let Some(byte) = byte else {
+            let Some(byte) = self.next_byte()? else {
                 let line = element.line.unwrap_or(line);
                 return Err(JsonArrayReadError::CutOff { line });
             };
@@ -120,9 +132,6 @@ impl<R: BufRead> JsonArrayReader<R> {
                 }
                 continue;
             }
-            if byte == b'\n' {
-                self.line += 1;
-            }
             if element.line.is_some() || !byte.is_ascii_whitespace() {
                 element.line.get_or_insert(line);
                 element.enter(byte);
@@ -131,7 +140,21 @@ impl<R: BufRead> JsonArrayReader<R> {
                 }
             }
         }
+        while let Some(byte) = self.next_byte()? {
+            if self.around.may_end() && matches!(byte, b'{' | b'[') {
+                return Err(JsonArrayReadError::MoreFollows { line: self.line });
+            }
+            self.around.enter(byte);
+        }
         Ok(None)
+    }
+
+    fn next_byte(&mut self) -> Result<Option<u8>, JsonArrayReadError> {
+        let line = self.line;
+        let byte =
+            next_byte(&mut self.input).map_err(|error| JsonArrayReadError::Io { line, error })?;
+        self.line += u64::from(byte == Some(b'\n'));
+        Ok(byte)
     }
 }
 
@@ -186,7 +209,9 @@ mod tests {
                     elements.push((line, text));
                 }
                 Ok(None) => return (elements, None),
-                Err(JsonArrayReadError::CutOff { line }) => return (elements, Some(line)),
+                Err(
+                    JsonArrayReadError::CutOff { line } | JsonArrayReadError::MoreFollows { line },
+                ) => return (elements, Some(line)),
                 Err(JsonArrayReadError::Io { error, .. }) => panic!("{error}"),
             }
         }

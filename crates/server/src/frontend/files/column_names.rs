@@ -34,8 +34,9 @@ const OTHER_NAMES: [(&str, &[&str]); 12] = [
 pub(super) const GOOGLE_LOGIN: &str = "Email Address [Required]";
 
 /// Parts of the names of columns that may say who must not log in.
-const ABOUT_LOGINS: [&str; 8] = [
-    "active", "blocked", "disabled", "enabled", "expir", "locked", "status", "suspend",
+const ABOUT_LOGINS: [&str; 11] = [
+    "activat", "active", "archiv", "delet", "disabl", "enabl", "expir", "lock", "status",
+    "suspend", "terminat",
 ];
 
 /// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name` equals `login_name`.

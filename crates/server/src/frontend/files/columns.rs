@@ -144,7 +144,8 @@ impl ImportColumnMapping {
             format!("a column cannot be read as `{name}`; there are {names}")
         })?;
         let is_active = loosely(&column) == "active" || usual_field(&column) == Some("active");
-        if is_active && field.name() == "disabled" {
+        // A status may be true for disabled accounts as well.
+        if is_active && !loosely(&column).contains("status") && field.name() == "disabled" {
             return Err(format!(
                 "the column `{column}` has the opposite meaning of disabled, and is read rightly without --map"
             ));
@@ -305,7 +306,23 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         self.fields(column).is_some()
     }
 
+    fn limits_logins(field: ImportColumnAccountField<'s>) -> bool {
+        [
+            "accountExpires",
+            "active",
+            "disabled",
+            "expires",
+            "userAccountControl",
+            "valid_from",
+        ]
+        .contains(&field.name())
+    }
+
     fn values_in(field: ImportColumnAccountField<'s>, cell: &str) -> Vec<String> {
+        let cell = match matches!(field, ImportColumnAccountField::Attribute(_)) {
+            true => super::values::without_text_mark(cell.trim()),
+            false => cell,
+        };
         let separators: &[char] = match field == ImportColumnAccountField::Groups {
             true => &['\n', ';'],
             false if field.is_single() => return vec![cell.to_owned()],

@@ -57,6 +57,12 @@ pub trait ImportLineParser {
     /// Whether a column has this name. A line of a CSV file without any such name is a title, and no header.
     fn knows(&self, column: &str) -> bool;
 
+    /// Whether a field says who must not log in. Lines of a CSV file with such a column must have all fields, because
+    /// a missing one moves the others.
+    fn limits_logins(_field: Self::Field) -> bool {
+        false
+    }
+
     /// Returns the values of a field in a CSV cell. A field with several values has one on each line of the cell.
     fn values_in(field: Self::Field, cell: &str) -> Vec<String>;
 
@@ -233,9 +239,10 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// array.
     pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
         let failed = |error: io::Error| error.to_string();
-        let ahead = input.ahead_until(|ahead| JsonFileShape::of(ahead, C::ARRAY_KEYS).is_some());
+        let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !columns.knows(key);
+        let ahead = input.ahead_until(|ahead| JsonFileShape::of(ahead, is_array_key).is_some());
         let ahead = ahead.map_err(failed)?;
-        if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, C::ARRAY_KEYS) {
+        if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, is_array_key) {
             let reader = JsonArrayReader::open(input, offset, C::LIMIT.bytes).map_err(failed)?;
             return Ok(Self::with(FormatSpecificImportReader::Array {
                 reader,
@@ -337,10 +344,12 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         let cells = record
             .fields
             .map_err(|error| format!("line {}: {error}", record.line))?;
-        let names = names(&cells);
-        // A title may be a word that also names a column, such as `Groups`.
-        let is_title = names.len() == 1 && columns.of_header(&cells).is_err();
-        if !is_title && names.iter().any(|name| columns.knows(name)) {
+        let of_line = names(&cells);
+        let known = of_line.iter().filter(|name| columns.knows(name)).count();
+        // A title or a value may be a word that also names a column, such as `Groups` or `active`.
+        let may_be_other = of_line.len() == 1
+            || known == 1 && unknown.iter().any(|it| names(it).len() >= of_line.len());
+        if known > 0 && !(may_be_other && columns.of_header(&cells).is_err()) {
             return Ok(cells);
         }
         unknown.push(cells);
@@ -427,6 +436,13 @@ fn csv_line<C: ImportLineParser>(
             header.count
         )));
     }
+    if fields.len() < header.count && header.fields.iter().any(|(it, _)| C::limits_logins(*it)) {
+        return Err(bad(format!(
+            "{} fields instead of {}; add the separators of empty fields, because a column says who may log in",
+            fields.len(),
+            header.count
+        )));
+    }
     // Spreadsheets and people leave out the empty cells at the end of a row.
     fields.resize(header.count, Vec::new());
     let has_value = |index: &&usize| !fields[**index].trim_ascii().is_empty();
@@ -499,6 +515,7 @@ fn next_element<R: BufRead, C: ImportLineParser>(
         JsonArrayReadError::CutOff { line } => {
             ImportReadError::truncated(line, "the file ends before its array does: is it cut off?")
         }
+        JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(line, "another array or object begins here; only the first was read, so import the rest from a file of its own"),
         JsonArrayReadError::Io { line, error } => ImportReadError::io(line, &error),
     })?;
     Ok(element.map(|element| {

@@ -42,7 +42,7 @@ const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 /// Converts a value to the spelling that servers accept. A value that has no such spelling is only trimmed.
 pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
-    let text = without_text_mark(text.trim());
+    let text = text.trim();
     let converted = if attribute.syntax == AttributeSyntax::Flag {
         flag(text).map(|it| it.to_string())
     } else {
@@ -148,9 +148,7 @@ mod tests {
             ("expires", "2026/1/2 8:05", "2026-01-02T08:05:00Z"),
             ("expires", "01/02/2026", "01/02/2026"),
             ("expires", "31.12.26", "31.12.26"),
-            ("employee_number", "=\"007\"", "007"),
-            ("phone", "'+351 21", "+351 21"),
-            ("family_name", "'t Hooft", "'t Hooft"),
+            ("title", " '=1 ", "'=1"),
         ] {
             let attribute = Schema::builtin().by_name(name).expect("an attribute");
             assert_eq!(usual(attribute, text), expected, "{text}");
@@ -164,5 +162,6 @@ mod tests {
             assert!(!marked.starts_with(FORMULA), "{cell}");
             assert_eq!(without_text_mark(&marked), cell);
         }
+        assert_eq!(without_text_mark("=\"007\""), "007");
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use quorid_api::Attribute;
 use quorid_directory::{LOGIN_NAME, ObjectKind, Time};
 
 use super::{
@@ -229,18 +228,12 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         if LOCKS.iter().any(|name| self.single.contains_key(name)) {
             return line;
         }
-        let disabled = self.disabled.then(|| ("disabled", "true".to_owned()));
-        let expires = self.expires.map(|expires| ("expires", expires));
-        let locks = disabled.into_iter().chain(expires);
-        // The attributes of Active Directory may have set them already.
-        let locks: Vec<_> = locks
-            .filter(|(name, _)| line.attributes.iter().all(|it| it.name != *name))
-            .collect();
-        line.attributes
-            .extend(locks.into_iter().map(|(name, value)| Attribute {
-                name: name.to_owned(),
-                values: vec![value],
-            }));
+        if self.disabled {
+            line.limit_logins("disabled", true.to_string());
+        }
+        if let Some(expires) = self.expires {
+            line.limit_logins("expires", expires);
+        }
         line
     }
 }

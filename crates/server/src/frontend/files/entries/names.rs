@@ -146,6 +146,12 @@ impl<'s> LdapAttributeImportMapping<'s> {
             "accountexpires" => {
                 LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::AccountExpires])
             }
+            // An attribute of the site comes before the meaning that its name has in Active Directory.
+            "samaccountname" | "userprincipalname" | "department"
+                if self.attribute(name, kind).is_ok() =>
+            {
+                self.by_schema(name, kind)
+            }
             // Active Directory has no `uid` as a rule. If an entry has both, `uid` is read first.
             "samaccountname" => self.by_schema("uid", kind),
             "userprincipalname" => LdapAttributeImportTarget::Dropped,

@@ -91,23 +91,28 @@ impl<R: BufRead> LdifReader<R> {
     /// Returns the next line of the LDIF file, joined with its continuation lines. `None` at the end of the file.
     fn next_line(&mut self) -> Result<Option<Vec<u8>>, LdifReadError> {
         let mut line = Vec::new();
-        if !self.read_on(&mut line)? {
-            return Ok(None);
+        // Editors leave white space in lines that look empty. Such a line is skipped, because a record also ends where
+        // the next `dn:` begins.
+        while line.trim_ascii().is_empty() {
+            line.clear();
+            if !self.read_on(&mut line)? {
+                return Ok(None);
+            }
+            if line.is_empty() {
+                return Ok(Some(line));
+            }
         }
-        // Editors leave white space in lines that look empty. Such a line ends the record, too.
-        if line.trim_ascii().is_empty() {
-            return Ok(Some(Vec::new()));
-        }
+        // White space is a part of the value only if more of the value follows it.
+        let mut end = line.len();
         while self.is_continued()? {
             self.input.consume(1);
             let before = line.len();
             self.read_on(&mut line)?;
-            if line[before..].trim_ascii().is_empty() {
-                line.truncate(before);
-                self.ahead = Some((self.line, Vec::new()));
-                break;
+            if !line[before..].trim_ascii().is_empty() {
+                end = line.len();
             }
         }
+        line.truncate(end);
         Ok(Some(line))
     }
 
