@@ -16,7 +16,7 @@
 //! | 7 | members in the same command as other properties of a group; a new hash of the same password changes no version |
 //! | 8 | single sign-on: its configuration, apps and logins to them; settings for the length of sessions |
 //! | 9 | lifetime and algorithm of the tokens of each app; second factors, requirements for logins, continued sessions |
-//! | 10 | a renamed account keeps its home directory; further formats of imported password hashes |
+//! | 10 | a renamed account keeps its home directory; further formats of names and of imported password hashes |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -24,11 +24,11 @@
 use std::fmt;
 
 use crate::command::{Command, Operation, PasswordHashChange, Principal};
-use crate::edit::AttributeValuesEdit;
+use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::id::{RequestId, RequestIdRevisionOrTime};
 use crate::model::StoredPasswordHash;
 use crate::object::ObjectKind;
-use crate::schema::{AttributeNumber, Schema};
+use crate::schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema};
 use crate::syntax::DEFAULT_SIGNING_ALGORITHM;
 use crate::token::TokenPurpose;
 
@@ -79,6 +79,8 @@ impl FeatureLevel {
     pub(crate) const RENAME_KEEPS_HOME: Self = Self(10);
     /// Feature level from which accounts can have password hashes with one of the `FURTHER_HASH_PREFIXES`.
     const FURTHER_HASHES: Self = Self(10);
+    /// Feature level from which group names can have `,`, `:` and `/`, and login names `#ext#`.
+    const FURTHER_NAMES: Self = Self(10);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(10);
 
@@ -249,8 +251,28 @@ fn of_kind(kind: ObjectKind) -> FeatureLevel {
 }
 
 fn of_edits(edits: &[AttributeValuesEdit]) -> FeatureLevel {
-    let levels = edits.iter().map(|edit| of_attribute(edit.attribute));
+    let levels = edits
+        .iter()
+        .map(|edit| of_attribute(edit.attribute).max(of_name(edit)));
     levels.max().unwrap_or(FeatureLevel::BASE)
+}
+
+/// The feature level that a new name needs. Older servers could not look up a name with one of these characters.
+fn of_name(edit: &AttributeValuesEdit) -> FeatureLevel {
+    let (AttributeEditAction::Add(values) | AttributeEditAction::Replace(values)) = &edit.action
+    else {
+        return FeatureLevel::BASE;
+    };
+    let is_name = [LOGIN_NAME, GROUP_NAME].contains(&edit.attribute);
+    let reserved = if edit.attribute == LOGIN_NAME {
+        &['#'][..]
+    } else {
+        &[',', ':', '/']
+    };
+    match is_name && values.iter().any(|it| it.to_string().contains(reserved)) {
+        true => FeatureLevel::FURTHER_NAMES,
+        false => FeatureLevel::BASE,
+    }
 }
 
 /// The feature level that an attribute needs. Attributes that are not built in are custom attributes.

@@ -1,6 +1,32 @@
 //! Characters that readers cannot see. They get into values when people paste text from documents and web pages.
 
 use super::InvalidAttributeValue;
+use crate::value::AttributeValue;
+
+/// A directory may have values with invisible characters or U+FFFD from the time when they were accepted.
+impl InvalidAttributeValue {
+    /// Returns the text as a value to search for if it was refused only for such a character, otherwise this error.
+    pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
+        match matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
+            true => Ok(AttributeValue::Text(text.trim().to_owned())),
+            false => Err(self),
+        }
+    }
+
+    /// Returns the stored value that equals the refused text, otherwise this error. So clients can send a value back,
+    /// or delete it.
+    pub fn unless_among(
+        self,
+        stored: &[AttributeValue],
+        text: &str,
+    ) -> Result<AttributeValue, Self> {
+        let mut stored = stored.iter();
+        stored
+            .find(|it| matches!(it, AttributeValue::Text(it) if it == text))
+            .cloned()
+            .ok_or(self)
+    }
+}
 
 /// Whether a character has no glyph and no effect on the shape of its neighbours: the soft hyphen, marks for the
 /// writing direction, spaces without width, fillers, the byte order mark, and tags.
@@ -58,5 +84,24 @@ pub(super) fn check_undamaged(text: &str) -> Result<(), InvalidAttributeValue> {
         Some((before, _)) => Err(InvalidAttributeValue::Damaged {
             position: before.chars().count() + 1,
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{AttributeSyntax, AttributeValue};
+
+    #[test]
+    fn a_stored_value_that_would_be_refused_can_be_found_and_sent_back() {
+        for text in ["Head\u{a0}office", "Caf\u{fffd}"] {
+            let error = || AttributeSyntax::GroupName.parse(text).expect_err(text);
+            let stored = AttributeValue::Text(text.to_owned());
+            assert_eq!(error().unless_searched(text).as_ref(), Ok(&stored));
+            assert_eq!(
+                error().unless_among(std::slice::from_ref(&stored), text),
+                Ok(stored)
+            );
+            assert_eq!(error().unless_among(&[], text), Err(error()));
+        }
     }
 }

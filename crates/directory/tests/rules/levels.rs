@@ -437,3 +437,11 @@ fn hashes_that_older_servers_cannot_verify_need_level_10() {
         assert_eq!(operation.level(), FeatureLevel(level));
     }
 }
+
+#[test]
+fn names_that_older_servers_cannot_look_up_need_level_10() {
+    use crate::support::create;
+
+    assert_eq!(create(1, "ana@example.org").level(), FeatureLevel(1));
+    assert_eq!(create(1, "ana#ext#@example.org").level(), FeatureLevel(10));
+}

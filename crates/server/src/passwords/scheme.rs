@@ -114,9 +114,28 @@ pub fn given_hash(text: &str) -> Result<StoredPasswordHash, UnsupportedPasswordH
 /// as in `{MD5}`, or are well known. Any other text, such as `{ana}1234567`, is a clear-text password.
 #[must_use]
 pub fn has_hash_scheme(text: &str) -> bool {
-    const KNOWN: [&str; 12] = [
-        "argon2", "bcrypt", "crypt", "kerberos", "md5", "ns-mta", "pbkdf2", "sasl", "scrypt",
-        "sha", "smd5", "ssha",
+    const KNOWN: [&str; 21] = [
+        "apr1",
+        "argon2",
+        "bcrypt",
+        "clear",
+        "cleartext",
+        "crypt",
+        "gost",
+        "k5key",
+        "kerberos",
+        "md4",
+        "md5",
+        "noop",
+        "ns-mta",
+        "pbkdf2",
+        "plain",
+        "sasl",
+        "scrypt",
+        "sha",
+        "smd5",
+        "ssha",
+        "unix",
     ];
     let Some((scheme, _)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
         return false;

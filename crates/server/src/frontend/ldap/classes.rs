@@ -87,7 +87,10 @@ pub(super) fn check_changes(
             }
         }
     }
-    if let Some(class) = wanted.iter().find(|it| !has(&possible, it)) {
+    if let Some(class) = wanted
+        .iter()
+        .find(|it| !has(&possible, it) && !same(it, "extensibleObject"))
+    {
         let possible = possible.join(", ");
         return violation(format!(
             "this entry cannot have the class {class}, only {possible}"

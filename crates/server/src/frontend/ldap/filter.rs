@@ -299,7 +299,7 @@ impl LdapFilterConverter<'_> {
                 ordered(row, number, order)
             });
         }
-        match values::parsed(self.tree, row, text) {
+        match values::parsed(self.tree, row, text).or_else(|error| error.unless_searched(text)) {
             Ok(value) => ordered(row, value, order),
             Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
                 SearchFilter::Undefined

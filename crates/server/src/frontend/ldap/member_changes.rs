@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{
-    GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, ValidatedGroupName,
+    GROUP_NAME, GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector,
+    ValidatedGroupName,
 };
 
 use super::{
@@ -27,6 +28,15 @@ pub(super) fn is_member_attribute(name: &str) -> bool {
     ["member", "uniquemember", BY_NAME].contains(&name)
 }
 
+/// Values of `cn` in the DNs that programs write into a group without members.
+const PLACEHOLDERS: [&str; 5] = [
+    "dummy",
+    "empty",
+    "empty-membership-placeholder",
+    "nobody",
+    "null",
+];
+
 /// Returns the accounts and groups that a modification names. The class `groupOfNames` requires a member, so programs
 /// write a placeholder into an empty group: an empty DN, or one such as `cn=empty-membership-placeholder`. These are
 /// left out.
@@ -44,7 +54,7 @@ pub(super) fn named_members(
         let dn = parse(value)?;
         let entry = tree.entry_kind(&dn);
         let is_placeholder = matches!(entry, LdapEntryNamedByDn::Nowhere { .. })
-            && matches!(dn.parts(), [only] if only.attribute == "cn");
+            && matches!(dn.parts(), [only] if only.attribute == "cn" && PLACEHOLDERS.iter().any(|it| only.value.eq_ignore_ascii_case(it)));
         if !is_placeholder {
             members.push(tree.object(entry)?.1);
         }
@@ -103,7 +113,13 @@ impl<'a> LdapMembersDraft<'a> {
         // A request that also has DNs may remove a nested group by them.
         let keeps_groups = changes.iter().all(|it| it.name == BY_NAME);
         for change in changes {
-            let (name, members) = (change.name.as_str(), named_members(tree, change)?);
+            let members = named_members(tree, change)?
+                .into_iter()
+                .map(|it| self.as_stored(it));
+            let (name, members) = (
+                change.name.as_str(),
+                members.collect::<Result<Vec<_>, _>>()?,
+            );
             let is_added = match change.action {
                 LdapModificationKind::Add => true,
                 LdapModificationKind::Delete if !change.values.is_empty() => false,
@@ -123,6 +139,16 @@ impl<'a> LdapMembersDraft<'a> {
             self.direct.into_iter().partition(|(_, is_in)| *is_in);
         let [add, remove] = [add, remove].map(|all| all.into_iter().map(|(it, _)| it).collect());
         Ok(GroupMemberEdits { add, remove })
+    }
+
+    /// Replaces the name of a group by its stored spelling, which may differ in case.
+    fn as_stored(&self, member: ObjectSelector) -> Result<ObjectSelector, ServiceError> {
+        if member.kind() != ObjectKind::Group {
+            return Ok(member);
+        }
+        let group = self.reading.find(&member)?;
+        let stored = group.and_then(|it| selector(it.kind, it.text(GROUP_NAME).to_owned()));
+        Ok(stored.unwrap_or(member))
     }
 
     /// Adds or deletes one value.
@@ -168,6 +194,15 @@ impl<'a> LdapMembersDraft<'a> {
         self.shown
             .extend(missing.iter().map(|it| ((name, it.clone()), true)));
         let by_name = name == BY_NAME;
+        // A listed account must become a direct member if the request has added it by its DN, or removes a nested group
+        // that it may be in.
+        let removes_group = self
+            .direct
+            .iter()
+            .any(|(it, is_in)| it.kind() == ObjectKind::Group && !is_in);
+        let is_direct =
+            |it: &&ObjectSelector| by_name && (removes_group || self.direct.get(it) == Some(&true));
+        let direct: Vec<_> = missing.iter().filter(is_direct).cloned().collect();
         // What the request has changed so far is replaced too. `memberUid` says nothing about groups.
         self.direct
             .retain(|member, _| by_name && member.kind() == ObjectKind::Group);
@@ -190,16 +225,8 @@ impl<'a> LdapMembersDraft<'a> {
             }
             self.reading.turn().await;
         }
-        for member in missing {
-            // A group that is named in another case is the same member, and stays.
-            let same =
-                |it: &ObjectSelector| it.to_string().eq_ignore_ascii_case(&member.to_string());
-            if member.kind() == ObjectKind::Group {
-                self.direct
-                    .retain(|it, is_in| *is_in || it.kind() != ObjectKind::Group || !same(it));
-            }
-            self.direct.insert(member, true);
-        }
+        self.direct
+            .extend(missing.into_iter().chain(direct).map(|it| (it, true)));
         Ok(())
     }
 

@@ -270,7 +270,9 @@ impl<'a> LdapEntryDraft<'a> {
     /// Parses a value. A reference to an existing account becomes its id, as it is stored.
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, LdapError> {
         let name = row.ldap_names().next().unwrap_or_default();
-        let value = values::parsed(self.tree, row, text).map_err(|error| invalid(&name, &error))?;
+        let value = values::parsed(self.tree, row, text);
+        let value = value.or_else(|error| error.unless_among(self.stored(row.number), text));
+        let value = value.map_err(|error| invalid(&name, &error))?;
         if row.syntax != AttributeSyntax::Reference {
             return Ok(value);
         }

@@ -321,7 +321,10 @@ fn has_own_place(row: &SchemaAttribute, sub: &str) -> bool {
 
 fn compare(row: &SchemaAttribute, by: ScimComparisonOperator, value: &Json) -> SearchFilter {
     let given = text(value);
-    let parsed = row.syntax.parse(&given);
+    let parsed = row
+        .syntax
+        .parse(&given)
+        .or_else(|error| error.unless_searched(&given));
     // The SCIM operators `gt` and `lt` accept a bound that is not itself a valid value of the
     // attribute.
     let bound = || match (&parsed, row.syntax) {

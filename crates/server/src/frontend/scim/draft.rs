@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, REAL_NAME, Schema,
-    SchemaAttribute,
+    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, InvalidAttributeValue, LOGIN_NAME,
+    REAL_NAME, Schema, SchemaAttribute,
 };
 use serde_json::{Map, Value as Json};
 use zeroize::Zeroizing;
@@ -273,7 +273,7 @@ impl<'a> ScimResourceDraft<'a> {
         row: &SchemaAttribute,
         text: &str,
     ) -> Result<Option<AttributeValue>, ScimError> {
-        match row.syntax.parse(text) {
+        match self.parse(row, text) {
             Err(error) if row.is_descriptive() => {
                 let place = ScimAttributePath::of(row, self.of);
                 self.left_out.push(format!("{place}: {error}"));
@@ -291,8 +291,19 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
+    fn parse(
+        &self,
+        row: &SchemaAttribute,
+        text: &str,
+    ) -> Result<AttributeValue, InvalidAttributeValue> {
+        let stored = self.before.map_or(&[][..], |it| it.values(row.number));
+        row.syntax
+            .parse(text)
+            .or_else(|error| error.unless_among(stored, text))
+    }
+
     fn parsed(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
-        row.syntax.parse(text).map_err(|error| {
+        self.parse(row, text).map_err(|error| {
             let place = ScimAttributePath::of(row, self.of);
             ScimError::invalid_value(format!("{place}: {error}"))
         })
@@ -447,8 +458,12 @@ impl<'a> ScimResourceDraft<'a> {
                 }
             }
         }
-        // A value that is left out does not take the old one with it.
-        if self.left_out.len() == left_out || own.len() >= count {
+        // A value that is left out does not take the old one with it, unless valid ones replace that, or it is a key.
+        let keeps_old = self.left_out.len() > left_out
+            && own.len() < count
+            && (own.is_empty() || path.which.is_some())
+            && row.syntax != AttributeSyntax::SshKey;
+        if !keeps_old {
             self.values.insert(row.number, own);
         }
         Ok(())

@@ -289,6 +289,27 @@ async fn changes_of_member_uid_keep_nested_groups() {
         ),
         (
             ALL,
+            &[
+                (Replace, ("member", BEN)),
+                (Add, ("member", "cn=STAFF,ou=groups,dc=example,dc=org")),
+            ],
+            Success,
+            ("member", &both),
+        ),
+        (
+            ALL,
+            &[(Replace, ("member", "cn=staff"))],
+            NoSuchObject,
+            ("member", &both),
+        ),
+        (
+            ALL,
+            &[(Replace, ("member", ANA)), (Replace, ("memberUid", "ana"))],
+            Success,
+            ("member", ANA),
+        ),
+        (
+            ALL,
             &[(Replace, ("member", BEN)), (Replace, ("memberUid", "ben"))],
             Success,
             ("member", BEN),

@@ -57,6 +57,22 @@ async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_
         ben.headers
     );
 
+    let url = format!("/Users/{}", ben.body["id"].as_str().expect("an id"));
+    for (given, expected) in [
+        (["a@example.org", "b@example.org"], 2),
+        (["c@example.org", "none"], 1),
+    ] {
+        let emails = given.map(|it| json!({"value": it}));
+        let put = client
+            .ask("PUT", &url, json!({"userName": "ben", "emails": emails}))
+            .await;
+        let stored = put.body["emails"].as_array().expect("addresses");
+        assert_eq!(
+            (stored.len(), &stored[0]["value"]),
+            (expected, &json!(given[0]))
+        );
+    }
+
     // An invalid value does not keep a person in who has left, and does not remove the old value.
     let ana = format!("/Users/{}", made.body["id"].as_str().expect("an id"));
     let phone = ("phoneNumbers[type eq \"work\"].value", json!("none"));
