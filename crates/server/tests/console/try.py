@@ -333,14 +333,14 @@ def check_imports(chromium, cluster, scripts):
     kind = "with" if scripts else "without"
     new = [f"import{kind}{number}" for number in range(30)]
     # The last line of the import file has the manager of all other accounts.
-    lines = ["login_name,real_name,E-mail,manager"]
+    lines = ["login_name,real_name,Postbox,manager"]
     lines += [f"{name},Somebody New,{name}@example.org,{new[-1] if name != new[-1] else ''}" for name in new]
     lines += [f"{new[0]},Somebody Else,,", "two words,No Name,,", "ben,Somebody Else,,"]
     file = {"name": "people.csv", "mimeType": "text/csv", "buffer": "\n".join(lines).encode()}
     ana = Browser(chromium, cluster.followers[0], java_script_enabled=scripts).log_in(path="/accounts")
     ana.page.get_by_role("link", name="Import a file").click()
     fact = ana.page.locator("dl div")
-    for maps, answer in [("", "unknown column"), ("E-mail=mail", "Nothing was changed yet")]:
+    for maps, answer in [("", "unknown column"), ("Postbox=mail", "Nothing was changed yet")]:
         ana.page.get_by_label("File").set_input_files(file)
         ana.page.get_by_label("Columns with other names").fill(maps)
         ana.press("Show preview")
