@@ -7,7 +7,7 @@
 //!
 //! use quorid_lab::testbed::{Testbed, TestbedError};
 //!
-//! # async fn example() -> TestbedResult {
+//! # async fn example() -> Result<(), TestbedError> {
 //! let mut cluster = Testbed::builder("target/debug/quorid")
 //!     .servers(3)
 //!     .setting("access", "open")
