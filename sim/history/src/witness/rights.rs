@@ -110,7 +110,7 @@ impl DirectoryModelFromCommittedLog {
     }
 
     /// Checks whether the server refused the request of a logged-in client correctly: the account lacked the right at
-    /// some moment of the request, or the log has the same refusal.
+    /// some moment of the request, its password was set meanwhile, or the log has the same refusal.
     pub(super) fn explains_refusal(
         &self,
         operation: &RecordedClientOperation,
@@ -133,8 +133,20 @@ impl DirectoryModelFromCommittedLog {
             refused.as_ref() == Some(told) && outcome.revision.0 > floor
         });
         let until = operation.committed.min(self.last);
-        of_rights
-            && (in_log || (floor..=until).any(|at| self.has_no_right(&by, &operation.request, at)))
+        // Setting a password ends the logins that are under way, even if the new password equals the old one.
+        let login_ended = *told == Reason::WrongPassword
+            && (floor + 1..=until).any(|at| self.sets_password(&by, at));
+        let lacked_right =
+            || (floor..=until).any(|at| self.has_no_right(&by, &operation.request, at));
+        of_rights && (in_log || login_ended || lacked_right())
+    }
+
+    /// Whether the log entry at this revision stores a password of the client's account.
+    fn sets_password(&self, by: &TestClientCredentials, at: u64) -> bool {
+        let name = LoginName::parse(by.login_name).expect("the names are valid");
+        let id = as_of(self.unique.get(&UniqueValueKey::login_name(&name)), at);
+        let passwords = id.and_then(|id| self.passwords.get(id));
+        passwords.is_some_and(|all| all.iter().any(|(revision, _)| *revision == at))
     }
 
     fn has_no_right(&self, by: &TestClientCredentials, asked: &TestClientRequest, at: u64) -> bool {
