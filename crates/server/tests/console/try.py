@@ -367,7 +367,7 @@ def check_imports(chromium, cluster, scripts):
     # A second import of the same file creates no duplicates.
     ana.press("Choose another file")
     ana.page.get_by_label("File").set_input_files(file)
-    ana.page.get_by_label("Columns with other names").fill("E-mail=mail")
+    ana.page.get_by_label("Columns with other names").fill("Postbox=mail")
     ana.press("Show preview")
     expect(fact.filter(has_text="already30").count() == 1, f"{fact.all_inner_texts()}")
     ana.press("Choose another file")
