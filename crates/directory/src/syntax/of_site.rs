@@ -118,7 +118,7 @@ fn most_preferred(list: &str) -> &str {
         let weight = weight.and_then(|it| it.parse::<f32>().ok());
         (language.trim(), weight.unwrap_or_default())
     });
-    // Of equal weights `max_by` returns the last, so the list is read backwards.
+    // `max_by` returns the last of several equal weights, so the list is read backwards.
     let best = weighted.rev().max_by(|(_, a), (_, b)| a.total_cmp(b));
     best.map_or(list, |(language, _)| language)
 }

@@ -203,7 +203,7 @@ impl<'a> LdapMembersDraft<'a> {
         let is_direct =
             |it: &&ObjectSelector| by_name && (removes_group || self.direct.get(it) == Some(&true));
         let direct: Vec<_> = missing.iter().filter(is_direct).cloned().collect();
-        // What the request has changed so far is replaced too. `memberUid` says nothing about groups.
+        // Earlier changes of this request are replaced too. `memberUid` says nothing about groups.
         self.direct
             .retain(|member, _| by_name && member.kind() == ObjectKind::Group);
         let mut stored = match by_name {

@@ -300,7 +300,7 @@ impl<'a> LdapEntryDraft<'a> {
             |it: &DraftAttribute<'_>| self.kind.is_account() && it.name == "gidnumber";
         let group_number = self.attributes.iter().position(is_group_number);
         let group_number = group_number.map(|at| self.attributes.remove(at).values);
-        // Of two names of one attribute the later one counts, unless it has no value or the stored one.
+        // If a request uses two names of an attribute, the later change counts, unless it is empty or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for it in &self.attributes {
             let says_nothing = it.values.is_empty() || it.values == self.stored(it.row.number);

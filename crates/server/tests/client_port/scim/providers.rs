@@ -1,4 +1,4 @@
-//! Tests of the values that identity providers send as they have them.
+//! Tests of unusual and invalid values that identity providers send by SCIM.
 
 use quorid_server::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
