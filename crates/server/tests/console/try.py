@@ -647,7 +647,9 @@ def check_security(chromium, cluster):
     new = {"a-login_name": "mallory", "a-real_name": "Mallory", "seal": seal}
     for what, form, headers in [
         ("another site's form", new, {"origin": "https://evil.example"}),
-        ("a form of nowhere", new, {}),
+        # Text browsers do not say where a form comes from, so only the seal decides.
+        ("a form of nowhere without its seal", {**new, "seal": ""}, {}),
+        ("another site's form, by a text browser", new, {"referer": "https://evil.example/"}),
         ("another site, by the browser's word", new, {**own, "sec-fetch-site": "cross-site"}),
         ("a form without its seal", {**new, "seal": ""}, own),
     ]:
