@@ -1,5 +1,6 @@
 //! `quorid cluster`: shows the servers and the leader, and changes the membership, the settings and the feature level.
 
+pub(super) mod catch_up;
 mod digest;
 mod leader;
 pub(super) mod level;

@@ -20,7 +20,7 @@ pub(crate) use self::inviter::host_of;
 use self::inviter::{InviterSession, refused};
 use crate::{
     ClusterClientCommandArgs,
-    cluster::members,
+    cluster::{catch_up, members},
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     options::parse_duration,
@@ -38,10 +38,6 @@ Examples:
   quorid operator invite ana --days 30       prints the command for Ana, and waits for her to run it
 
 Needs an operator's certificate, and the key of the cluster's authority, which signs the new certificate here.";
-
-/// Time-out for a request that adds a server to the cluster. If the server has not received the whole directory by
-/// then, the request is repeated.
-const CATCH_UP: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OperatorCliCommand {
@@ -199,44 +195,26 @@ async fn join(
     request: &InvitedRequest,
     context: &CliClientAndOutput,
 ) -> Result<ClusterView, Error> {
-    let client = context.client.with_deadline(CATCH_UP);
-    loop {
-        let (client_address, peer_address) =
-            (request.client_address.clone(), request.peer_address.clone());
-        let joined = match place {
-            AddOrReplaceServerMode::Added { learner } => {
-                let request = AddServerRequest {
-                    server_name: name.to_owned(),
-                    client_address,
-                    peer_address,
-                    learner: *learner,
-                };
-                client.add_server(request).await
-            }
-            AddOrReplaceServerMode::InPlaceOf(lost) => {
-                let request = ReplaceServerRequest {
-                    server_name: lost.clone(),
-                    new_server_name: name.to_owned(),
-                    client_address,
-                    peer_address,
-                };
-                client.replace_server(request).await
-            }
-        };
-        match &joined {
-            Err(Error::Rejected(why)) if why.reason == Reason::ServerNotReady => {}
-            Ok(_) | Err(_) => return joined,
+    let (client_address, peer_address) =
+        (request.client_address.clone(), request.peer_address.clone());
+    match place {
+        AddOrReplaceServerMode::Added { learner } => {
+            let request = AddServerRequest {
+                server_name: name.to_owned(),
+                client_address,
+                peer_address,
+                learner: *learner,
+            };
+            catch_up::add(request, context).await
         }
-        let view = client.cluster().await?;
-        let catches_up = |it: &quorid_api::Server| {
-            !it.voter && it.name == name && it.peer_address == request.peer_address
-        };
-        if !view.servers.iter().any(catches_up) {
-            return joined;
+        AddOrReplaceServerMode::InPlaceOf(lost) => {
+            let request = ReplaceServerRequest {
+                server_name: lost.clone(),
+                new_server_name: name.to_owned(),
+                client_address,
+                peer_address,
+            };
+            catch_up::replace(request, context).await
         }
-        if let AddOrReplaceServerMode::Added { learner: true } = place {
-            return Ok(view);
-        }
-        context.out.note(&format!("{name} is catching up"));
     }
 }

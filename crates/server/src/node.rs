@@ -18,6 +18,7 @@ mod fetch_state;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod greetings;
+mod joint_consensus;
 mod last_vote;
 mod leader_channel;
 mod leader_contact;
@@ -210,7 +211,7 @@ struct RunningRaftNodeInner {
     waiting: Arc<SharedRevisionWaiterQueue>,
     cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.
-    changing: tokio::sync::Mutex<()>,
+    changing: Arc<tokio::sync::Mutex<()>>,
     fault: watch::Receiver<Option<Fault>>,
     /// The task that runs all other tasks of this node. They end when it is aborted.
     supervisor: AbortHandle,
@@ -499,13 +500,6 @@ impl RunningRaftNode {
 
     fn dialer(&self) -> &PeerDialer {
         &self.inner.dialer
-    }
-
-    fn changing(&self) -> Result<tokio::sync::MutexGuard<'_, ()>, ClusterMembershipChangeError> {
-        self.inner
-            .changing
-            .try_lock()
-            .map_err(|_| ClusterMembershipChangeError::InProgress)
     }
 
     /// The voter with the longest log, apart from this server. Only voters that recently answered a heartbeat are

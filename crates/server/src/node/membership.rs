@@ -14,13 +14,17 @@ use openraft::{
 };
 use quorid_directory::{Command, CommandOutcome, FeatureLevel};
 use quorid_storage::Fault;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::MutexGuard,
+    time::{sleep, timeout},
+};
 use tracing::{info, warn};
 
 use super::{
     RunningRaftNode,
     bootstrap::{self, status_text},
     cluster::ClusterMember,
+    joint_consensus::leaving_voters,
     types::{RaftMember, TypeConfig, current_members},
     unavailable::ServerUnavailable,
     wire::proto::HelloResponse,
@@ -34,7 +38,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time-out for committing a change of the cluster's membership. The outcome of the change is
 /// unknown after that.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Time-out for handing leadership to another server.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -63,6 +67,14 @@ pub enum ClusterMembershipChangeError {
         /// Reason why the server cannot be added, moved or made the leader, and what the operator
         /// can do.
         why: String,
+    },
+    /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
+    #[error(
+        "cannot take in {name}: it is a learner now and still catching up; run the same command again to go on"
+    )]
+    CatchingUp {
+        /// Name of the new server.
+        name: String,
     },
     /// The server cannot be removed from the cluster, because the other voters would have no
     /// majority.
@@ -97,8 +109,7 @@ impl RunningRaftNode {
         new: ServerNameAndAddresses,
         stays_learner: bool,
     ) -> Result<(), ClusterMembershipChangeError> {
-        let _one = self.changing()?;
-        self.read_barrier().await?;
+        let _one = self.begin_change().await?;
         let state = self.state();
         let known = state.named(&new.name);
         if known.is_some_and(|member| member.voter || stays_learner) {
@@ -117,8 +128,7 @@ impl RunningRaftNode {
     /// Removes a member from the cluster permanently. If the member is the leader, it first hands
     /// over leadership.
     pub async fn remove_server(&self, name: &str) -> Result<(), ClusterMembershipChangeError> {
-        let _one = self.changing()?;
-        self.read_barrier().await?;
+        let _one = self.begin_change().await?;
         let member = self.member(name)?;
         if member.voter {
             self.check_removable(&member).await?;
@@ -163,13 +173,14 @@ impl RunningRaftNode {
         name: &str,
         new: ServerNameAndAddresses,
     ) -> Result<(), ClusterMembershipChangeError> {
-        let _one = self.changing()?;
-        self.read_barrier().await?;
+        let _one = self.begin_change().await?;
         let old = self.member(name)?;
-        if new.name != old.server.name && self.state().named(&new.name).is_some() {
+        let state = self.state();
+        // An earlier attempt may have made the new server a learner, or a voter in place of the lost one.
+        let is_new = |it: &ClusterMember| it.server == new && !(it.voter && old.voter);
+        if new.name != old.server.name && state.named(&new.name).is_some_and(|it| !is_new(it)) {
             return Err(ClusterMembershipChangeError::Exists(new.name));
         }
-        let state = self.state();
         let replaced =
             |member: &ClusterMember| member.server.name == new.name && member.id != old.id;
         if state
@@ -212,8 +223,7 @@ impl RunningRaftNode {
         &self,
         moved: ServerNameAndAddresses,
     ) -> Result<(), ClusterMembershipChangeError> {
-        let _one = self.changing()?;
-        self.read_barrier().await?;
+        let _one = self.begin_change().await?;
         let member = self.member(&moved.name)?;
         let state = self.state();
         let taken = state.servers.iter().find(|other| {
@@ -296,8 +306,7 @@ impl RunningRaftNode {
         to: Option<FeatureLevel>,
         command: impl FnOnce(FeatureLevel) -> Command,
     ) -> Result<(FeatureLevel, CommandOutcome), ClusterMembershipChangeError> {
-        let _one = self.changing()?;
-        self.read_barrier().await?;
+        let _one = self.begin_change().await?;
         let state = self.state();
         let asked = join_all(state.servers.iter().map(|member| self.supported_by(member)));
         let mut lowest = self.config().supports;
@@ -474,14 +483,23 @@ impl RunningRaftNode {
         match timeout(CATCH_UP_TIMEOUT, added).await {
             Ok(result) => result.map(drop).map_err(|error| self.refused(error))?,
             Err(_) => {
-                return Err(not_ready(
-                    "it is a learner now and still catching up; run the same command again to \
-                     go on"
-                        .to_owned(),
-                ));
+                let name = new.name.clone();
+                return Err(ClusterMembershipChangeError::CatchingUp { name });
             }
         }
         Ok(id)
+    }
+
+    /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until
+    /// the returned guard is dropped.
+    async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, ClusterMembershipChangeError> {
+        let locked = self.inner.changing.try_lock();
+        let locked = locked.map_err(|_| ClusterMembershipChangeError::InProgress)?;
+        self.read_barrier().await?;
+        match leaving_voters(self.raft()) {
+            Some(_) => Err(ClusterMembershipChangeError::InProgress),
+            None => Ok(locked),
+        }
     }
 
     /// The entry of a member in the Raft membership, with the feature level that it supported when

@@ -25,7 +25,7 @@ use super::{
     compare_clocks::{self, LatestClockSkewStatus},
     compare_sums,
     dialer::PeerDialer,
-    disk_space, fetch_state, greetings,
+    disk_space, fetch_state, greetings, joint_consensus,
     last_vote::LastRaftVoteToPersist,
     leader_channel::RequestToLeaderForwarder,
     leader_death, leader_silence,
@@ -150,18 +150,17 @@ impl StartingClusterNode {
             peer_tls,
             Duration::from_millis(config.timing.election_max_ms),
         );
-        let log = outside
-            .disk
-            .open_log(&config.log)
-            .map_err(ServerStartError::Log)?;
+        // The log and the state are opened in the thread pool. Reading a long log, or checking or compacting a large
+        // state, may take so long that the service manager would consider a blocked main thread dead.
+        let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
+        let log = outside.threads.run_in_pool(move || disk.open_log(&options));
+        let log = log.await?.map_err(ServerStartError::Log)?;
         let state = log.state();
         let empty = state.last.is_none() && state.vote.is_none();
         let start =
             bootstrap::find_cluster(gate.identity(), &config, &dialer, &*outside.entropy, empty)
                 .await?;
         let identity = start.identity;
-        // The state is opened in the thread pool. Checking or compacting a large state may take so
-        // long that the service manager would consider a blocked main thread dead.
         let (disk, options) = (Arc::clone(&outside.disk), config.store.clone());
         let open = move || fetch_state::open(&disk, &options);
         let store = Arc::new(outside.threads.run_in_pool(open).await??);
@@ -382,6 +381,11 @@ impl RunningRaftNode {
             fault.clone(),
         ));
         tasks.spawn(tasks::note_moves(raft.clone(), Arc::clone(gate.roll())));
+        let changing = Arc::default();
+        tasks.spawn(joint_consensus::complete_changes(
+            raft.clone(),
+            Arc::clone(&changing),
+        ));
         tasks.spawn(tasks::watch_membership(
             Arc::clone(gate.identity()),
             Arc::clone(gate.roll()),
@@ -474,7 +478,7 @@ impl RunningRaftNode {
             describe: OnceLock::new(),
             waiting: Arc::default(),
             cluster,
-            changing: tokio::sync::Mutex::new(()),
+            changing,
             fault: faults,
             supervisor,
         };

@@ -333,6 +333,9 @@ fn membership(refused: &ClusterMembershipChangeError) -> GrpcErrorInfo {
         | ClusterMembershipChangeError::Needed { .. } => {
             info(Code::FailedPrecondition, Reason::ServerNotReady)
         }
+        ClusterMembershipChangeError::CatchingUp { name } => {
+            info(Code::FailedPrecondition, Reason::ServerNotReady).with("catching_up", name)
+        }
         ClusterMembershipChangeError::LevelNotSupported { name, .. } => {
             info(Code::FailedPrecondition, Reason::LevelNotSupported).with("server", name)
         }

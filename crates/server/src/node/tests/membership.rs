@@ -1,17 +1,22 @@
 //! Tests of changes of the cluster's membership, and of servers that were started with different
 //! lists of initial servers.
 
-use std::{future::Future, time::Duration};
+use std::{collections::BTreeSet, future::Future, time::Duration};
 
+use futures_util::FutureExt as _;
+use openraft::ChangeMembers;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
 };
 
-use super::harness::{DEADLINE, TestCluster, write};
+use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, wait, write};
 use crate::{
     named_server::ServerNameAndAddresses,
-    node::{ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError},
+    node::{
+        ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError,
+        joint_consensus::leaving_voters,
+    },
     seams::{Network as _, TcpNetwork},
 };
 
@@ -110,6 +115,102 @@ async fn a_server_that_lost_its_disk_is_replaced_under_its_name_by_a_new_id() {
     assert_eq!(ids.len(), 3);
     assert!(ids.contains(&4), "{ids:?}");
     assert_eq!(digest(&node), digest(&leader));
+}
+
+/// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.
+async fn with_a_learner() -> (TestCluster, RunningRaftNode, KillableTestRuntime) {
+    let mut cluster = TestCluster::new(4).await;
+    let fourth = cluster.servers.pop().expect("four servers");
+    cluster.start(&[0, 1, 2]).await;
+    let (_, leader) = cluster.leader().await;
+    let (runtime, start) = cluster.starting(joining(&fourth, &cluster)).await;
+    eventually(|| leader.add_server(fourth.clone(), true)).await;
+    (cluster, started(start).await, runtime)
+}
+
+/// Makes only the first of the two steps that change the voters, as a cancelled request does. The leader does not make
+/// the second step until the returned guard is dropped.
+async fn interrupt_change(leader: &RunningRaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
+    let locked = leader.inner.changing.clone().lock_owned().await;
+    let change = leader
+        .raft()
+        .change_membership(ChangeMembers::ReplaceAllVoters(voters), true);
+    assert!(tokio::task::unconstrained(change).now_or_never().is_none());
+    wait("joint consensus", || leaving_voters(leader.raft())).await;
+    locked
+}
+
+fn voters(node: &RunningRaftNode) -> BTreeSet<u64> {
+    let state = node.state();
+    state
+        .servers
+        .iter()
+        .filter(|it| it.voter)
+        .map(|it| it.id)
+        .collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_replacement_under_another_name_continues_with_the_learner_of_an_earlier_attempt() {
+    let (mut cluster, learner, _runtime) = with_a_learner().await;
+    let (number, leader) = cluster.leader().await;
+    let lost = (number + 1) % 3;
+    cluster.kill(lost);
+    let (lost, new) = (&cluster.servers[lost].name, &learner.config().own);
+
+    let elsewhere = ServerNameAndAddresses {
+        client_address: "127.0.0.1:9".to_owned(),
+        ..new.clone()
+    };
+    for taken in [elsewhere, cluster.servers[number].clone()] {
+        let refused = leader.replace_server(lost, taken).await;
+        assert!(
+            matches!(refused, Err(ClusterMembershipChangeError::Exists(_))),
+            "{refused:?}"
+        );
+    }
+    eventually(|| leader.replace_server(lost, new.clone())).await;
+    wait("the removal", || {
+        leader.state().named(lost).is_none().then_some(())
+    })
+    .await;
+    assert!(voters(&leader).contains(&4));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_interrupted_replacement_completes_so_that_another_server_may_fail() {
+    let (mut cluster, _learner, _runtime) = with_a_learner().await;
+    let (number, leader) = cluster.leader().await;
+    let [lost, other] = [1, 2].map(|next| (number + next) % 3);
+    cluster.kill(lost);
+    let new_voters = BTreeSet::from([number as u64 + 1, other as u64 + 1, 4]);
+
+    drop(interrupt_change(&leader, new_voters.clone()).await);
+
+    let is_complete = || leader.state().servers.len() == 3 && voters(&leader) == new_voters;
+    wait("the new voters", || is_complete().then_some(())).await;
+    cluster.kill(other);
+    write(&leader, 0..1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_next_leader_completes_a_change_of_voters() {
+    let (mut cluster, learner, _runtime) = with_a_learner().await;
+    let (number, leader) = cluster.leader().await;
+    let _locked = interrupt_change(&leader, BTreeSet::from([1, 2, 3, 4])).await;
+    // The first step is committed once a later entry is.
+    learner
+        .wait_applied(write(&leader, 0..1).await)
+        .await
+        .expect("applied");
+    assert!(leaving_voters(learner.raft()).is_some());
+
+    drop(leader);
+    cluster.kill(number);
+
+    let is_complete = || leaving_voters(learner.raft()).is_none();
+    wait("the second step", || is_complete().then_some(())).await;
+    assert_eq!(voters(&learner), BTreeSet::from([1, 2, 3, 4]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
