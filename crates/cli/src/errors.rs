@@ -32,6 +32,8 @@ pub(crate) enum CliExitCode {
     Fault = 6,
     /// Exit code if only a part of the work was done, as in an import with rejected lines.
     PartlyDone = 7,
+    /// Exit code of a server that asks its service manager for a restart.
+    Restart = 8,
     /// Exit code that a shell reports for SIGINT.
     Interrupted = 130,
     /// Exit code that a shell reports for SIGPIPE: the process that reads the output has ended.
@@ -47,7 +49,7 @@ impl CliExitCode {
             Self::NotFound => Code::NotFound,
             Self::NotAllowed => Code::Unauthenticated,
             Self::Unavailable => Code::Unavailable,
-            Self::Fault => Code::Internal,
+            Self::Fault | Self::Restart => Code::Internal,
             Self::PartlyDone => Code::Aborted,
             Self::Interrupted | Self::ClosedPipe => Code::Cancelled,
         }
@@ -155,6 +157,11 @@ impl CommandFailure {
     /// A failure caused by a bug in this program or in a server.
     pub(crate) fn fault(message: impl Into<String>) -> Self {
         Self::new(CliExitCode::Fault, Reason::Fault, message)
+    }
+
+    /// A failure of a server that its service manager should start again.
+    pub(crate) fn restart(message: impl Into<String>) -> Self {
+        Self::new(CliExitCode::Restart, Reason::Fault, message)
     }
 
     /// A failure of a command that the user has interrupted.

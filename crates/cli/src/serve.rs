@@ -1,6 +1,9 @@
 //! `quorid serve`: runs a server until it is asked to stop.
 
-use std::io::{self, ErrorKind};
+use std::{
+    env,
+    io::{self, ErrorKind},
+};
 
 use quorid_server::config::{ServeArgs, ServerConfigError};
 
@@ -36,8 +39,17 @@ pub(crate) fn run(args: ServeArgs) -> CommandResult {
         let message = format!("{error:#}");
         let failure = match error.downcast_ref::<ServerConfigError>() {
             Some(error) => refused(error, has_file),
+            None if has_service_manager() && quorid_server::serve::may_restart(&error) => {
+                CommandFailure::restart(message)
+            }
             None => CommandFailure::fault(message),
         };
         failure.hints(quorid_server::serve::hint(&error))
     })
+}
+
+/// Whether systemd runs this process as a service. Only then a restart has its own exit code: scripts rely on one exit
+/// code for all faults.
+fn has_service_manager() -> bool {
+    env::var_os("NOTIFY_SOCKET").is_some()
 }

@@ -187,6 +187,26 @@ async fn the_service_manager_is_informed_of_start_leadership_and_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_server_whose_port_is_in_use_asks_only_a_service_manager_for_a_restart() {
+    let cluster = with_a_stopped_server().await;
+    let _in_use = std::net::TcpListener::bind(cluster.client_address(0)).expect("a free port");
+    let exit_code = |command: &mut Command| {
+        let mut server = command.spawn().expect("started");
+        let _kept_open = server.stdin.take();
+        server.wait().expect("it ends").code()
+    };
+    assert_eq!(
+        exit_code(serve(&cluster).env_remove("NOTIFY_SOCKET")),
+        Some(6)
+    );
+    let socket = cluster.directory().join("notify");
+    assert_eq!(
+        exit_code(serve(&cluster).env("NOTIFY_SOCKET", socket)),
+        Some(8)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn health_reports_whether_a_server_is_ready_and_why_not() {
     let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
         .start()

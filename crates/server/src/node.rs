@@ -76,7 +76,6 @@ use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use tracing::{info, warn};
 
-pub(crate) use self::bootstrap::new_cluster_id;
 use self::{
     answer_followers::PasswordAttemptCallback,
     checkpoints::CheckpointWriter,
@@ -111,6 +110,7 @@ pub use self::{
     start_refusal::ServerStartRefusalReason,
     unavailable::ServerUnavailable,
 };
+pub(crate) use self::{bootstrap::new_cluster_id, tasks::is_panic};
 use crate::{
     revoked::CertificateHolderAndIssueTime,
     seams::{ServerWorkExecutor, wake_in_batch},

@@ -9,14 +9,16 @@ mod service_manager;
 mod signals;
 
 use std::{
-    io::Write as _,
+    io::{self, ErrorKind, Write as _},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use anyhow::Context as _;
-use quorid_storage::{DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, ServerStorageBackend};
+use quorid_storage::{
+    DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, Fault, ServerStorageBackend,
+};
 use rustix::{
     fs::Mode,
     process::{Resource, getrlimit, setrlimit},
@@ -32,7 +34,7 @@ use self::{
 use crate::{
     config::{ServeArgs, ValidatedServerConfig},
     logging,
-    node::{ObservedLeaderAndMembers, ServerStartError},
+    node::{ObservedLeaderAndMembers, ServerStartError, is_panic},
     seams::{
         InjectedServerDependencies, SystemClock, SystemRandomByteSource, SystemThreadExecutor,
         TcpNetwork,
@@ -176,8 +178,25 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
     error.downcast_ref::<ServerStartError>()?.hint()
 }
 
+/// Whether another start may mend the error with which a server has ended: its state was damaged, a task has panicked,
+/// or an address to listen on was not available.
+#[must_use]
+pub fn may_restart(error: &anyhow::Error) -> bool {
+    let lacks_address = |it: &io::Error| {
+        matches!(
+            it.kind(),
+            ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable
+        )
+    };
+    match error.downcast_ref::<Fault>() {
+        Some(_) if error.is::<DiskFullError>() => false,
+        Some(fault) => fault.is_damage() || is_panic(fault),
+        None => error.downcast_ref().is_some_and(lacks_address),
+    }
+}
+
 fn tell_valid(config: &ValidatedServerConfig) -> anyhow::Result<()> {
-    let mut out = std::io::stdout().lock();
+    let mut out = io::stdout().lock();
     writeln!(out, "# configuration is valid")?;
     for warning in &config.warnings {
         writeln!(out, "# warning: {warning}")?;
@@ -284,5 +303,28 @@ async fn tell_ready(
     drop(state);
     // The parent process may have closed the server's standard output. The server keeps running
     // then.
-    let _ = writeln!(std::io::stdout(), "{line}");
+    let _ = writeln!(io::stdout(), "{line}");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_server_may_restart_after_damage_or_a_panic_but_not_after_a_disk_error() {
+        let fault = |kind: ErrorKind| Fault::new("reading", io::Error::from(kind));
+        let panicked = tokio::spawn(async { panic!("a bug") })
+            .await
+            .expect_err("a panic");
+        for (fault, expected) in [
+            (fault(ErrorKind::InvalidData), true),
+            (Fault::new("running", panicked), true),
+            (fault(ErrorKind::StorageFull), false),
+            (Fault::new("comparing", "the state differs"), false),
+        ] {
+            assert_eq!(may_restart(&fault.clone().into()), expected, "{fault}");
+            let at_start = ServerStartError::Fault(fault);
+            assert!(!may_restart(&at_start.into()), "the start would fail again");
+        }
+    }
 }

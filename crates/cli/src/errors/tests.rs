@@ -81,8 +81,9 @@ fn exit_codes_are_the_documented_numbers() {
         CliExitCode::Unavailable,
         CliExitCode::Fault,
         CliExitCode::PartlyDone,
+        CliExitCode::Restart,
     ];
-    assert_eq!(codes.map(|exit| exit as u8), [1, 2, 3, 4, 5, 6, 7]);
+    assert_eq!(codes.map(|exit| exit as u8), [1, 2, 3, 4, 5, 6, 7, 8]);
 }
 
 fn silence(obstacle: Obstacle, outcome_unknown: bool) -> Error {

@@ -11,7 +11,7 @@ use quorid_storage::{
 };
 use tokio::{
     sync::watch,
-    task::JoinSet,
+    task::{JoinError, JoinSet},
     time::{MissedTickBehavior, interval, timeout},
 };
 use tracing::{debug, error, info, warn};
@@ -21,7 +21,7 @@ use super::{
     member_registry::ClusterMemberRegistry,
     own_identity::OwnServerIdentityStore,
     start_refusal::ServerStartRefusalReason,
-    types::{RaftEngine, RaftMember},
+    types::{RaftEngine, RaftMember, TypeConfig},
 };
 use crate::{
     named_server::ServerNameAndAddresses, seams::ServerWorkExecutor, state::DirectoryStateStore,
@@ -313,4 +313,10 @@ pub(super) async fn supervise(mut tasks: JoinSet<()>, fault: watch::Sender<Optio
             fault.send_replace(Some(Fault::new("running the server", error)));
         }
     }
+}
+
+/// Whether the server has stopped because the Raft engine or a background task has panicked.
+pub(crate) fn is_panic(fault: &Fault) -> bool {
+    let why = fault.why();
+    why.is::<JoinError>() || matches!(why.downcast_ref(), Some(Fatal::<TypeConfig>::Panicked))
 }
