@@ -487,11 +487,11 @@ fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
 
 fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
     let malformed = || ARGON2.malformed();
-    let phc = PasswordHash::new(text).map_err(|_| malformed())?;
+    let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
     let known = Algorithm::try_from(phc.algorithm).is_ok();
-    let version = phc
-        .version
-        .is_none_or(|version| Version::try_from(version).is_ok());
+    // The reference implementation wrote no version before 0x13. The crate `argon2` would assume the newest one.
+    let version = *phc.version.get_or_insert(Version::V0x10.into());
+    let version = Version::try_from(version).is_ok();
     let long_enough = phc.hash.is_some_and(|hash| hash.len() >= HASH_BYTES_MIN);
     if !known || !version || phc.salt.is_none() || !long_enough {
         return Err(malformed());
