@@ -140,6 +140,12 @@ pub fn issued(certificate: &CertificateDer<'_>) -> Option<CertificateHolderAndIs
     Some(CertificateHolderAndIssueTime { holder, at })
 }
 
+/// Whether the validity of a certificate has ended before `now`.
+pub(crate) fn has_expired(certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
+    let not_after = parse(certificate).map(|it| time_of(it.validity().not_after.timestamp()));
+    not_after.is_some_and(|not_after| not_after.0 / 1_000 < now.as_secs())
+}
+
 /// Returns true if the name is a valid lower-case label of a host name. Server names must be such
 /// labels, because other servers verify them as part of a DNS name.
 pub(crate) fn is_host_label(name: &str) -> bool {

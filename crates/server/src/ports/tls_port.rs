@@ -12,7 +12,7 @@ use std::{
 };
 
 use prometheus::{IntCounter, IntGauge};
-use rustls::ServerConfig;
+use rustls::{HandshakeKind, ServerConfig, ServerConnection};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     sync::watch,
@@ -33,7 +33,7 @@ use crate::{
     revoked::CertificateRevocationList,
     seams::{AcceptedSocketToStreamFn, BoxFuture, BoxedIo, ConnectionListener, ServerWorkExecutor},
     source::{IpNetwork, RateLimitedClientAddress},
-    tls::{TlsCertificateHolderRole, handshake_failure, holder_of, issued},
+    tls::{TlsCertificateHolderRole, handshake_failure, has_expired, holder_of, issued},
     turns::{HANDSHAKES, in_turns},
 };
 
@@ -396,8 +396,13 @@ impl ListeningPortSharedState {
             acceptor.accept(begun),
         )
         .await;
-        let accepted = accepted.map(|tls| Either::Left(Box::new(tls)));
-        accepted.map_err(|error| UnservedConnectionReason::Refused(handshake_failure(&error)))
+        let tls = accepted
+            .map_err(|error| UnservedConnectionReason::Refused(handshake_failure(&error)))?;
+        if resumes_after_expiry(tls.get_ref().1, acceptor.config()) {
+            let why = "its certificate has expired".to_owned();
+            return Err(UnservedConnectionReason::Refused(why));
+        }
+        Ok(Either::Left(Box::new(tls)))
     }
 
     fn refuse(&self, address: SocketAddr, reason: &str) {
@@ -406,6 +411,16 @@ impl ListeningPortSharedState {
         }
         log_refusal(self.name, &self.lines, address, reason);
     }
+}
+
+/// Whether a connection resumes the TLS session of a client certificate that has expired since. `rustls` verifies a
+/// certificate only in a full handshake.
+fn resumes_after_expiry(connection: &ServerConnection, config: &ServerConfig) -> bool {
+    let certificate = connection.peer_certificates().and_then(<[_]>::first);
+    connection.handshake_kind() == Some(HandshakeKind::Resumed)
+        && certificate
+            .zip(config.time_provider.current_time())
+            .is_some_and(|(certificate, now)| has_expired(certificate, now))
 }
 
 /// Logs why a port refused a connection or request from this address, unless there were too many

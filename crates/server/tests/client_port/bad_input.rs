@@ -1,16 +1,26 @@
 //! Tests of invalid input. The server answers each with a clear error, and the server keeps
 //! working.
 
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
 use quorid_api::proto::{
     Account, AddServerRequest, CreateAccountRequest, GetAccountRequest, GetClusterRequest,
     ListAccountsRequest, ReadOptions, ReplaceServerRequest, UpdateAccountRequest,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_server::{
+    access::AnonymousAccessMode,
+    seams::{Clock as _, SystemClock},
+};
+use rustls::HandshakeKind;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::{Code, Request};
 
 use crate::{
     certificates::ClientPortTestCa,
-    support::{TestServer, accounts, cluster, refusal},
+    support::{TestServer, accounts, client_config, cluster, refusal, tls},
 };
 
 /// The message `CreateAccountRequest`, with bytes in place of text fields, to send invalid UTF-8.
@@ -24,6 +34,10 @@ struct NonUtf8TestCreateAccountRequest {
 struct NonUtf8TestAccountMessage {
     #[prost(bytes = "vec", tag = "3")]
     login_name: Vec<u8>,
+}
+
+fn now() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_millis(SystemClock.now().0)
 }
 
 fn invalid(reason: &str) -> (Code, String) {
@@ -241,7 +255,9 @@ async fn expired_and_foreign_certificates_are_refused() {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let foreign_ca = ClientPortTestCa::new();
     let foreign = foreign_ca.operator("root");
-    let expired = server.ca.expired_operator("old");
+    let expired = server
+        .ca
+        .operator_until("old", now() - Duration::from_secs(3_600));
     for files in [foreign, expired] {
         // With TLS 1.3, the client learns only from the server's first answer that its certificate was rejected.
         let refused = match server.connect(Some(&files)).await {
@@ -258,4 +274,35 @@ async fn expired_and_foreign_certificates_are_refused() {
         .get_cluster(GetClusterRequest {})
         .await
         .expect("the server goes on");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resumed_tls_session_does_not_outlive_its_certificate() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let expiry = now() + Duration::from_secs(10);
+    let files = server.ca.operator_until("brief", expiry);
+    let config = client_config(&server.ca, Some(&files), b"http/1.1");
+    // Returns whether the session was resumed, and whether the server has answered.
+    let ask = async || {
+        let mut stream = tls(server.address(), Arc::clone(&config))
+            .await
+            .expect("connected");
+        let mut answer = Vec::new();
+        if stream
+            .write_all(b"GET /healthz HTTP/1.0\r\n\r\n")
+            .await
+            .is_ok()
+        {
+            drop(stream.read_to_end(&mut answer).await);
+        }
+        let kind = stream.get_ref().1.handshake_kind();
+        (kind == Some(HandshakeKind::Resumed), !answer.is_empty())
+    };
+    assert_eq!([ask().await, ask().await], [(false, true), (true, true)]);
+
+    // Certificates count whole seconds.
+    let valid_for = expiry.duration_since(now()).unwrap_or_default();
+    tokio::time::sleep(valid_for + Duration::from_secs(1)).await;
+
+    assert_eq!(ask().await, (true, false));
 }

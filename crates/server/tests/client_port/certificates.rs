@@ -1,11 +1,10 @@
 //! A certificate authority for one test, which issues certificates for servers and operators.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::SystemTime};
 
 use quorid_server::tls::{OPERATOR_UNIT, SERVER_UNIT, ServerTlsFilePaths, peer_server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    date_time_ymd,
 };
 use tempfile::TempDir;
 
@@ -46,9 +45,9 @@ impl ClientPortTestCa {
         self.issue(name, OPERATOR_UNIT, |_| {})
     }
 
-    pub(crate) fn expired_operator(&self, name: &str) -> ServerTlsFilePaths {
+    pub(crate) fn operator_until(&self, name: &str, expiry: SystemTime) -> ServerTlsFilePaths {
         self.issue(name, OPERATOR_UNIT, |params| {
-            params.not_after = date_time_ymd(2020, 1, 1)
+            params.not_after = expiry.into()
         })
     }
 

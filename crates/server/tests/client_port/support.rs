@@ -442,7 +442,10 @@ async fn start_server(
     server.expect("started")
 }
 
-async fn tls(address: &str, config: Arc<ClientConfig>) -> io::Result<TlsStream<TcpStream>> {
+pub(crate) async fn tls(
+    address: &str,
+    config: Arc<ClientConfig>,
+) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from("localhost").expect("a name");
     let stream = TcpStream::connect(address).await?;
     // Without TCP_NODELAY, each request would wait for the acknowledgement of its first packet.
@@ -450,7 +453,7 @@ async fn tls(address: &str, config: Arc<ClientConfig>) -> io::Result<TlsStream<T
     TlsConnector::from(config).connect(name, stream).await
 }
 
-fn client_config(
+pub(crate) fn client_config(
     ca: &ClientPortTestCa,
     files: Option<&ServerTlsFilePaths>,
     protocol: &[u8],
