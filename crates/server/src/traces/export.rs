@@ -12,7 +12,7 @@ use prometheus::IntCounter;
 use prost::Message as _;
 use tokio::{
     sync::mpsc,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use tonic::Code;
 use tracing::{info, warn};
@@ -32,6 +32,8 @@ const GATHER: Duration = Duration::from_millis(500);
 const BATCH_MAX: usize = 512;
 /// Time-out for sending one batch of traces to the collector.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// Pause before a batch of traces is sent once more to a collector that was busy.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Address of an OpenTelemetry collector: `http://host:port`, with an optional path.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,8 +112,8 @@ impl TraceExporter {
                 }
             }
             let traces = batch.len();
-            let body = self.encode(batch.drain(..));
-            let sent = timeout(PATIENCE, self.send(body)).await;
+            let body = Bytes::from(self.encode(batch.drain(..)));
+            let sent = timeout(PATIENCE, self.send_with_retry(body)).await;
             let sent = sent.unwrap_or(Err(TraceExportError::TimedOut));
             if sent.is_err() {
                 self.lost.inc_by(traces as u64);
@@ -129,14 +131,27 @@ impl TraceExporter {
         }
     }
 
-    async fn send(&self, body: Vec<u8>) -> Result<(), TraceExportError> {
+    /// Sends a batch, and sends it again after a response that OTLP defines as retryable.
+    async fn send_with_retry(&self, body: Bytes) -> Result<(), TraceExportError> {
+        match self.send(body.clone()).await {
+            Err(TraceExportError::Refused(status))
+                if matches!(status.as_u16(), 429 | 502..=504) =>
+            {
+                sleep(RETRY_PAUSE).await;
+                self.send(body).await
+            }
+            sent => sent,
+        }
+    }
+
+    async fn send(&self, body: Bytes) -> Result<(), TraceExportError> {
         let collector = &self.collector;
         let stream = self.network.connect(&collector.address).await?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         let request = Request::post(format!("{}/v1/traces", collector.path))
             .header(header::HOST, &collector.address)
             .header(header::CONTENT_TYPE, "application/x-protobuf")
-            .body(Full::new(Bytes::from(body)))
+            .body(Full::new(body))
             .expect("a path and two headers that were checked");
         let answer = sender.send_request(request);
         let mut answer = pin!(answer);
@@ -243,7 +258,10 @@ fn attribute(key: &str, value: Value) -> KeyValue {
 #[cfg(test)]
 mod tests {
     use parking_lot::Mutex;
-    use tokio::net::TcpListener;
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::TcpListener,
+    };
 
     use super::*;
     use crate::{
@@ -269,6 +287,44 @@ mod tests {
         }
     }
 
+    fn exporter_to(listener: &TcpListener) -> TraceExporter {
+        let address = listener.local_addr().expect("an address");
+        TraceExporter {
+            collector: format!("http://{address}").parse().expect("valid"),
+            server: "n1".to_owned(),
+            network: Arc::new(TcpNetwork),
+            lost: IntCounter::new("lost", "lost").expect("a counter"),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_batch_is_sent_once_more_only_to_a_busy_collector() {
+        for (statuses, is_accepted) in [
+            (&[503, 200][..], true),
+            (&[429, 429], false),
+            (&[400], false),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+            let exporter = exporter_to(&listener);
+            let collector = async {
+                for status in statuses {
+                    let (mut stream, _) = listener.accept().await.expect("a connection");
+                    let mut request = Vec::new();
+                    while !request.ends_with(b"batch") {
+                        request.push(stream.read_u8().await.expect("a request"));
+                    }
+                    let response = format!("HTTP/1.1 {status} Status\r\nContent-Length: 0\r\n\r\n");
+                    stream.write_all(response.as_bytes()).await.expect("sent");
+                }
+            };
+            let both = async { tokio::join!(exporter.send_with_retry("batch".into()), collector) };
+            let (sent, ()) = timeout(Duration::from_secs(30), both)
+                .await
+                .expect("as many tries as responses");
+            assert_eq!(sent.is_ok(), is_accepted, "{statuses:?}");
+        }
+    }
+
     #[tokio::test]
     async fn an_unreachable_collector_is_logged_once_and_lost_traces_are_counted() {
         let log = tempfile::NamedTempFile::new().expect("a file");
@@ -278,15 +334,9 @@ mod tests {
         let _logged = tracing::subscriber::set_default(subscriber);
         // This trace collector accepts connections and never responds.
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("an address");
+        let exporter = exporter_to(&listener);
+        let lost = exporter.lost.clone();
         tokio::spawn(async move { while listener.accept().await.is_ok() {} });
-        let lost = IntCounter::new("lost", "lost").expect("a counter");
-        let exporter = TraceExporter {
-            collector: format!("http://{address}").parse().expect("valid"),
-            server: "n1".to_owned(),
-            network: Arc::new(TcpNetwork),
-            lost: lost.clone(),
-        };
         let (end, waiting) = mpsc::channel(10);
         let running = tokio::spawn(exporter.run(waiting));
         let deadline = Instant::now() + Duration::from_secs(30);
@@ -294,7 +344,7 @@ mod tests {
             end.send(ended()).await.expect("it runs");
             while lost.get() < number {
                 assert!(Instant::now() < deadline, "no trace is given up");
-                tokio::time::sleep(Duration::from_millis(10)).await;
+                sleep(Duration::from_millis(10)).await;
             }
         }
         drop(end);
