@@ -137,6 +137,7 @@ async fn serve(
             UNSENT_BYTES_MAX,
         ),
     };
+    let is_known = !matches!(remote.holder, TlsCertificateHolderRole::Other);
     let (untaken, under_way) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
     let requests = under_way.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
@@ -168,6 +169,13 @@ async fn serve(
         .max_send_buf_size(unsent)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
+    if is_known {
+        // By default, 20 requests that are cancelled before the server has read them end the connection. That protects
+        // against floods, but would fail the other calls of a known client whose requests time out together.
+        builder
+            .http2()
+            .max_pending_accept_reset_streams(STREAMS_MAX as usize);
+    }
     // The connection's future is pinned where it is created. Storing it in a variable first would
     // keep two copies of it in the state of this async function.
     let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
