@@ -5,6 +5,7 @@ mod checks;
 mod display;
 mod error;
 mod file;
+mod memory;
 mod settings;
 
 use std::path::PathBuf;
@@ -275,6 +276,9 @@ impl ValidatedServerConfig {
         };
         check_timing(timing)?;
 
+        let memory_bytes = memory::available_bytes();
+        let cache = |share: u64, bytes_max: u64| (memory_bytes / share).clamp(MEBIBYTE, bytes_max);
+
         macro_rules! bounded {
             ($key:ident, $default:expr, $bounds:expr) => {
                 within(stringify!($key), settings.$key.unwrap_or($default), $bounds)?
@@ -304,9 +308,13 @@ impl ValidatedServerConfig {
             proxy_protocol_from: parse_all("proxy_protocol_from", &settings.proxy_protocol_from)?,
             http: http(settings.http_listen, settings.http_proxies)?,
             server_threads: server_threads(settings.server_threads)?,
-            cache_bytes: bounded!(cache_bytes, 16 * MEBIBYTE, MEBIBYTE..=TEBIBYTE),
-            log_cache_bytes: bounded!(log_cache_bytes, 4 * MEBIBYTE, MEBIBYTE..=TEBIBYTE),
-            password: password(&settings.password)?,
+            cache_bytes: bounded!(cache_bytes, cache(16, 16 * MEBIBYTE), MEBIBYTE..=TEBIBYTE),
+            log_cache_bytes: bounded!(
+                log_cache_bytes,
+                cache(64, 4 * MEBIBYTE),
+                MEBIBYTE..=TEBIBYTE
+            ),
+            password: password(&settings.password, memory_bytes)?,
             backup: backup(settings.backup)?,
             ldap: ldap(settings.ldap)?,
             sso: SsoSettings {

@@ -15,6 +15,7 @@ use argon2::{
 };
 use quorid_directory::{ClearTextPassword, StoredPasswordHash, WeakPasswordReason};
 use quorid_storage::{Fault, IntoStorageFault as _};
+use tokio::sync::Semaphore;
 
 pub use self::{
     queue::PasswordHashPriority,
@@ -48,6 +49,9 @@ const SALT_BYTES: usize = 16;
 pub struct PasswordHashAndLengthSettings {
     /// Memory that Argon2 uses for one password hash, in KiB.
     pub memory_kib: u32,
+    /// Maximum memory of all hashes that are computed at the same time, in KiB. One hash with these settings is always
+    /// allowed.
+    pub all_memory_kib: u32,
     /// Number of iterations of one password hash.
     pub iterations: u32,
     /// Parallelism (lanes) of one password hash.
@@ -72,6 +76,7 @@ impl PasswordHashAndLengthSettings {
     pub fn for_cores(cores: usize) -> Self {
         Self {
             memory_kib: 19_456,
+            all_memory_kib: u32::MAX,
             iterations: 2,
             parallelism: 1,
             threads: cores.saturating_sub(1).max(1),
@@ -106,6 +111,9 @@ pub struct PasswordHashThreadPool {
     entropy: Arc<dyn RandomByteSource>,
     threads: Arc<dyn ServerWorkExecutor>,
     queue: Arc<PasswordHashQueue>,
+    /// Memory that running hashes leave unused: one permit for each KiB.
+    free_memory: Arc<Semaphore>,
+    all_memory_kib: u32,
     length_min: usize,
     nist: bool,
     shared_networks: Vec<IpNetwork>,
@@ -140,11 +148,18 @@ impl PasswordHashThreadPool {
         .or_fault("reading the settings of Argon2id")?;
         within_bounds(&params)?;
         let nobody = random_hash(&params, entropy.as_ref())?;
+        // A semaphore has fewer permits than a `u32` on machines with 32 bits.
+        let permits_max = u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX);
+        let all_memory_kib = settings
+            .all_memory_kib
+            .clamp(settings.memory_kib, permits_max);
         Ok(Self {
             params,
             entropy,
             threads,
             queue: PasswordHashQueue::new(settings.threads.max(1), settings.queue),
+            free_memory: Arc::new(Semaphore::new(all_memory_kib as usize)),
+            all_memory_kib,
             length_min: settings.length_min,
             nist: settings.nist,
             shared_networks: settings.shared_networks,
@@ -189,7 +204,7 @@ impl PasswordHashThreadPool {
         let params = self.params.clone();
         let salt = salt(self.entropy.as_ref());
         let job = move || hash(&params, password.expose().as_bytes(), &salt);
-        let hashed = part("password", self.on_pool(asker, job));
+        let hashed = part("password", self.on_pool(asker, self.params.m_cost(), job));
         Ok(hashed.await??)
     }
 
@@ -208,9 +223,13 @@ impl PasswordHashThreadPool {
         let nobody = self.dummy_hash.clone();
         let verifier = verifier.unwrap_or_else(|| nobody.clone());
         let foreign = !self.are_as_made_here(&verifier);
+        let scheme = ParsedPasswordHash::parse(verifier.as_str());
+        let memory_kib = scheme
+            .map_or(0, |it| it.memory_kib())
+            .max(self.params.m_cost());
         let fits = part(
             "password",
-            self.on_pool(asker, move || {
+            self.on_pool(asker, memory_kib, move || {
                 let fits = verify(password.expose().as_bytes(), &verifier)?;
                 if foreign && !fits {
                     // Verifying a cheap imported hash is faster than verifying the dummy hash for
@@ -243,19 +262,31 @@ impl PasswordHashThreadPool {
         self.queue.len()
     }
 
+    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it.
     async fn on_pool<T: Send + 'static>(
         &self,
         asker: PasswordHashPriority,
+        memory_kib: u32,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordHashingError> {
+        if memory_kib > self.all_memory_kib {
+            let why = format!(
+                "its hash needs {memory_kib} KiB of memory, and this server has {} KiB for hashes; give the server more \
+                 memory, or the account a new password",
+                self.all_memory_kib
+            );
+            return Err(Fault::new("checking a password", why).into());
+        }
         let turn = self.queue.turn(asker).await;
         let turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
-        // The hashing job owns its slot in the thread pool. If the client disconnects, the slot
-        // stays occupied until the hash is complete.
+        let memory = Arc::clone(&self.free_memory).acquire_many_owned(memory_kib);
+        let memory = memory.await.expect("the semaphore is never closed");
+        // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
+        // until the hash is complete.
         let job = move || {
-            let _turn = turn;
+            let _occupied = (turn, memory);
             job()
         };
         Ok(self.threads.run_in_pool(job).await?)
@@ -328,6 +359,7 @@ mod tests {
     fn cheap(threads: usize, queue: usize) -> PasswordHashThreadPool {
         let settings = PasswordHashAndLengthSettings {
             memory_kib: 8,
+            all_memory_kib: 24,
             iterations: 1,
             parallelism: 1,
             threads,
@@ -390,6 +422,29 @@ mod tests {
             matches!(refused, Err(PasswordHashingError::Fault(_))),
             "{refused:?}"
         );
+    }
+
+    #[tokio::test]
+    async fn a_hash_waits_for_its_memory_and_is_refused_if_there_can_never_be_enough() {
+        let passwords = cheap(2, 8);
+        let check = |memory_kib| {
+            let params = Params::new(memory_kib, 1, 1, None).expect("valid");
+            let verifier = hash(&params, b"right", &salt(&SystemRandomByteSource)).expect("hashed");
+            Box::pin(passwords.verify(
+                password("right"),
+                Some(verifier),
+                PasswordHashPriority::Known,
+            ))
+        };
+        let of_another_hash = passwords.free_memory.acquire_many(16).await.expect("free");
+        assert!(check(8).await.expect("checked"));
+        let mut waiting = check(16);
+        assert!(futures_util::poll!(waiting.as_mut()).is_pending());
+        drop(of_another_hash);
+        assert!(waiting.await.expect("checked"));
+
+        let refused = check(32).await.expect_err("too large").to_string();
+        assert!(refused.contains("needs 32 KiB of memory"), "{refused}");
     }
 
     #[tokio::test]

@@ -223,11 +223,11 @@ settings! {
         /// [default: one for each core, 8 at most]
         #[arg(long, with_env(), value_name = "N")]
         pub server_threads: Option<u64>,
-        /// Cache for pages of the state, bytes [default: 16777216]
+        /// Cache for pages of the state, bytes [default: 16777216, less on a small machine]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub cache_bytes: Option<u64>,
         /// Cache for recent log entries, bytes. The newest 4 MiB are kept in addition [default:
-        /// 4194304]
+        /// 4194304, less on a small machine]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub log_cache_bytes: Option<u64>,
         /// Settings in table `password` of the configuration file: hashing and limits.
@@ -302,7 +302,7 @@ settings! {
         #[arg(long, in_table("password"), value_name = "N")]
         pub parallelism: Option<u32>,
         /// Maximum number of passwords that are hashed at the same time [default: one less than
-        /// there are cores]
+        /// there are cores, fewer on a small machine]
         #[arg(long, in_table("password"), value_name = "N")]
         pub threads: Option<usize>,
         /// Maximum number of passwords that wait to be hashed. Further clients are told to retry

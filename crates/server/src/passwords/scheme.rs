@@ -385,6 +385,22 @@ impl<'t> ParsedPasswordHash<'t> {
             && cost(params) == cost(own)
     }
 
+    /// Memory that checking a password against this hash needs, in KiB. 0 for schemes that need next to none.
+    pub(super) fn memory_kib(&self) -> u32 {
+        // The table of scrypt and yescrypt has `n` blocks of 128 times `r` bytes.
+        let table_kib = |n: u64, r: u32| u32::try_from(n * u64::from(r) / 8).unwrap_or(u32::MAX);
+        match self {
+            Self::Argon2(argon2) => argon2.1.m_cost(),
+            Self::Scrypt { params, .. } => table_kib(1 << params.log_n(), params.r()),
+            Self::Yescrypt { params, .. } => table_kib(params.n(), params.r()),
+            Self::Bcrypt { .. }
+            | Self::ShaCrypt { .. }
+            | Self::Phpass(_)
+            | Self::Pbkdf2 { .. }
+            | Self::Plain { .. } => 0,
+        }
+    }
+
     /// Returns true if the password matches this stored hash.
     pub(super) fn fits(&self, password: &[u8]) -> bool {
         match self {
