@@ -58,8 +58,8 @@ use self::{
 };
 pub use self::{
     changes::{
-        ChangeSubscription, ChangeSubscriptionStart, ClientViewOfChange, DirectoryChangesPage,
-        ObjectChangesPage, ObjectHistoryCursor,
+        ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart, ClientViewOfChange,
+        DirectoryChangesPage, ObjectChangesPage, ObjectHistoryCursor,
     },
     cluster::{
         LeaderAndMembersReceiver, RevocationTimesByHolder, ServerReplacementRequest,

@@ -23,11 +23,22 @@ use super::{
 };
 /// Position at which the next page of an object's change history starts.
 pub use crate::state::ObjectHistoryCursor;
-use crate::{access::AccessDenied, state::DirectoryReadView};
+use crate::{
+    access::AccessDenied,
+    source::RateLimitedClientAddress,
+    state::DirectoryReadView,
+    turns::{SEARCHES, turn},
+};
 
 /// Maximum size of the changes in one page or message, in bytes as stored. A larger single change
 /// is still returned. The response is larger than this limit, because it also has names.
 const PAGE_BYTES_MAX: u64 = 512 * 1024;
+
+/// Number of changed members above which a change counts as long work, so that other requests run before it is read.
+const MEMBERS_AT_ONCE_MAX: usize = 64;
+
+/// Number of revisions in which the latest changes are searched. Not every revision has a change.
+const LATEST_REVISIONS: u64 = 1_000;
 
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
 /// these clients reads every change.
@@ -45,13 +56,22 @@ pub struct ClientViewOfChange {
     /// Whether the client may see the network address from which the change was made.
     pub address: bool,
     /// Login names or group names for the ids in `record.members`, in the same order. The name of a
-    /// deleted object is empty.
+    /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
     pub members: Vec<String>,
     /// Login name of the account that made the change. Empty if the change was not made by an
     /// account.
     pub actor: String,
     /// Attribute definitions, to convert attribute numbers to names.
     pub schema: Schema,
+}
+
+/// Size of a page of changes that a client asks for.
+#[derive(Debug, Clone, Copy)]
+pub struct ChangePageLimits {
+    /// Maximum number of changes.
+    pub changes: usize,
+    /// Maximum number of members whose names are read for each change.
+    pub member_names: usize,
 }
 
 /// Page of the changes of the whole directory.
@@ -95,11 +115,14 @@ struct ChangeHistoryVisibility {
     /// The client's own account, if the client may read only the history of this account. Details
     /// of other objects are hidden then. `None` if the client may read all changes.
     own: Option<ObjectId>,
+    /// Maximum number of members whose names are read for each change.
+    member_names: usize,
 }
 
 /// State of a client's subscription to changes of the directory.
 pub struct ChangeSubscription {
     principal: Principal,
+    from: Option<RateLimitedClientAddress>,
     last: Revision,
     /// Whether the client has not received a message of the subscription yet. The first message is
     /// sent immediately and contains the starting revision.
@@ -134,8 +157,40 @@ impl DirectoryService {
             Revision(0) => view.changes_floor()?,
             since => since,
         };
-        let page = self.page(&view, &principal, since, limit)?;
-        ResultWithRevision::read_from(&view, page)
+        let page = self.page(&view, &principal, caller.source(), since, limit);
+        ResultWithRevision::read_from(&view, page.await?)
+    }
+
+    /// Returns the latest changes of the directory that this server has applied, the newest first.
+    pub async fn latest_changes(
+        &self,
+        caller: &RequestingClient,
+        limits: ChangePageLimits,
+    ) -> Result<ResultWithRevision<Vec<ClientViewOfChange>>, ServiceError> {
+        self.wait_until_fresh(caller, ReadConsistency::Stale)
+            .await?;
+        let action = AuthorizationAction::ReadHistory(None);
+        let principal = self.authorize(caller, action, WHAT).await?;
+        let view = self.node.read()?;
+        let sight = ChangeHistoryVisibility {
+            member_names: limits.member_names,
+            ..self.change_sight(&view, &principal)?
+        };
+        let Revision(last) = view.revision()?;
+        let mut changes = Vec::new();
+        for revision in (last.saturating_sub(LATEST_REVISIONS)..=last)
+            .rev()
+            .map(Revision)
+        {
+            if changes.len() == limits.changes {
+                break;
+            }
+            if let Some(record) = view.recorded(revision)? {
+                yield_if_large(&record, caller.source()).await;
+                changes.push(shown(&view, sight, revision, record)?);
+            }
+        }
+        ResultWithRevision::read_from(&view, changes)
     }
 
     /// Returns the change that was made at this revision.
@@ -223,14 +278,14 @@ impl DirectoryService {
         Ok(proposed.answer(shown(&view, sight, made, record)?))
     }
 
-    /// Returns up to `limit` changes of an account or group, the newest first. `from` is the end of
-    /// the previous page.
+    /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the
+    /// end of the previous page.
     pub async fn history(
         &self,
         caller: &RequestingClient,
         named: &ObjectSelector,
         from: Option<ObjectHistoryCursor>,
-        limit: usize,
+        limits: ChangePageLimits,
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<ObjectChangesPage>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
@@ -240,15 +295,20 @@ impl DirectoryService {
         let view = self.node.read()?;
         let revision = view.revision()?;
         let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
-        let stretch = view.history(&id, from, limit)?;
-        let sight = self.change_sight(&view, &principal)?;
-        let shown = stretch
-            .changes
-            .into_iter()
-            .map(|(revision, record)| shown(&view, sight, revision, HistoryRecord::Object(record)));
+        let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
+        let sight = ChangeHistoryVisibility {
+            member_names: limits.member_names,
+            ..self.change_sight(&view, &principal)?
+        };
+        let mut changes = Vec::new();
+        for (revision, record) in stretch.changes {
+            let record = HistoryRecord::Object(record);
+            yield_if_large(&record, caller.source()).await;
+            changes.push(shown(&view, sight, revision, record)?);
+        }
         Ok(ResultWithRevision {
             value: ObjectChangesPage {
-                changes: shown.collect::<Result<_, _>>()?,
+                changes,
                 next: stretch.next,
                 older_are_gone: stretch.is_truncated,
             },
@@ -283,6 +343,7 @@ impl DirectoryService {
         check_since(&view, last, floor)?;
         Ok(ChangeSubscription {
             principal,
+            from: caller.source(),
             last,
             is_new: true,
             _counted: counted,
@@ -314,7 +375,9 @@ impl DirectoryService {
             &watch.principal,
             AuthorizationAction::ReadHistory(None),
         )?;
-        let page = self.page(&view, &watch.principal, watch.last, usize::MAX)?;
+        let page = self
+            .page(&view, &watch.principal, watch.from, watch.last, usize::MAX)
+            .await?;
         watch.is_new = false;
         watch.last = page.revision;
         Ok(page)
@@ -337,10 +400,11 @@ impl DirectoryService {
 
     /// Returns changes after a revision: at most `limit` changes, and no more than fit into one
     /// message.
-    fn page(
+    async fn page(
         &self,
         view: &DirectoryReadView,
         principal: &Principal,
+        from: Option<RateLimitedClientAddress>,
         since: Revision,
         limit: usize,
     ) -> Result<DirectoryChangesPage, ServiceError> {
@@ -363,11 +427,13 @@ impl DirectoryService {
             Some((last, _)) if more => *last,
             Some(_) | None => view.revision()?.max(since),
         };
-        let changes = records
-            .into_iter()
-            .map(|(revision, record)| shown(view, sight, revision, record));
+        let mut changes = Vec::new();
+        for (revision, record) in records {
+            yield_if_large(&record, from).await;
+            changes.push(shown(view, sight, revision, record)?);
+        }
         Ok(DirectoryChangesPage {
-            changes: changes.collect::<Result<_, _>>()?,
+            changes,
             revision,
             more,
         })
@@ -402,6 +468,7 @@ impl DirectoryService {
                 return Ok(ChangeHistoryVisibility {
                     addresses: true,
                     own: None,
+                    member_names: usize::MAX,
                 });
             }
             Principal::Unauthenticated => Default::default(),
@@ -414,6 +481,7 @@ impl DirectoryService {
         Ok(ChangeHistoryVisibility {
             addresses: roles.contains(&Role::Operator) || own.is_some(),
             own,
+            member_names: usize::MAX,
         })
     }
 }
@@ -441,6 +509,16 @@ fn concerns(record: &ObjectChangeRecord, id: &ObjectId) -> bool {
     record.changed(id) || record.mentions().any(|it| it == *id)
 }
 
+/// Lets other requests run if a change has many members, because reading their names takes milliseconds.
+async fn yield_if_large(record: &HistoryRecord, from: Option<RateLimitedClientAddress>) {
+    if record
+        .object()
+        .is_some_and(|it| it.members.len() > MEMBERS_AT_ONCE_MAX)
+    {
+        turn(&SEARCHES, from).await;
+    }
+}
+
 fn shown(
     view: &DirectoryReadView,
     sight: ChangeHistoryVisibility,
@@ -461,7 +539,9 @@ fn shown(
     };
     let of_object = record.object();
     let members = of_object.iter().flat_map(|record| &record.members);
-    let members = members.map(|change| name(&change.member));
+    let members = members
+        .take(sight.member_names)
+        .map(|change| name(&change.member));
     let members = members.collect::<Result<_, _>>()?;
     let actor = match &record.stamp().actor {
         ChangeAuthor::Account(id) => name(id)?,

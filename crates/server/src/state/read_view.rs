@@ -105,14 +105,15 @@ impl DirectoryReadView {
         change::scan(&*self.rows, after, row)
     }
 
-    /// One page of the changes of an account or group, the newest first, at most `limit`. `from` is the end of the
-    /// previous page, or `None` for the newest changes. Also works for a deleted object, as long as its last change is
-    /// stored.
+    /// One page of the changes of an account or group, the newest first. The page ends after `limit` changes, or once
+    /// their stored size exceeds `bytes_max`. `from` is the end of the previous page, or `None` for the newest changes.
+    /// Also works for a deleted object, as long as its last change is stored.
     pub fn history(
         &self,
         id: &ObjectId,
         from: Option<ObjectHistoryCursor>,
         limit: usize,
+        bytes_max: u64,
     ) -> Result<ObjectHistoryPage, Fault> {
         let mut at = match from {
             Some(from) => from,
@@ -124,8 +125,9 @@ impl DirectoryReadView {
                 mention: self.mentions(id, None, 1)?.pop(),
             },
         };
-        let (mut changes, mut older_are_gone) = (Vec::new(), false);
+        let (mut changes, mut bytes, mut older_are_gone) = (Vec::new(), 0, false);
         while changes.len() < limit
+            && bytes <= bytes_max
             && let Some(revision) = at.own.max(at.mention)
         {
             let record = self.change(revision)?;
@@ -136,6 +138,7 @@ impl DirectoryReadView {
             if at.mention == Some(revision) {
                 at.mention = self.mentions(id, Some(revision), 1)?.pop();
             }
+            bytes += record.as_ref().map_or(0, ObjectChangeRecord::bytes);
             changes.extend(record.map(|record| (revision, record)));
         }
         let more = at.own.is_some() || at.mention.is_some();

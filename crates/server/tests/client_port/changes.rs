@@ -13,7 +13,10 @@ use quorid_api::proto::{
 use quorid_server::access::AnonymousAccessMode;
 use tonic::{Code, Streaming, transport::Channel};
 
-use crate::support::{TestServer, accounts, refusal, revision, with_login};
+use crate::{
+    rights::group,
+    support::{TestServer, accounts, refusal, revision, with_login},
+};
 
 fn changes(channel: &Channel) -> ChangesClient<Channel> {
     ChangesClient::new(channel.clone())
@@ -416,4 +419,64 @@ async fn owners_cannot_revert_a_rename_where_they_cannot_rename() {
     assert_eq!(refused.0, Code::PermissionDenied, "{refused:?}");
     let back = changes(&operator).revert_change(undo(renamed)).await;
     assert_eq!(back.expect("undone").into_inner().display_name, "ana");
+}
+
+/// Creates the group `all` and 200 accounts, which then join and leave it by turns in `count` changes. Returns the
+/// revisions of these changes.
+pub(crate) async fn large_changes(operator: &Channel, count: usize) -> Vec<u64> {
+    let mut names = Vec::new();
+    for number in 0..200 {
+        names.push(create_without_password(operator, &format!("member{number}")).await);
+    }
+    let mut groups = GroupsClient::new(operator.clone());
+    groups.create_group(group("all", None)).await.expect("made");
+    let (mut add, mut remove, mut revisions) = (names, Vec::new(), Vec::new());
+    for _ in 0..count {
+        let request = ChangeMembersRequest {
+            name: "groups/name:all".to_owned(),
+            add: add.clone(),
+            remove: remove.clone(),
+            ..ChangeMembersRequest::default()
+        };
+        let changed = groups.change_members(request).await.expect("changed");
+        revisions.push(revision(changed.metadata()));
+        (add, remove) = (remove, add);
+    }
+    revisions
+}
+
+/// Creates an account, and returns its resource name.
+async fn create_without_password(operator: &Channel, login_name: &str) -> String {
+    let request = CreateAccountRequest {
+        account: Some(Account {
+            login_name: login_name.to_owned(),
+            real_name: "Somebody".to_owned(),
+            ..Account::default()
+        }),
+        ..CreateAccountRequest::default()
+    };
+    let created = accounts(operator).create_account(request).await;
+    created.expect("created").into_inner().name
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_member() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let operator = server.connect_as_operator().await;
+    let mut made = large_changes(&operator, 60).await;
+
+    let first = changes(&operator).list_history(of("groups/name:all")).await;
+    let first = first.expect("listed").into_inner();
+    assert!(!first.next_page_token.is_empty());
+    let request = ListHistoryRequest {
+        page_token: first.next_page_token,
+        ..of("groups/name:all")
+    };
+    let second = changes(&operator).list_history(request).await;
+    let mut all = [first.changes, second.expect("listed").into_inner().changes].concat();
+
+    assert_eq!(all.pop().map(|it| it.done()), Some(Done::Created));
+    made.reverse();
+    assert_eq!(revisions(&all), made);
+    assert!(all.iter().all(|change| change.members.len() == 200));
 }

@@ -2,6 +2,7 @@
 
 mod apps;
 mod browsers;
+mod large_directories;
 mod links;
 pub(crate) mod mail;
 mod passwords;

@@ -12,12 +12,15 @@ use super::{
     page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
     visit::LoggedInConsoleRequest,
 };
-use crate::service::{ClientViewOfChange, ObjectHistoryCursor, ReadConsistency, ServiceError};
+use crate::service::{
+    ChangePageLimits, ClientViewOfChange, ObjectHistoryCursor, ReadConsistency, ServiceError,
+};
 
-/// Maximum number of recorded changes on a page of the web console.
-const PAGE: usize = 40;
-/// Number of revisions in which the web console searches for the latest changes.
-const LATEST: u64 = 1_000;
+/// Size of a page of changes in the web console. Further members of a change are only counted.
+const PAGE: ChangePageLimits = ChangePageLimits {
+    changes: 40,
+    member_names: 20,
+};
 
 pub(super) async fn history(
     visit: &LoggedInConsoleRequest,
@@ -61,32 +64,12 @@ pub(super) async fn history(
 pub(super) async fn latest(
     visit: &LoggedInConsoleRequest,
 ) -> Result<WebConsoleResponse, ServiceError> {
-    let service = visit.service();
-    let mut since = Revision(service.revision().0.saturating_sub(LATEST));
-    let mut changes = Vec::new();
-    // The service returns a large number of changes in several parts.
-    loop {
-        let part = service.changes(&visit.caller, since, usize::MAX, ReadConsistency::Stale);
-        let part = match part.await {
-            // Older changes are no longer in the history, so the search starts at the oldest remaining change.
-            Err(ServiceError::ChangesGone { floor, .. }) if floor > since => {
-                since = floor;
-                continue;
-            }
-            part => part?.value,
-        };
-        since = part.revision;
-        changes.extend(part.changes);
-        changes.drain(..changes.len().saturating_sub(PAGE));
-        if !part.more {
-            break;
-        }
-    }
-    changes.reverse();
+    let latest = visit.service().latest_changes(&visit.caller, PAGE).await?;
     let page = WebConsolePage::new("Changes")
-        .section(PageSection::new("The latest").table(table(changes)));
+        .section(PageSection::new("The latest").table(table(latest.value)));
     Ok(WebConsoleResponse::Page(WebConsolePage {
         is_live: true,
+        revision: Some(latest.revision),
         ..page
     }))
 }
@@ -219,6 +202,10 @@ fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<St
             true => format!("New member: {name}"),
             false => format!("Removed member: {name}"),
         });
+    }
+    let unnamed = record.members.len() - change.members.len();
+    if unnamed > 0 {
+        lines.push(format!("Further changes of members: {unnamed}"));
     }
     for token in &record.tokens {
         let done = if token.created { "created" } else { "revoked" };

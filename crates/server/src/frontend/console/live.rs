@@ -14,7 +14,7 @@ use axum::{
 use futures_util::stream;
 use http::{HeaderMap, Method, StatusCode, header, request::Parts};
 use parking_lot::Mutex;
-use quorid_directory::ObjectId;
+use quorid_directory::{ObjectId, Revision};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -88,6 +88,8 @@ struct LivePageEventStream {
     /// HTML of the live page that was sent last.
     sent: String,
     sent_at: Instant,
+    /// Revision of the directory at which the page was computed last. `None` if the page depends on more than that.
+    revision: Option<Revision>,
     _counted: OpenLivePageCountGuard,
 }
 
@@ -126,6 +128,7 @@ pub(super) async fn follow(mut visit: LoggedInConsoleRequest, parts: Parts) -> R
         until: now + LASTS,
         sent: String::new(),
         sent_at: now,
+        revision: None,
         _counted: followed,
     };
     let events = stream::unfold(Box::new(follower), async |mut follower| {
@@ -152,24 +155,33 @@ impl LivePageEventStream {
             if Instant::now() >= self.until || !self.is_let_in() {
                 return None;
             }
-            let Ok(WebConsoleResponse::Page(page)) = page(&self.visit, &self.headers).await else {
-                return None;
-            };
-            let mut html = page.html(Some(self.visit.frame())).ok()?;
-            if let Some(prefix) = super::ProxyPathPrefix::of(&self.headers) {
-                html = prefix.add_to_page(html);
-            }
-            if html != self.sent {
-                self.sent_at = Instant::now();
-                let event = event(&html);
-                self.sent = html;
-                return Some(event);
+            if self.revision != Some(self.visit.service().revision()) {
+                let html = self.compute().await?;
+                if html != self.sent {
+                    self.sent_at = Instant::now();
+                    let event = event(&html);
+                    self.sent = html;
+                    return Some(event);
+                }
             }
             if self.sent_at.elapsed() >= SILENCE {
                 self.sent_at = Instant::now();
                 return Some(":\n\n".to_owned());
             }
         }
+    }
+
+    /// Computes the HTML of the page. `None` if the visitor may not see the page any more.
+    async fn compute(&mut self) -> Option<String> {
+        let Ok(WebConsoleResponse::Page(page)) = page(&self.visit, &self.headers).await else {
+            return None;
+        };
+        self.revision = page.revision;
+        let html = page.html(Some(self.visit.frame())).ok()?;
+        Some(match super::ProxyPathPrefix::of(&self.headers) {
+            Some(prefix) => prefix.add_to_page(html),
+            None => html,
+        })
     }
 
     /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,

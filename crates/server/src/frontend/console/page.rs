@@ -3,7 +3,7 @@
 
 use askama::Template;
 use http::StatusCode;
-use quorid_directory::Time;
+use quorid_directory::{Revision, Time};
 use quorid_factors::QrCodeImage;
 
 use super::chart::{self, LastHourMetricChart};
@@ -25,6 +25,8 @@ pub(in crate::frontend) struct WebConsolePage {
     pub(in crate::frontend) links: Vec<PageLink>,
     /// Whether browsers that have the page open update it when its content changes.
     pub(in crate::frontend) is_live: bool,
+    /// Revision of the directory that a live page shows, if the page depends on nothing else.
+    pub(in crate::frontend) revision: Option<Revision>,
     /// URL to which the page redirects the browser automatically. Empty for no redirect.
     pub(in crate::frontend) next: String,
     /// Organisation whose name, logo and colour the page shows.

@@ -21,7 +21,7 @@ use super::{
 use crate::{
     frontend::SharedFrontendServices,
     ports::ShutdownPhase,
-    service::{ChangeSubscription, ChangeSubscriptionStart},
+    service::{ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart},
 };
 
 grpc_service!(Changes {
@@ -85,7 +85,11 @@ impl GrpcCall<'_> {
         let from = pages::HISTORY.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
-        let page = service.history(self.caller, &named, from, size, consistency);
+        let limits = ChangePageLimits {
+            changes: size,
+            member_names: usize::MAX,
+        };
+        let page = service.history(self.caller, &named, from, limits, consistency);
         Ok(page.await?.map(|page| ListHistoryResponse {
             changes: page.changes.iter().map(convert::change).collect(),
             next_page_token: pages::HISTORY.token(page.next),

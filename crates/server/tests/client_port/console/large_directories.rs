@@ -1,0 +1,51 @@
+//! Tests of the web console's pages whose cost must not grow with the directory.
+
+use std::time::Duration;
+
+use quorid_api::proto::groups_client::GroupsClient;
+use quorid_server::access::AnonymousAccessMode;
+use tokio::{io::AsyncReadExt as _, time::timeout};
+
+use super::{create_ana, log_in, set};
+use crate::{
+    changes::large_changes,
+    rights::{group, join},
+    support::TestServer,
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let operator = server.connect_as_operator().await;
+    create_ana(&server).await;
+    let mut groups = GroupsClient::new(operator.clone());
+    groups
+        .create_group(group("managers", Some("user_manager")))
+        .await
+        .expect("made");
+    groups
+        .change_members(join("managers", "ana"))
+        .await
+        .expect("joined");
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    large_changes(&operator, 41).await;
+
+    let page = server.get_with("/console/changes", &[&cookie]).await;
+    assert_eq!(page.matches("Further changes of members: 180").count(), 40);
+    assert!(page.len() < 100_000, "{} bytes", page.len());
+
+    let request = format!(
+        "GET /console/changes HTTP/1.1\r\nHost: localhost\r\n{cookie}\r\nAccept: text/event-stream\r\n\r\n"
+    );
+    let mut stream = server.begin_http(None, &request).await;
+    let mut events = Vec::new();
+    let mut read_until = async |text: &str| {
+        while !String::from_utf8_lossy(&events).contains(text) {
+            let read = timeout(Duration::from_secs(60), stream.read_buf(&mut events)).await;
+            assert!(read.expect("in time").expect("it goes on") > 0);
+        }
+    };
+    read_until("</html>").await;
+    set(&server, "title", "Treasurer").await;
+    read_until("Treasurer").await;
+}
