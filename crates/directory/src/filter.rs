@@ -350,6 +350,21 @@ impl SearchFilter {
         })
     }
 
+    /// An attribute with an index, and the prefix that one of its keys must have in every object that matches this
+    /// condition. `None` unless the condition is a pattern that begins with ASCII text.
+    pub fn index_prefix(&self, schema: &Schema) -> Option<(AttributeNumber, &str)> {
+        let Self::Like { attribute, like } = self else {
+            return None;
+        };
+        let row = schema.by_number(*attribute)?;
+        let has_keys = row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys();
+        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`.
+        let ascii = like.begins.split(|it: char| !it.is_ascii()).next()?;
+        let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
+        let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
+        (has_keys && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
+    }
+
     /// The set of object ids to which this filter limits the result; `None` if it does not limit them.
     pub fn required_ids(&self) -> Option<&BTreeSet<ObjectId>> {
         self.find_required(&|filter| {

@@ -344,6 +344,14 @@ impl AttributeSyntax {
         within(text, self.bytes_max())
     }
 
+    /// Whether the [key](Self::key) of a value is its text with all ASCII letters in lower case.
+    pub(crate) fn has_lower_case_keys(self) -> bool {
+        matches!(
+            self,
+            Self::LoginName | Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail
+        )
+    }
+
     /// Comparison key of an attribute value: values with the same key are equal. The key ignores the case of ASCII
     /// letters only, because all servers need the same keys, whatever their Unicode tables.
     pub fn key(self, value: &AttributeValue) -> Vec<u8> {

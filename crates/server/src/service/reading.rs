@@ -11,7 +11,7 @@ use std::{
 use quorid_directory::{
     AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _,
     GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Role,
-    Schema, SearchFilter, Time, UniqueValueKey, referenced_account, roles_of,
+    Schema, SearchFilter, Time, referenced_account, roles_of,
 };
 use tokio::time::Instant;
 
@@ -45,6 +45,9 @@ const LOOKED_AT_BYTES_MAX: usize = 512 * 1024;
 /// Maximum number of search steps for one page of accounts. Together they return at most 1 MiB as
 /// stored, which fits into one message.
 const PAGE_STEPS_MAX: usize = 32;
+
+/// Maximum number of objects that a search by a prefix compares with its filter.
+const PREFIX_CANDIDATES_MAX: usize = 512;
 
 /// Number of object ids above which a search counts as long, because it needs much memory.
 const IDS_MAX: usize = 1_000;
@@ -305,8 +308,8 @@ impl AccessCheckedDirectoryReader {
         turn(&SEARCHES, self.from).await;
     }
 
-    /// Returns up to `limit` search results whose unique value starts with a prefix, sorted by that
-    /// value. Uses an index, so the duration does not depend on the size of the directory.
+    /// Returns up to `limit` search results whose value of a unique or indexed attribute starts with a prefix. Uses the
+    /// index, so the duration does not depend on the size of the directory.
     pub fn find_by_prefix(
         &self,
         search: &RunningDirectorySearch,
@@ -314,12 +317,14 @@ impl AccessCheckedDirectoryReader {
         begins: &str,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        let begins = UniqueValueKey {
-            attribute,
-            key: begins.to_lowercase().into_bytes(),
-        };
         let mut found = Vec::new();
-        for id in self.view.holders_with_prefix(&begins, limit)? {
+        for id in self
+            .view
+            .holders_with_prefix(attribute, begins, PREFIX_CANDIDATES_MAX)?
+        {
+            if found.len() == limit {
+                break;
+            }
             // The index of unique values may lead to an object that was deleted or has another
             // value now.
             let object = self.object(&id)?;

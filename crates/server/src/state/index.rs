@@ -115,6 +115,36 @@ pub(super) fn all_with(
     Ok((!has_more).then_some(ids))
 }
 
+/// The objects that have a value whose key begins with `begins`, at most `limit`. Those with shorter values are first,
+/// and an object occurs once for each such value.
+pub(super) fn holders_with_prefix(
+    rows: &impl StateTableReader,
+    begins: &AttributeSearchIndexKey,
+    limit: usize,
+) -> Result<Vec<ObjectId>, Fault> {
+    let attribute = begins.attribute.0.to_be_bytes();
+    let mut holders = Vec::new();
+    // The rows are sorted by the length of the value first, so each length that occurs has a range of its own.
+    let mut next_length = u16::try_from(begins.key.len()).ok();
+    while let Some(length) = next_length.take() {
+        let range = [&attribute[..], &length.to_be_bytes(), &begins.key].concat();
+        rows.scan(&TABLE, Some(&range), |key, _| {
+            if holders.len() == limit {
+                return Ok(false);
+            }
+            if key.starts_with(&range) {
+                holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
+                return Ok(true);
+            }
+            let found = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
+            next_length =
+                found.and_then(|it| Some(u16::from_be_bytes(*it).max(length.checked_add(1)?)));
+            Ok(false)
+        })?;
+    }
+    Ok(holders)
+}
+
 /// Calls `holder` for each object that has this attribute value, in the order of ids, until
 /// `holder` returns false. Begins after the id `after`.
 pub(super) fn scan(

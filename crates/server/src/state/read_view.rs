@@ -3,17 +3,17 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    AccountToken, AttributeNumber, BackChannelLogoutNotice, CertificateHolderName,
-    DirectoryHistoryReader as _, DirectoryObject, DirectoryObjectReader as _, FeatureLevel,
-    GROUP_NAME, GroupMembership, HistoryRecord, LoginNameReservation, ObjectChangeRecord,
-    ObjectChangeSummary, ObjectId, ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time,
-    TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
-    object_in_first_answer,
+    AccountToken, AttributeNumber, AttributeSearchIndexKey, BackChannelLogoutNotice,
+    CertificateHolderName, DirectoryHistoryReader as _, DirectoryObject,
+    DirectoryObjectReader as _, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord,
+    LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary, ObjectId, ObjectKind,
+    ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
+    all_groups_of, last_record_of_deleted, object_in_first_answer,
 };
 use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
 
 use super::{
-    change, expirations, member,
+    change, expirations, index, member,
     object::{self, SearchPageLimits},
     revocation,
     search_source::SearchCandidateSource,
@@ -233,14 +233,25 @@ impl DirectoryReadView {
         object::list(&*self.rows, source, after, stretch, fits)
     }
 
-    /// Objects that have a unique value with this prefix, in the order of the values, at most
-    /// `limit`. Some of the objects may have had the value only earlier.
+    /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or indexed, and the case
+    /// of ASCII letters is ignored. An object may occur twice, or may have had a unique value only earlier.
     pub fn holders_with_prefix(
         &self,
-        begins: &UniqueValueKey,
+        attribute: AttributeNumber,
+        prefix: &str,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
-        unique::holders_with_prefix(&*self.rows, begins, limit)
+        let (rows, key) = (&*self.rows, prefix.to_ascii_lowercase().into_bytes());
+        match self
+            .schema
+            .by_number(attribute)
+            .is_some_and(|row| row.unique)
+        {
+            true => unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit),
+            false => {
+                index::holders_with_prefix(rows, &AttributeSearchIndexKey { attribute, key }, limit)
+            }
+        }
     }
 
     pub(super) fn rows(&self) -> &StateReadView {

@@ -13,7 +13,8 @@ use super::{index, read_view::DirectoryReadView, unique};
 const IDS_MAX: usize = 100_000;
 
 /// Maximum number of values of an attribute for which a search uses the index to find the objects that have the
-/// attribute at all. Reading more of them for each page would take longer than it saves.
+/// attribute at all, or a value with a prefix. Reading more of them for each page would take longer than it
+/// saves.
 const HOLDERS_MAX: usize = 4_096;
 
 /// The objects that a search has to read, in the order of their ids.
@@ -56,6 +57,18 @@ impl DirectoryReadView {
             && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*left))?
         {
             return Ok(SearchCandidateSource::Ids(taken(ids, left)));
+        }
+        if let Some((attribute, prefix)) = filter.index_prefix(self.schema()) {
+            let limit = HOLDERS_MAX.min(*left);
+            let mut ids = taken(
+                self.holders_with_prefix(attribute, prefix, limit + 1)?,
+                left,
+            );
+            if ids.len() <= limit {
+                ids.sort_unstable();
+                ids.dedup();
+                return Ok(SearchCandidateSource::Ids(ids));
+            }
         }
         Ok(match filter {
             SearchFilter::And(filters) => {

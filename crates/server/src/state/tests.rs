@@ -430,6 +430,79 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
 }
 
 #[test]
+fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all() {
+    let folder = TempDir::new().expect("folder");
+    let store = store(&folder);
+    let family_name = Schema::builtin()
+        .by_name("family_name")
+        .expect("built in")
+        .number;
+    let names = [
+        "Nov",
+        "Novak",
+        "novakova",
+        "NOVÁK",
+        "Nowak",
+        "No",
+        "Ko",
+        "Novikov",
+        "NOVİKOV",
+        "Aalto",
+        "Zimmermann-Novak",
+    ];
+    let operations = (0..).zip(names).flat_map(|(number, name)| {
+        let named = Operation::Change {
+            target: ObjectSelector::AccountId(object_id(number)),
+            expected_version: None,
+            edits: vec![AttributeValuesEdit::set(
+                family_name,
+                AttributeValue::Text(name.to_owned()),
+            )],
+            verifier: PasswordHashChange::Keep,
+            members: None,
+        };
+        [create(number, number, false), named]
+    });
+    let written = store.write(|state| {
+        for (index, operation) in (1..).zip(operations) {
+            let at = RaftLogPosition { term: 1, index };
+            state.command(at, &encode_command(&command(index, operation)))?;
+        }
+        Ok(())
+    });
+    written.expect("written");
+    let view = store.read().expect("a view");
+    for (text, read, results) in [
+        ("family_name=nov*", 6, 6),
+        ("family_name=NOVAK*", 2, 2),
+        ("family_name=nová*", 6, 1),
+        ("family_name=novi*", 6, 2),
+        ("family_name=x*", 0, 0),
+        ("login_name=Name1*", 2, 2),
+        ("login_name=name1* or family_name=z*", 2, 2),
+    ] {
+        let filter = SearchFilter::parse(view.schema(), text).expect("a condition");
+        let search = |source: &SearchCandidateSource| {
+            let page = view.objects(source, None, SearchPageLimits::ALL, |it| {
+                filter.matches(&view, it)
+            });
+            page.expect("read").0
+        };
+        let source = view.search_source(&filter).expect("read");
+        assert!(
+            matches!(&source, SearchCandidateSource::Ids(ids) if ids.len() == read),
+            "{text}: {source:?}"
+        );
+        assert_eq!(
+            search(&source),
+            search(&SearchCandidateSource::All),
+            "{text}"
+        );
+        assert_eq!(search(&source).len(), results, "{text}");
+    }
+}
+
+#[test]
 fn a_read_transaction_has_the_schema_of_its_revision() {
     let folder = TempDir::new().expect("folder");
     let names = |schema: &Schema| -> Vec<String> {

@@ -446,7 +446,7 @@ pub(crate) async fn large_changes(operator: &Channel, count: usize) -> Vec<u64> 
 }
 
 /// Creates an account, and returns its resource name.
-async fn create_without_password(operator: &Channel, login_name: &str) -> String {
+pub(crate) async fn create_without_password(operator: &Channel, login_name: &str) -> String {
     let request = CreateAccountRequest {
         account: Some(Account {
             login_name: login_name.to_owned(),

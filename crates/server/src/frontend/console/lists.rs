@@ -26,9 +26,10 @@ const PAGE: usize = 40;
 const LOOKED_FOR: Duration = Duration::from_millis(25);
 
 /// Attributes that a search in the web console compares with the search text.
-const SEARCHED: [&str; 5] = [
+const SEARCHED: [&str; 6] = [
     "login_name",
     "real_name",
+    "family_name",
     "mail",
     "group_name",
     "description",
@@ -125,8 +126,8 @@ pub(super) async fn search(
     Ok(WebConsoleResponse::Page(page))
 }
 
-/// Returns the objects whose name or mail address begins with the search text. An index finds them, so the web console
-/// lists them first even in a large directory.
+/// Returns the results whose name or mail address begins with the search text, or whose family name begins with its last
+/// word. An index finds them, so the web console lists them first even in a large directory.
 fn beginning(
     reading: &AccessCheckedDirectoryReader,
     search: &RunningDirectorySearch,
@@ -135,9 +136,14 @@ fn beginning(
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let name = LoginName::parse(wanted);
     let name = name.as_ref().map_or(wanted, LoginName::as_str);
+    let last_word = wanted.rsplit(' ').next().unwrap_or(wanted);
     let attributes: &[(&str, &str)] = match is_group {
         true => &[("group_name", wanted)],
-        false => &[("login_name", name), ("mail", wanted)],
+        false => &[
+            ("login_name", name),
+            ("mail", wanted),
+            ("family_name", last_word),
+        ],
     };
     let mut found: Vec<DirectoryObject> = Vec::new();
     for (attribute, begins) in attributes {

@@ -8,7 +8,7 @@ use tokio::{io::AsyncReadExt as _, time::timeout};
 
 use super::{create_ana, log_in, set};
 use crate::{
-    changes::large_changes,
+    changes::{create_without_password, large_changes},
     rights::{group, join},
     support::TestServer,
 };
@@ -48,4 +48,24 @@ async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
     read_until("</html>").await;
     set(&server, "title", "Treasurer").await;
     read_until("Treasurer").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_family_name_is_found_on_the_first_page() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let operator = server.connect_as_operator().await;
+    // These accounts also match, and fill the first page of a search that reads all accounts.
+    for number in 0..41 {
+        create_without_password(&operator, &format!("casanova{number}")).await;
+    }
+    create_ana(&server).await;
+    set(&server, "family_name", "Novak").await;
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+
+    let page = server
+        .get_with("/console/accounts?q=nova", &[&cookie])
+        .await;
+
+    let (_, rows) = page.split_once("<tbody").expect("a table");
+    assert!(rows.contains(">ana<"), "{rows}");
 }
