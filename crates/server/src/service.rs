@@ -54,6 +54,7 @@ use self::{
     guard::{LoginAttempt, PasswordGuessThrottle},
     invitations::OpenClusterInvitations,
     logins::VerifiedLoginCache,
+    reading::RecentListPositions,
     sso::{DeviceLoginPollTimes, SsoIssuerCache},
 };
 pub use self::{
@@ -141,6 +142,7 @@ pub struct DirectoryService {
     invitations: OpenClusterInvitations,
     /// Number of clients that subscribe to changes of the directory at this server.
     watchers: Arc<AtomicUsize>,
+    list_positions: Arc<RecentListPositions>,
     /// Audit log. None if the audit log is disabled.
     audit: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
@@ -174,6 +176,7 @@ impl DirectoryService {
             asked_for_mail: PasswordResetRateLimiter::default(),
             invitations: OpenClusterInvitations::default(),
             watchers: Arc::default(),
+            list_positions: Arc::default(),
             audit: None,
             refusals: Mutex::default(),
             sso: SsoIssuerCache::default(),

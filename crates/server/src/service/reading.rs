@@ -1,6 +1,8 @@
 //! Read access to the directory for interfaces with their own search languages, such as LDAP and
 //! SCIM.
 
+mod list_positions;
+
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -15,6 +17,7 @@ use quorid_directory::{
 };
 use tokio::time::Instant;
 
+pub(super) use self::list_positions::RecentListPositions;
 use super::{
     ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency,
     RequestingClient, ResultWithRevision, ServiceError, authorization::AttributeVisibility,
@@ -59,6 +62,7 @@ pub struct AccessCheckedDirectoryReader {
     revision: Revision,
     now: Time,
     from: Option<source::RateLimitedClientAddress>,
+    positions: Arc<RecentListPositions>,
 }
 
 /// Group that contains a given account or group.
@@ -112,6 +116,7 @@ impl DirectoryService {
             revision,
             now: self.clock.now(),
             from: caller.source(),
+            positions: Arc::clone(&self.list_positions),
         })
     }
 }

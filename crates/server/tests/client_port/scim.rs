@@ -1,6 +1,7 @@
 //! Tests of the SCIM interface with the requests that provisioning programs send.
 
 mod changes;
+mod pages;
 mod providers;
 mod rights;
 

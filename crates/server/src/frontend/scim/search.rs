@@ -101,16 +101,8 @@ pub(super) async fn search(
             found.next = (!search.has_ended()).then_some(next);
         }
         (ScimPageStart::Index(start), None) => {
-            let mut total = 0;
-            while !search.has_ended() {
-                for object in reading.next(&mut search, usize::MAX).await? {
-                    total += 1;
-                    if total >= start && found.ids.len() < count {
-                        found.ids.push(object.id);
-                    }
-                }
-            }
-            (found.total, found.start) = (Some(total), Some(start));
+            let (ids, total) = reading.page_by_index(search, start - 1, count).await?;
+            (found.ids, found.total, found.start) = (ids, Some(total), Some(start));
         }
         (ScimPageStart::Index(start), Some((by, descending))) => {
             let mut all = Vec::new();
