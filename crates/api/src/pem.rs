@@ -1,7 +1,8 @@
 //! Reads certificates and private keys from PEM files, for clients, servers and `quorid cert`.
 
 use std::{
-    fs,
+    fs::File,
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
@@ -12,6 +13,8 @@ use rustls_pki_types::{
 };
 
 const AUTHORITY: &str = "the CA certificate";
+/// Maximum size of a PEM file. All public authorities together have a few hundred KiB.
+const BYTES_MAX: usize = 4 << 20;
 
 /// Error for a PEM file that is missing, unreadable or has the wrong content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -88,7 +91,18 @@ pub fn roots(path: &Path, authorities: &[CertificateDer<'_>]) -> Result<RootCert
 }
 
 fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, PemError> {
-    fs::read(path).map_err(|error| PemError::new(what, path, error))
+    let mut pem = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(BYTES_MAX as u64 + 1).read_to_end(&mut pem))
+        .map_err(|error| PemError::new(what, path, error))?;
+    if pem.len() > BYTES_MAX {
+        let why = format!(
+            "it has more than {} MiB: is it the right file?",
+            BYTES_MAX >> 20
+        );
+        return Err(PemError::new(what, path, why));
+    }
+    Ok(pem)
 }
 
 /// Returns the PEM text in a file without what editors and deployment tools add: byte order marks, the zero bytes of

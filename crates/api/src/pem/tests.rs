@@ -1,5 +1,7 @@
 //! Tests of the errors for invalid PEM files.
 
+use std::fs;
+
 use super::*;
 
 #[test]

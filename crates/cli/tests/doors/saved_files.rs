@@ -104,3 +104,16 @@ async fn an_export_for_spreadsheets_has_no_formula_and_is_imported_unchanged() {
     let (exit, summary, stderr) = directory.import_text("a.csv", &text, &[]);
     assert_eq!((exit, counts(&summary)), (0, [0, 0, 1, 0]), "{stderr}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_endless_file_is_refused_as_a_password_configuration_or_certificate() {
+    let directory = CliTestCluster::start().await;
+    for option in ["--password-file", "--config", "--ca"] {
+        let (exit, stderr) = directory.refuse(&["create", "ana", "Ana", option, "/dev/zero"]);
+        assert_eq!(exit, Some(2), "{option}: {stderr}");
+        assert!(
+            stderr.contains("is it the right file?"),
+            "{option}: {stderr}"
+        );
+    }
+}

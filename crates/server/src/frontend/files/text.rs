@@ -141,11 +141,22 @@ impl<R: BufRead> TextDecodingReader<R> {
     }
 }
 
-/// Reads a whole text in UTF-8 or UTF-16, as Notepad and PowerShell write it, without its byte order mark.
+/// Maximum size of a text that is read as a whole, such as a configuration or a key.
+const WHOLE_TEXT_BYTES_MAX: usize = 4 << 20;
+
+/// Reads a short text in UTF-8 or UTF-16, as Notepad and PowerShell write it, without its byte order mark.
 pub fn read_text(input: impl Read) -> io::Result<String> {
-    let mut text = TextDecodingReader::open(io::BufReader::new(input)).map_err(io::Error::other)?;
+    let text = TextDecodingReader::open(io::BufReader::new(input)).map_err(io::Error::other)?;
     let mut bytes = Vec::new();
-    text.read_to_end(&mut bytes)?;
+    text.take(WHOLE_TEXT_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut bytes)?;
+    if bytes.len() > WHOLE_TEXT_BYTES_MAX {
+        let why = format!(
+            "it has more than {} MiB: is it the right file?",
+            WHOLE_TEXT_BYTES_MAX >> 20
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
     String::from_utf8(bytes).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = before.split(|byte| *byte == b'\n').count();
