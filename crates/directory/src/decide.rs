@@ -16,6 +16,7 @@ use crate::rejection::Rejection;
 use crate::retention::{
     OutcomeAndHistoryRetention, forget_changes, forget_outcomes, forget_timed_outcomes,
 };
+use crate::suspended::remove_unrestorable;
 use crate::token::{NewTokenSpec, TokenId, continues_session};
 use crate::view::DirectoryStateReader;
 
@@ -123,6 +124,7 @@ pub fn decide_with<V: DirectoryStateReader>(
         revision,
         stamp,
         principal: &command.principal,
+        retention,
     };
     let (mut object, mut recorded) = (None, None);
     let result = match execution.execute(&command.operation) {
@@ -149,6 +151,7 @@ pub fn decide_with<V: DirectoryStateReader>(
     };
     let outcome = answer(result);
     remove_expired(view, now, &mut events)?;
+    remove_unrestorable(view, &mut events)?;
     events.push(StateChangeEvent::OutcomeRecorded {
         request: command.request,
         outcome: outcome.clone(),
@@ -238,9 +241,9 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
         })
     };
     match &command.operation {
-        Operation::Create { id, .. } => {
-            Ok(view.object(id)?.is_some() || view.tombstone(id)?.is_some())
-        }
+        Operation::Create { id, .. } => Ok(view.object(id)?.is_some()
+            || view.tombstone(id)?.is_some()
+            || view.suspended_groups()?.contains(id)),
         Operation::CreateToken { token, .. } => is_taken(token),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);

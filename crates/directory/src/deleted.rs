@@ -183,6 +183,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
         let joined = restore_memberships(self.view, self.revision, &self.stamp, &id)?;
         events.extend(joined.events);
+        if self.view.suspended_groups()?.contains(&id) {
+            events.push(StateChangeEvent::SuspensionEnded { group: id });
+        }
         let record = ObjectChangeRecord {
             previous: Some(tombstone.revision),
             done: ObjectChangeKind::Restored,

@@ -122,6 +122,16 @@ pub enum StateChangeEvent {
         /// The former group membership to remove.
         membership: GroupMembership,
     },
+    /// Suspends the memberships of the accounts in a large group that is deleted. They stay stored, but have no effect.
+    MembershipsSuspended {
+        /// Id of the deleted group.
+        group: ObjectId,
+    },
+    /// Ends the suspension of a group's memberships, because the group was restored or none of them is left.
+    SuspensionEnded {
+        /// Id of the group whose memberships were suspended.
+        group: ObjectId,
+    },
     /// Reserves a login name for the account that had it last.
     NameReserved {
         /// The login name to reserve, and its last owner.

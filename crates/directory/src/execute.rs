@@ -25,11 +25,13 @@ use crate::recorded::{
 };
 use crate::reference::resolve;
 use crate::rejection::Rejection;
+use crate::retention::OutcomeAndHistoryRetention;
 use crate::revocation::CertificateRevocationByHolder;
 use crate::rights::{AuthorizationAction, check_rights};
 use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
 use crate::sso::{check_apps_of_deleted, logout_notices};
+use crate::suspended::is_large_group;
 use crate::token::{check_new_grant, end_sessions, find_tokens, is_own_grant};
 use crate::value::AttributeValue;
 use crate::view::{DirectoryObjectReader, DirectoryStateReader};
@@ -98,6 +100,7 @@ pub(crate) struct OperationExecution<'a, V> {
     /// Time, author and client address of the command.
     pub(crate) stamp: ChangeMetadata,
     pub(crate) principal: &'a Principal,
+    pub(crate) retention: &'a OutcomeAndHistoryRetention,
 }
 
 /// The changes of an operation, or the reason why it was not executed on a state of the type `V`.
@@ -247,7 +250,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let id = object.id;
         let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
         let tombstone = tombstone(view, revision, stamp, &object)?;
-        let left = end_memberships(view, revision, stamp, &object)?;
+        let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
+        events.extend(is_large.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
+        let left = end_memberships(view, revision, stamp, &object, is_large)?;
         let memberships = left.memberships;
         let former = memberships.iter().filter(|_| tombstone.is_some());
         let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {

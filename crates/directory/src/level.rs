@@ -16,7 +16,7 @@
 //! | 7 | members in the same command as other properties of a group; a new hash of the same password changes no version |
 //! | 8 | single sign-on: its configuration, apps and logins to them; settings for the length of sessions |
 //! | 9 | lifetime and algorithm of the tokens of each app; second factors, requirements for logins, continued sessions |
-//! | 10 | a renamed account keeps its home directory; further formats of names and of imported password hashes |
+//! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -81,6 +81,8 @@ impl FeatureLevel {
     const FURTHER_HASHES: Self = Self(10);
     /// Feature level from which group names can have `,`, `:` and `/`, and login names `#ext#`.
     const FURTHER_NAMES: Self = Self(10);
+    /// Feature level from which the deletion of a large group suspends its memberships.
+    pub(crate) const SUSPENDED_MEMBERSHIPS: Self = Self(10);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(10);
 

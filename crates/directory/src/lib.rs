@@ -40,6 +40,7 @@ mod rights;
 mod schema;
 mod settings;
 mod sso;
+mod suspended;
 mod syntax;
 mod token;
 mod value;

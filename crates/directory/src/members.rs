@@ -12,6 +12,7 @@ use crate::id::ObjectId;
 use crate::model::{ChangeMetadata, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
+use crate::suspended::suspended_memberships;
 use crate::view::DirectoryStateReader;
 
 /// The relation between a group and one of its members.
@@ -185,12 +186,14 @@ pub(crate) struct EndedGroupMemberships {
     pub(crate) groups: Vec<GroupWithChangedMembers>,
 }
 
-/// Determines which group memberships end and which groups change when an object is deleted.
+/// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the
+/// accounts in a deleted group stay its members.
 pub(crate) fn end_memberships<V: DirectoryStateReader>(
     view: &V,
     revision: Revision,
     stamp: &ChangeMetadata,
     gone: &DirectoryObject,
+    keeps_accounts: bool,
 ) -> Result<EndedGroupMemberships, OperationExecutionError<V::Error>> {
     let (mut memberships, mut touched, mut groups) = (Vec::new(), Vec::new(), Vec::new());
     for group in view.groups_of(&gone.id)? {
@@ -208,8 +211,14 @@ pub(crate) fn end_memberships<V: DirectoryStateReader>(
             touched.push(StateChangeEvent::ObjectStored(group));
         }
     }
-    if gone.kind == ObjectKind::Group {
-        for &kind in ObjectKind::ALL {
+    if gone.kind.is_account() {
+        memberships.extend(suspended_memberships(view, gone)?);
+    } else {
+        let kinds = match keeps_accounts {
+            true => ObjectKind::GROUPS,
+            false => ObjectKind::ALL,
+        };
+        for &kind in kinds {
             let members = view.members(&gone.id, kind, usize::MAX)?;
             memberships.extend(members.into_iter().map(|member| GroupMembership {
                 group: gone.id,

@@ -34,6 +34,7 @@ pub struct InMemoryDirectoryState {
     verifiers: BTreeMap<ObjectId, StoredPasswordHash>,
     tokens: BTreeMap<TokenId, AccountToken>,
     memberships: BTreeSet<GroupMembership>,
+    suspended: BTreeSet<ObjectId>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
     former: BTreeSet<(ObjectId, GroupMembership)>,
     reserved: BTreeMap<LoginNameReservation, Time>,
@@ -131,6 +132,15 @@ impl InMemoryDirectoryState {
             StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
                 let there = self.former.remove(&(*gone, *membership));
                 assert!(there, "no {membership:?} that ended with {gone}");
+            }
+            StateChangeEvent::MembershipsSuspended { group } => {
+                assert!(
+                    self.suspended.insert(*group),
+                    "{group} is suspended already"
+                );
+            }
+            StateChangeEvent::SuspensionEnded { group } => {
+                assert!(self.suspended.remove(group), "{group} is not suspended");
             }
             StateChangeEvent::NameReserved { reserved, until } => {
                 let before = self.reserved.insert(reserved.clone(), *until);
@@ -281,7 +291,7 @@ impl InMemoryDirectoryState {
         &self.tokens
     }
 
-    /// All group memberships in the directory.
+    /// All group memberships in the directory, including suspended ones.
     pub fn memberships(&self) -> &BTreeSet<GroupMembership> {
         &self.memberships
     }
@@ -329,7 +339,8 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
         let of = self.memberships.iter().filter(|it| it.member == *member);
-        Ok(of.map(|membership| membership.group).collect())
+        let groups = of.map(|membership| membership.group);
+        Ok(groups.filter(|it| !self.suspended.contains(it)).collect())
     }
 
     fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Infallible> {
@@ -380,6 +391,10 @@ impl DirectoryHistoryReader for InMemoryDirectoryState {
 }
 
 impl DirectoryStateReader for InMemoryDirectoryState {
+    fn suspended_groups(&self) -> Result<Vec<ObjectId>, Infallible> {
+        Ok(self.suspended.iter().copied().collect())
+    }
+
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Infallible> {
         Ok(self.memberships.contains(membership))
     }

@@ -30,6 +30,9 @@ pub struct OutcomeAndHistoryRetention {
     pub history_ms: u64,
     /// Maximum total size of the history records in bytes. The directory's settings can only lower it.
     pub history_bytes: u64,
+    /// Maximum number of accounts whose memberships end with the deletion of their group. Those of a larger group are
+    /// suspended.
+    pub ended_memberships_max: usize,
 }
 
 impl OutcomeAndHistoryRetention {
@@ -43,6 +46,7 @@ impl OutcomeAndHistoryRetention {
         ahead_max_ms: 300_000,
         history_ms: u64::MAX,
         history_bytes: u64::MAX,
+        ended_memberships_max: 1_000,
     };
 
     /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older requests may have been

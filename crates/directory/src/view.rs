@@ -29,7 +29,8 @@ pub trait DirectoryObjectReader {
     /// login name.
     fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Self::Error>;
 
-    /// Ids of the groups that have this object as a direct member, in ascending order.
+    /// Ids of the groups that have this object as a direct member, in ascending order. Suspended memberships do not
+    /// count.
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// The tombstone of a deleted object; `None` if the object exists or cannot be restored.
@@ -55,6 +56,10 @@ pub trait DirectoryObjectReader {
 /// Read access to the directory's state for [`decide`](crate::decide). All earlier commands must have been applied to
 /// the state.
 pub trait DirectoryStateReader: DirectoryHistoryReader {
+    /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member` and `members` find
+    /// these memberships.
+    fn suspended_groups(&self) -> Result<Vec<ObjectId>, Self::Error>;
+
     /// Whether an object is a direct member of a group.
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Self::Error>;
 

@@ -84,6 +84,7 @@ const TABLES: StateTableDefinitions = &[
     &token::OF_ACCOUNT,
     &sso::TABLE,
     &sso::NOTICES,
+    &member::SUSPENDED,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

@@ -170,12 +170,14 @@ impl ExpectedDirectoryState {
         }
         let directory = &self.directory;
         let Ok(sso) = directory.sso_configuration();
+        let Ok(suspended) = directory.suspended_groups();
         let in_index = |object: &DirectoryObject| object.index_keys(directory.schema()).len();
         let expected = directory.objects().len()
             + directory.objects().values().map(in_index).sum::<usize>()
             + directory.unique().len()
             + directory.verifiers().len()
             + 2 * directory.memberships().len()
+            + suspended.len()
             + directory.tombstones().len()
             + directory.all_former().len()
             + directory.reserved().len()

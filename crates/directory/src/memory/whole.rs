@@ -11,9 +11,9 @@ use crate::view::DirectoryObjectReader as _;
 
 impl InMemoryDirectoryState {
     /// Checks the invariants of the directory state. Each unique value belongs to the object that has it. Exactly the
-    /// accounts with a password have a password hash. Memberships connect existing objects, and no group contains
-    /// itself. No password is newer than the last change of its account. Times are not checked, because the directory's
-    /// clock may be set back.
+    /// accounts with a password have a password hash. Memberships connect existing objects unless they are suspended,
+    /// and no group contains itself. No password is newer than the last change of its account. Times are not checked,
+    /// because the directory's clock may be set back.
     ///
     /// # Panics
     /// If an invariant is violated.
@@ -88,11 +88,19 @@ impl InMemoryDirectoryState {
         } in &self.memberships
         {
             let kind_of = |id| self.objects.get(id).map(|object| object.kind);
-            assert_eq!(kind_of(group), Some(ObjectKind::Group));
+            match self.suspended.contains(group) {
+                true => assert!(kind.is_account(), "{member} is a suspended group"),
+                false => assert_eq!(kind_of(group), Some(ObjectKind::Group)),
+            }
             assert_eq!(kind_of(member), Some(*kind));
             let Ok(outer) = all_groups_of(group, |id| self.groups_of(id));
             assert!(!outer.contains(group), "{group} is a member of itself");
         }
+        assert!(
+            self.suspended
+                .iter()
+                .all(|id| !self.objects.contains_key(id))
+        );
         self.assert_history();
     }
 

@@ -30,6 +30,7 @@ const SMALL: OutcomeAndHistoryRetention = OutcomeAndHistoryRetention {
     ahead_max_ms: 10,
     history_ms: 100,
     history_bytes: 1500,
+    ended_memberships_max: 0,
 };
 
 fn selectors() -> impl Strategy<Value = ObjectSelector> {
@@ -289,6 +290,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::TombstoneRemoved { .. }
         | StateChangeEvent::FormerMembershipStored { .. }
         | StateChangeEvent::FormerMembershipRemoved { .. }
+        | StateChangeEvent::MembershipsSuspended { .. }
+        | StateChangeEvent::SuspensionEnded { .. }
         | StateChangeEvent::NameReserved { .. }
         | StateChangeEvent::ReservationEnded { .. }
         | StateChangeEvent::ChangeRedacted { .. }

@@ -23,5 +23,6 @@ mod settings;
 mod site_attributes;
 mod sso;
 mod support;
+mod suspended;
 mod tokens;
 mod values;

@@ -127,6 +127,10 @@ impl DirectoryReadView {
         &self,
         model: &InMemoryDirectoryState,
     ) -> Result<Option<&'static str>, Fault> {
+        let Ok(suspended) = model.suspended_groups();
+        if self.suspended_groups()? != suspended {
+            return Ok(Some("the groups with suspended memberships differ"));
+        }
         for (id, tombstone) in model.tombstones() {
             if self.tombstone(id)?.as_ref() != Some(tombstone) {
                 return Ok(Some("a deleted object differs"));

@@ -83,6 +83,10 @@ implement_readers!(StateWriteBatch<'_, '_>);
 /// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
+        fn suspended_groups(&self) -> Result<Vec<ObjectId>, Fault> {
+            member::suspended_groups(self.rows())
+        }
+
         fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
             member::is_member(self.rows(), membership)
         }

@@ -5,9 +5,9 @@ use quorid_directory::{GroupMembership, ObjectId, ObjectKind};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
-    field::{inconsistent, invalid_row, missing, sixteen},
+    field::{inconsistent, invalid_row, missing, object_id, sixteen},
     object,
-    scan::rows_with_prefix,
+    scan::{first_rows, rows_with_prefix},
     table,
 };
 
@@ -21,11 +21,20 @@ pub(super) const GROUPS_OF: StateTable = StateTable {
     ..table(8, "groups_of", check_group_of)
 };
 
-/// Checks that the group and the member of a membership exist. A snapshot loads the objects first.
+/// Deleted groups whose memberships are suspended: they stay in the other two tables, and have no effect. Key: group id
+/// (16 bytes). Value: empty.
+pub(super) const SUSPENDED: StateTable = StateTable {
+    check_whole: check_groups,
+    ..table(21, "suspended", check_suspended)
+};
+
+/// Checks that the member of a membership exists, and that its group is no account. A snapshot loads the objects first.
+/// `check_groups` checks the memberships of accounts whose group is missing.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let membership = membership(key)?;
     let kind_of = |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|it| it.kind)) };
-    let fits = kind_of(&membership.group)? == Some(ObjectKind::Group)
+    let may_be_suspended = membership.kind.is_account();
+    let fits = kind_of(&membership.group)?.map_or(may_be_suspended, |it| it == ObjectKind::Group)
         && kind_of(&membership.member)? == Some(membership.kind);
     if !fits || !value.is_empty() {
         return invalid_row("a membership names a group or a member that does not exist");
@@ -67,6 +76,33 @@ fn check_sides(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
+/// Checks that a group whose memberships are suspended does not exist.
+fn check_suspended(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    if object::find(batch, &object_id(key)?)?.is_some() || !value.is_empty() {
+        return invalid_row("the memberships of an existing group are suspended");
+    }
+    Ok(())
+}
+
+/// Checks that every membership is suspended or has a group that exists.
+fn check_groups(view: &StateReadView) -> Result<(), Fault> {
+    let suspended = suspended_groups(view)?;
+    let mut checked = None;
+    view.scan(&TABLE, None, |key, _| {
+        let group = membership(key)?.group;
+        let is_new = checked.replace(group) != Some(group);
+        if is_new && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
+            inconsistent(format!("the group {group} has members, but does not exist"))?;
+        }
+        Ok(true)
+    })
+}
+
+/// Ids of the deleted groups whose memberships are suspended, in ascending order. Usually there are none.
+pub(super) fn suspended_groups(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
+    first_rows(rows, &SUSPENDED, None, usize::MAX, |key, _| object_id(key))
+}
+
 pub(super) fn is_member(
     rows: &impl StateTableReader,
     membership: &GroupMembership,
@@ -91,14 +127,20 @@ pub(super) fn remove(
     batch.remove(&GROUPS_OF, &group_of_key(membership))
 }
 
-/// Groups that have the object as a direct member, in the order of group ids.
+/// Groups that have the object as a direct member, in the order of group ids. Suspended memberships do not
+/// count.
 pub(super) fn groups_of(
     rows: &impl StateTableReader,
     member: &ObjectId,
 ) -> Result<Vec<ObjectId>, Fault> {
-    rows_with_prefix(rows, &GROUPS_OF, member.as_bytes(), |key, _| {
+    let mut groups = rows_with_prefix(rows, &GROUPS_OF, member.as_bytes(), |key, _| {
         Ok(member_and_group(key)?.1)
-    })
+    })?;
+    if !groups.is_empty() {
+        let suspended = suspended_groups(rows)?;
+        groups.retain(|group| suspended.binary_search(group).is_err());
+    }
+    Ok(groups)
 }
 
 /// Direct members of a group that are of one kind, either accounts or groups. They are in the order

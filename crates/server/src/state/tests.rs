@@ -2,6 +2,7 @@
 
 mod levels;
 mod snapshots;
+mod suspended;
 
 use std::{fs, os::unix::fs::MetadataExt as _, sync::Arc};
 

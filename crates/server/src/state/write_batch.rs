@@ -203,6 +203,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::TokenRemoved { id } => token::remove(self.batch, id),
             StateChangeEvent::MemberAdded(membership) => member::put(self.batch, membership),
             StateChangeEvent::MemberRemoved(membership) => member::remove(self.batch, membership),
+            StateChangeEvent::MembershipsSuspended { group } => {
+                self.batch.insert(&member::SUSPENDED, group.as_bytes(), &[])
+            }
+            StateChangeEvent::SuspensionEnded { group } => {
+                self.batch.remove(&member::SUSPENDED, group.as_bytes())
+            }
             StateChangeEvent::TombstoneStored(tombstone) => {
                 self.first_due = None;
                 let ends = TombstoneOrReservation::Tombstone(tombstone.object.id);

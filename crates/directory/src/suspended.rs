@@ -1,0 +1,92 @@
+//! Suspended memberships: the accounts of a large group that was deleted.
+//!
+//! Ending every membership of a large group would take one command too long, and too much memory. So its deletion only
+//! marks the group. Its memberships stay stored, and `groups_of` leaves them out. Restoring the group removes the mark.
+//! Once the group can no longer be restored, each later command removes a few of them.
+
+use crate::event::StateChangeEvent;
+use crate::id::ObjectId;
+use crate::level::FeatureLevel;
+use crate::members::GroupMembership;
+use crate::object::{DirectoryObject, ObjectKind};
+use crate::view::DirectoryStateReader;
+
+/// Maximum number of suspended memberships that one command removes in passing. Hundreds of commands may be applied
+/// together.
+const REMOVED_MAX: usize = 16;
+
+/// Whether the deletion of an object suspends memberships: it is a group with more than `accounts_max` accounts as
+/// direct members.
+pub(crate) fn is_large_group<V: DirectoryStateReader>(
+    view: &V,
+    object: &DirectoryObject,
+    accounts_max: usize,
+) -> Result<bool, V::Error> {
+    if object.kind != ObjectKind::Group || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
+        return Ok(false);
+    }
+    let accounts = first_accounts(view, object.id, accounts_max.saturating_add(1))?;
+    Ok(accounts.len() > accounts_max)
+}
+
+/// The suspended memberships of an account.
+pub(crate) fn suspended_memberships<V: DirectoryStateReader>(
+    view: &V,
+    account: &DirectoryObject,
+) -> Result<Vec<GroupMembership>, V::Error> {
+    let mut found = Vec::new();
+    for group in view.suspended_groups()? {
+        let (kind, member) = (account.kind, account.id);
+        let membership = GroupMembership {
+            group,
+            kind,
+            member,
+        };
+        if view.is_member(&membership)? {
+            found.push(membership);
+        }
+    }
+    Ok(found)
+}
+
+/// Adds events that remove some suspended memberships of a group that can no longer be restored, and the group's mark
+/// with the last ones.
+pub(crate) fn remove_unrestorable<V: DirectoryStateReader>(
+    view: &V,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<(), V::Error> {
+    for group in view.suspended_groups()? {
+        if view.tombstone(&group)?.is_some() {
+            continue;
+        }
+        let memberships = first_accounts(view, group, REMOVED_MAX)?;
+        let are_last = memberships.len() < REMOVED_MAX;
+        for removal in memberships.into_iter().map(StateChangeEvent::MemberRemoved) {
+            // The command itself removes the membership if it deletes the account.
+            if !events.contains(&removal) {
+                events.push(removal);
+            }
+        }
+        events.extend(are_last.then_some(StateChangeEvent::SuspensionEnded { group }));
+        break;
+    }
+    Ok(())
+}
+
+/// The first memberships of accounts in a group, at most `limit`.
+fn first_accounts<V: DirectoryStateReader>(
+    view: &V,
+    group: ObjectId,
+    limit: usize,
+) -> Result<Vec<GroupMembership>, V::Error> {
+    let mut found = Vec::new();
+    for &kind in ObjectKind::ACCOUNTS {
+        let members = view.members(&group, kind, limit - found.len())?.into_iter();
+        found.extend(members.map(|member| GroupMembership {
+            group,
+            kind,
+            member,
+        }));
+    }
+    Ok(found)
+}

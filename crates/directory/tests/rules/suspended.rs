@@ -1,0 +1,107 @@
+//! Tests of suspended memberships, by which the deletion of a large group takes as long as that of a small one.
+
+use proptest::prelude::*;
+use quorid_directory::{
+    DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel, InMemoryDirectoryState,
+    ObjectSelector, Operation, OutcomeAndHistoryRetention,
+};
+
+use crate::support::{
+    CommandExecutingTestDirectory, account_id, by_group_name, by_login, command, create,
+    create_group, delete, keep, members, purge, request_at, restore,
+};
+
+/// Id of the group `g0`. Accounts have lower ids.
+const FIRST_GROUP: u8 = 250;
+
+fn account(number: u8) -> ObjectSelector {
+    by_login(&format!("a{number}"))
+}
+
+fn group(number: u8) -> ObjectSelector {
+    by_group_name(&format!("g{number}"))
+}
+
+/// Creates a directory with three groups that each contain all of `accounts` accounts.
+fn filled(
+    level: FeatureLevel,
+    ended_memberships_max: usize,
+    accounts: u8,
+) -> CommandExecutingTestDirectory {
+    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+        ended_memberships_max,
+        ..OutcomeAndHistoryRetention::STANDARD
+    });
+    log.directory = InMemoryDirectoryState::at_level(level);
+    for number in 0..accounts {
+        log.run(create(number, &format!("a{number}")))
+            .expect("created");
+    }
+    for number in 0..3 {
+        let name = format!("g{number}");
+        log.run(create_group(FIRST_GROUP + number, &name))
+            .expect("created");
+        log.run(members(&name, (0..accounts).map(account).collect(), vec![]))
+            .expect("joined");
+    }
+    log
+}
+
+#[test]
+fn no_command_changes_many_memberships_of_a_large_group() {
+    let mut log = filled(FeatureLevel::SUPPORTED, 100, 200);
+    let story = [
+        delete(group(0)),
+        restore(group(0)),
+        delete(group(0)),
+        purge(group(0)),
+    ];
+    let later = (0..13).map(|number| create(200 + number, &format!("b{number}")));
+    for operation in story.into_iter().chain(later) {
+        log.run(operation).expect("done");
+        assert!(log.events.len() < 30, "{:?}", log.events);
+    }
+    assert_eq!(log.directory.suspended_groups(), Ok(vec![]));
+    assert_eq!(log.directory.memberships().len(), 2 * 200);
+}
+
+#[test]
+fn below_feature_level_10_all_memberships_end_at_once() {
+    let mut log = filled(FeatureLevel(9), 10, 20);
+    log.run(delete(group(0))).expect("deleted");
+    assert_eq!(log.directory.suspended_groups(), Ok(vec![]));
+    assert_eq!(log.directory.all_former().len(), 20);
+}
+
+fn operation() -> impl Strategy<Value = Operation> {
+    let object = prop_oneof![(0_u8..3).prop_map(account), (0_u8..3).prop_map(group)];
+    let kept_ms = proptest::sample::select(&[0, 4, 1_000][..]);
+    prop_oneof![
+        5 => object.clone().prop_map(delete),
+        5 => object.clone().prop_map(restore),
+        1 => object.clone().prop_map(purge),
+        2 => (0..3, object.clone()).prop_map(|(to, it)| members(&format!("g{to}"), vec![it], vec![])),
+        1 => (0..3, object).prop_map(|(of, it)| members(&format!("g{of}"), vec![], vec![it])),
+        1 => kept_ms.prop_map(|ms| Operation::Configure(keep(ms, 0))),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn suspended_memberships_give_the_same_answers_as_ended_ones(
+        operations in proptest::collection::vec(operation(), 1..40),
+    ) {
+        let [mut suspending, mut ending] = [0, usize::MAX].map(|max| filled(FeatureLevel::SUPPORTED, max, 20));
+        for (ms, operation) in (100..).zip(operations) {
+            let command = command(request_at(ms, 0), ms, operation);
+            prop_assert_eq!(suspending.execute(&command), ending.execute(&command));
+            let (one, other) = (&suspending.directory, &ending.directory);
+            one.assert_invariants();
+            prop_assert_eq!(one.objects(), other.objects());
+            prop_assert_eq!(one.changes(), other.changes());
+            for id in (0..20).chain(FIRST_GROUP..FIRST_GROUP + 3).map(account_id) {
+                prop_assert_eq!(one.groups_of(&id), other.groups_of(&id));
+            }
+        }
+    }
+}
