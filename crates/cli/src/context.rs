@@ -35,7 +35,7 @@ pub(crate) struct CliClientAndOutput {
     kept: ClientClusterCacheFile,
     known: bool,
     /// Time-out of requests, if the user has set one.
-    timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
 }
 
 /// JSON output of a record together with the revision at which it was read or written.
@@ -100,11 +100,6 @@ impl CliClientAndOutput {
             true => self.client.dry_run(),
             false => self.client.clone(),
         }
-    }
-
-    /// Returns the API client with another time-out for its requests, unless the user has set one.
-    pub(crate) fn client_with_default_timeout(&self, timeout: Duration) -> Client {
-        self.client.with_deadline(self.timeout.unwrap_or(timeout))
     }
 
     /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the revision.

@@ -205,7 +205,10 @@ async fn join(
                 peer_address,
                 learner: *learner,
             };
-            catch_up::add(request, context).await
+            match catch_up::add(request, None, context).await {
+                Err(error) if catch_up::is_catching_up(&error) => context.client.cluster().await,
+                added => added,
+            }
         }
         AddOrReplaceServerMode::InPlaceOf(lost) => {
             let request = ReplaceServerRequest {
@@ -214,7 +217,7 @@ async fn join(
                 client_address,
                 peer_address,
             };
-            catch_up::replace(request, context).await
+            catch_up::replace(request, None, context).await
         }
     }
 }

@@ -16,6 +16,7 @@ use argon2::{
 use quorid_directory::{ClearTextPassword, StoredPasswordHash, WeakPasswordReason};
 use quorid_storage::{Fault, IntoStorageFault as _};
 use tokio::sync::Semaphore;
+use tracing::warn;
 
 pub use self::{
     queue::PasswordHashPriority,
@@ -44,14 +45,16 @@ pub const NIST_LENGTH_MIN: usize = 15;
 
 const SALT_BYTES: usize = 16;
 
+/// Memory that concurrent hashes leave to the rest of the server, in KiB. They leave half of a smaller machine's memory.
+const RESERVED_MEMORY_KIB: u32 = 128 * 1024;
+
 /// Cost of password hashes, size of the thread pool, and minimum length of passwords.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PasswordHashAndLengthSettings {
     /// Memory that Argon2 uses for one password hash, in KiB.
     pub memory_kib: u32,
-    /// Maximum memory of all hashes that are computed at the same time, in KiB. One hash with these settings is always
-    /// allowed.
-    pub all_memory_kib: u32,
+    /// Memory of the whole server, in KiB. It limits the hashes that are computed at the same time.
+    pub server_memory_kib: u32,
     /// Number of iterations of one password hash.
     pub iterations: u32,
     /// Parallelism (lanes) of one password hash.
@@ -76,7 +79,7 @@ impl PasswordHashAndLengthSettings {
     pub fn for_cores(cores: usize) -> Self {
         Self {
             memory_kib: 19_456,
-            all_memory_kib: u32::MAX,
+            server_memory_kib: u32::MAX,
             iterations: 2,
             parallelism: 1,
             threads: cores.saturating_sub(1).max(1),
@@ -113,7 +116,9 @@ pub struct PasswordHashThreadPool {
     queue: Arc<PasswordHashQueue>,
     /// Memory that running hashes leave unused: one permit for each KiB.
     free_memory: Arc<Semaphore>,
-    all_memory_kib: u32,
+    /// Number of all permits of `free_memory`.
+    concurrent_kib_max: u32,
+    server_memory_kib: u32,
     length_min: usize,
     nist: bool,
     shared_networks: Vec<IpNetwork>,
@@ -150,16 +155,17 @@ impl PasswordHashThreadPool {
         let nobody = random_hash(&params, entropy.as_ref())?;
         // A semaphore has fewer permits than a `u32` on machines with 32 bits.
         let permits_max = u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX);
-        let all_memory_kib = settings
-            .all_memory_kib
-            .clamp(settings.memory_kib, permits_max);
+        let server_memory_kib = settings.server_memory_kib;
+        let reserved_kib = RESERVED_MEMORY_KIB.min(server_memory_kib / 2);
+        let concurrent_kib_max = (server_memory_kib - reserved_kib).clamp(1, permits_max);
         Ok(Self {
             params,
             entropy,
             threads,
             queue: PasswordHashQueue::new(settings.threads.max(1), settings.queue),
-            free_memory: Arc::new(Semaphore::new(all_memory_kib as usize)),
-            all_memory_kib,
+            free_memory: Arc::new(Semaphore::new(concurrent_kib_max as usize)),
+            concurrent_kib_max,
+            server_memory_kib,
             length_min: settings.length_min,
             nist: settings.nist,
             shared_networks: settings.shared_networks,
@@ -212,21 +218,20 @@ impl PasswordHashThreadPool {
     ///
     /// For an account that does not exist or has no password, the caller passes `None`: the result
     /// is false, after the same time as for a wrong password. Only the check of an imported hash
-    /// that costs more than the server's own hashes takes longer.
+    /// that costs more than the server's own hashes takes longer. No password matches a hash that
+    /// needs more memory than the server has.
     pub async fn verify(
         &self,
         password: ClearTextPassword,
         verifier: Option<StoredPasswordHash>,
         asker: PasswordHashPriority,
     ) -> Result<bool, PasswordHashingError> {
+        let verifier = verifier.filter(|it| self.has_memory_for(it));
         let somebody = verifier.is_some();
         let nobody = self.dummy_hash.clone();
         let verifier = verifier.unwrap_or_else(|| nobody.clone());
         let foreign = !self.are_as_made_here(&verifier);
-        let scheme = ParsedPasswordHash::parse(verifier.as_str());
-        let memory_kib = scheme
-            .map_or(0, |it| it.memory_kib())
-            .max(self.params.m_cost());
+        let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
         let fits = part(
             "password",
             self.on_pool(asker, memory_kib, move || {
@@ -262,26 +267,34 @@ impl PasswordHashThreadPool {
         self.queue.len()
     }
 
-    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it.
+    /// Whether checking a password against this hash can fit into the server's memory. Logs a warning if not. The client
+    /// is not told, because the reason would reveal that the account exists.
+    fn has_memory_for(&self, verifier: &StoredPasswordHash) -> bool {
+        let (needed, has) = (memory_kib_of(verifier), self.server_memory_kib);
+        if needed >= has {
+            warn!(
+                event = "password_hash_too_large",
+                "an imported password hash needs {needed} KiB of memory, and this server has {has} KiB; give the server \
+                 more memory, or the account a new password"
+            );
+        }
+        needed < has
+    }
+
+    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it. A job that needs more
+    /// than all concurrent hashes may use runs alone.
     async fn on_pool<T: Send + 'static>(
         &self,
         asker: PasswordHashPriority,
         memory_kib: u32,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordHashingError> {
-        if memory_kib > self.all_memory_kib {
-            let why = format!(
-                "its hash needs {memory_kib} KiB of memory, and this server has {} KiB for hashes; give the server more \
-                 memory, or the account a new password",
-                self.all_memory_kib
-            );
-            return Err(Fault::new("checking a password", why).into());
-        }
         let turn = self.queue.turn(asker).await;
         let turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
-        let memory = Arc::clone(&self.free_memory).acquire_many_owned(memory_kib);
+        let memory = Arc::clone(&self.free_memory)
+            .acquire_many_owned(memory_kib.min(self.concurrent_kib_max));
         let memory = memory.await.expect("the semaphore is never closed");
         // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
         // until the hash is complete.
@@ -291,6 +304,11 @@ impl PasswordHashThreadPool {
         };
         Ok(self.threads.run_in_pool(job).await?)
     }
+}
+
+/// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check fails at once.
+fn memory_kib_of(verifier: &StoredPasswordHash) -> u32 {
+    ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |it| it.memory_kib())
 }
 
 fn salt(entropy: &dyn RandomByteSource) -> SaltString {
@@ -359,7 +377,7 @@ mod tests {
     fn cheap(threads: usize, queue: usize) -> PasswordHashThreadPool {
         let settings = PasswordHashAndLengthSettings {
             memory_kib: 8,
-            all_memory_kib: 24,
+            server_memory_kib: 48,
             iterations: 1,
             parallelism: 1,
             threads,
@@ -425,7 +443,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_hash_waits_for_its_memory_and_is_refused_if_there_can_never_be_enough() {
+    async fn a_hash_waits_for_its_memory_and_does_not_match_if_the_server_has_too_little() {
         let passwords = cheap(2, 8);
         let check = |memory_kib| {
             let params = Params::new(memory_kib, 1, 1, None).expect("valid");
@@ -443,8 +461,8 @@ mod tests {
         drop(of_another_hash);
         assert!(waiting.await.expect("checked"));
 
-        let refused = check(32).await.expect_err("too large").to_string();
-        assert!(refused.contains("needs 32 KiB of memory"), "{refused}");
+        assert!(check(32).await.expect("checked alone"));
+        assert!(!check(48).await.expect("checked"));
     }
 
     #[tokio::test]

@@ -178,7 +178,7 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
     error.downcast_ref::<ServerStartError>()?.hint()
 }
 
-/// Whether another start may mend the error with which a server has ended: its state was damaged, a task has panicked,
+/// Whether another start may fix the error with which a server has ended: its state was damaged, a task has panicked,
 /// or an address to listen on was not available.
 #[must_use]
 pub fn may_restart(error: &anyhow::Error) -> bool {

@@ -1,57 +1,73 @@
-//! Waiting for a new server until it has the whole directory, however long that takes.
+//! Waiting for a new server until it has the whole directory.
 
 use std::{convert::Infallible, time::Duration};
 
 use quorid_api::{AddServerRequest, Client, ClusterView, Error, ReplaceServerRequest};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::{context::CliClientAndOutput, terminal::escape};
 
-/// Time-out of one request if the user has set none. The leader answers earlier that the server is still catching up.
+/// Time-out of one request. It is longer than the 30 s after which the leader reports that the server is still catching
+/// up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of the notes about the progress of a new server.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Adds a server to the cluster. Returns when it is a voter; a learner is waited for only as long as the leader does.
+/// Adds a server to the cluster, and waits until it has caught up or `timeout` is over. A request for a learner is not
+/// repeated, because the leader would refuse it: the server is a learner already.
 pub(crate) async fn add(
     request: AddServerRequest,
+    timeout: Option<Duration>,
     context: &CliClientAndOutput,
 ) -> Result<ClusterView, Error> {
-    let client = context.client_with_default_timeout(REQUEST_TIMEOUT);
-    let add = async || match client.add_server(request.clone()).await {
-        Err(error) if request.learner && is_catching_up(&error) => client.cluster().await,
-        result => result,
+    let add = async |time_left| {
+        let client = context.client.with_deadline(time_left);
+        client.add_server(request.clone()).await
     };
-    with_progress(repeated(add), &request.server_name, context).await
+    let added = async {
+        match request.learner {
+            true => add(timeout.unwrap_or(REQUEST_TIMEOUT)).await,
+            false => repeated(&add, timeout).await,
+        }
+    };
+    with_progress(added, &request.server_name, context).await
 }
 
-/// Replaces a lost server. Returns when the new server has taken its place.
+/// Replaces a lost server, and waits until the new server has taken its place or `timeout` is over.
 pub(crate) async fn replace(
     request: ReplaceServerRequest,
+    timeout: Option<Duration>,
     context: &CliClientAndOutput,
 ) -> Result<ClusterView, Error> {
-    let client = context.client_with_default_timeout(REQUEST_TIMEOUT);
     let name = match request.new_server_name.as_str() {
         "" => &request.server_name,
         name => name,
     };
-    let replace = async || client.replace_server(request.clone()).await;
-    with_progress(repeated(replace), name, context).await
+    let replace = async |time_left| {
+        let client = context.client.with_deadline(time_left);
+        client.replace_server(request.clone()).await
+    };
+    with_progress(repeated(replace, timeout), name, context).await
 }
 
-/// Repeats a request as long as the leader answers that the new server is catching up.
+/// Repeats a request while the leader answers that the new server is catching up, at most for `timeout`. The argument of
+/// `request` is its own time-out.
 async fn repeated(
-    request: impl AsyncFn() -> Result<ClusterView, Error>,
+    request: impl AsyncFn(Duration) -> Result<ClusterView, Error>,
+    timeout: Option<Duration>,
 ) -> Result<ClusterView, Error> {
+    let began = Instant::now();
+    let time_left = || timeout.map_or(REQUEST_TIMEOUT, |it| it.saturating_sub(began.elapsed()));
     loop {
-        match request().await {
-            Err(error) if is_catching_up(&error) => {}
+        match request(time_left()).await {
+            Err(error) if is_catching_up(&error) && !time_left().is_zero() => {}
             result => return result,
         }
     }
 }
 
-fn is_catching_up(error: &Error) -> bool {
+/// Whether a change of members was refused only because the new server, a learner by now, has not caught up yet.
+pub(crate) fn is_catching_up(error: &Error) -> bool {
     matches!(error, Error::Rejected(why) if why.metadata.contains_key("catching_up"))
 }
 
@@ -116,9 +132,19 @@ mod tests {
         for (last, succeeds) in [(Ok(ClusterView::default()), true), (not_ready(&[]), false)] {
             let catching_up = || not_ready(&["catching_up"]);
             let answers = RefCell::new(vec![last, catching_up(), catching_up()]);
-            let result = repeated(async || answers.borrow_mut().pop().expect("an answer")).await;
+            let result = repeated(
+                async |_| answers.borrow_mut().pop().expect("an answer"),
+                None,
+            )
+            .await;
             assert_eq!(result.is_ok(), succeeds);
             assert!(answers.borrow().is_empty());
         }
+    }
+
+    #[tokio::test]
+    async fn a_time_out_ends_the_wait() {
+        let waited = repeated(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO)).await;
+        assert!(waited.is_err_and(|error| is_catching_up(&error)));
     }
 }

@@ -21,8 +21,8 @@ Examples:
   quorid cluster add s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
   quorid cluster add far --learner --client-address far:7400 --peer-address far:7401
 
-Start the new server with `quorid serve --join` first. The command waits until it has caught up. Needs an operator's
-certificate.";
+Start the new server with `quorid serve --join` first. The command waits until a new voter has caught up, or as long as
+--timeout says. Needs an operator's certificate.";
 pub(crate) const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster remove s3                   warns if fewer servers may fail then, and asks
@@ -113,7 +113,10 @@ pub(super) async fn add(args: AddServerArgs, context: &CliClientAndOutput) -> Co
         peer_address: args.peer_address,
         learner: args.learner,
     };
-    show(&catch_up::add(request, context).await?, context)
+    show(
+        &catch_up::add(request, context.timeout, context).await?,
+        context,
+    )
 }
 
 pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput) -> CommandResult {
@@ -141,7 +144,10 @@ pub(super) async fn replace(
         client_address: args.client_address.unwrap_or_default(),
         peer_address: args.peer_address.unwrap_or_default(),
     };
-    show(&catch_up::replace(request, context).await?, context)
+    show(
+        &catch_up::replace(request, context.timeout, context).await?,
+        context,
+    )
 }
 
 pub(super) async fn move_server(

@@ -27,8 +27,6 @@ const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1"];
 const THREADS_PRESET_MAX: u64 = 8;
 /// Maximum value of the setting `server_threads`.
 const THREADS_MAX: u64 = 64;
-/// Memory that password hashes leave to the rest of a server, in KiB. On a small machine they leave half.
-const NOT_FOR_HASHES_KIB: u32 = 128 * 1024;
 
 pub(super) fn missing(key: &'static str) -> ServerConfigError {
     let flag = key.replace(['_', '.'], "-");
@@ -331,11 +329,11 @@ pub(super) fn password(
         false => (preset.length_min, 1),
     };
     let memory_kib = flags.memory_kib.unwrap_or(preset.memory_kib);
-    let server_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);
-    let affordable_threads = (server_kib / 4 / memory_kib.max(1)).max(1) as usize;
+    let server_memory_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);
+    let affordable_threads = (server_memory_kib / 4 / memory_kib.max(1)).max(1) as usize;
     let settings = PasswordHashAndLengthSettings {
         memory_kib,
-        all_memory_kib: server_kib - (server_kib / 2).min(NOT_FOR_HASHES_KIB),
+        server_memory_kib,
         iterations: flags.iterations.unwrap_or(preset.iterations),
         parallelism: flags.parallelism.unwrap_or(preset.parallelism),
         threads: flags

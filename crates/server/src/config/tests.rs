@@ -221,7 +221,7 @@ fn errors_name_the_key_and_the_reason() {
 fn a_small_machine_hashes_one_password_at_a_time_unless_the_setting_says_otherwise() {
     let mut flags = PasswordConfigSection::default();
     let small = password(&flags, 128 * MEBIBYTE).expect("valid");
-    assert_eq!((small.threads, small.all_memory_kib), (1, 64 * 1024));
+    assert_eq!((small.threads, small.server_memory_kib), (1, 128 * 1024));
     let large = password(&flags, TEBIBYTE).expect("valid");
     assert_eq!(large.threads, checks::cores().saturating_sub(1).max(1));
     flags.threads = Some(3);

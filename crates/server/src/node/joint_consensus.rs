@@ -6,32 +6,21 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use openraft::{
-    ChangeMembers, ServerState,
-    async_runtime::watch::WatchReceiver as _,
-    errors::{ClientWriteError, RaftError},
-};
+use openraft::{ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _};
 use tokio::{sync::Mutex, time::timeout};
 use tracing::{debug, info};
 
 use super::{
     membership::CHANGE_TIMEOUT,
-    types::{RaftEngine, TypeConfig, current_members},
+    types::{RaftEngine, current_members},
 };
 
 /// Interval at which a leader tries again to end joint consensus.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// During joint consensus, returns the ids of the old voters that are not among the new ones. `None` at other times.
-pub(super) fn leaving_voters(raft: &RaftEngine) -> Option<BTreeSet<u64>> {
-    match current_members(raft)
-        .membership()
-        .get_joint_config()
-        .as_slice()
-    {
-        [old, .., new] => Some(old - new),
-        [] | [_] => None,
-    }
+/// Whether the latest membership in this server's log has both old and new voters.
+pub(super) fn is_joint(raft: &RaftEngine) -> bool {
+    current_members(raft).membership().get_joint_config().len() > 1
 }
 
 /// Ends joint consensus whenever this server leads and no request is about to end it. A request that changes the
@@ -40,15 +29,18 @@ pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>)
     let mut metrics = raft.server_metrics();
     loop {
         let leads = metrics.borrow_watched().state == ServerState::Leader;
-        let Some(leaving) = leaving_voters(&raft).filter(|_| leads) else {
+        if !leads || !is_joint(&raft) {
             match metrics.changed().await {
                 Ok(()) => continue,
                 Err(_) => return,
             }
-        };
+        }
         if let Ok(_locked) = changing.try_lock() {
-            match timeout(CHANGE_TIMEOUT, complete(&raft, leaving)).await {
-                Ok(Ok(())) => info!(
+            // The same entry removes the voters that leave: no command turns a voter into a learner that stays.
+            let second_step =
+                raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+            match timeout(CHANGE_TIMEOUT, second_step).await {
+                Ok(Ok(_)) => info!(
                     event = "member_change_completed",
                     "completed a change of members that was interrupted"
                 ),
@@ -60,18 +52,4 @@ pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>)
             return;
         }
     }
-}
-
-/// Ends joint consensus, and removes the voters that leave. No command turns a voter into a learner that stays.
-async fn complete(
-    raft: &RaftEngine,
-    leaving: BTreeSet<u64>,
-) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
-    let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
-    raft.change_membership(no_change, true).await?;
-    if !leaving.is_empty() {
-        raft.change_membership(ChangeMembers::RemoveNodes(leaving), true)
-            .await?;
-    }
-    Ok(())
 }

@@ -24,7 +24,7 @@ use super::{
     RunningRaftNode,
     bootstrap::{self, status_text},
     cluster::ClusterMember,
-    joint_consensus::leaving_voters,
+    joint_consensus::is_joint,
     types::{RaftMember, TypeConfig, current_members},
     unavailable::ServerUnavailable,
     wire::proto::HelloResponse,
@@ -176,9 +176,9 @@ impl RunningRaftNode {
         let _one = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
-        // An earlier attempt may have made the new server a learner, or a voter in place of the lost one.
-        let is_new = |it: &ClusterMember| it.server == new && !(it.voter && old.voter);
-        if new.name != old.server.name && state.named(&new.name).is_some_and(|it| !is_new(it)) {
+        // An earlier attempt may have made the new server a learner.
+        let is_other = |it: &ClusterMember| it.voter || it.server != new;
+        if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
             return Err(ClusterMembershipChangeError::Exists(new.name));
         }
         let replaced =
@@ -496,9 +496,9 @@ impl RunningRaftNode {
         let locked = self.inner.changing.try_lock();
         let locked = locked.map_err(|_| ClusterMembershipChangeError::InProgress)?;
         self.read_barrier().await?;
-        match leaving_voters(self.raft()) {
-            Some(_) => Err(ClusterMembershipChangeError::InProgress),
-            None => Ok(locked),
+        match is_joint(self.raft()) {
+            true => Err(ClusterMembershipChangeError::InProgress),
+            false => Ok(locked),
         }
     }
 

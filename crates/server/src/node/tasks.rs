@@ -293,11 +293,10 @@ pub(super) async fn watch_engine(
             error!(event = "fault", error = %fatal, "the consensus engine stopped");
             fault.send_replace(Some(Fault::new("running the consensus engine", fatal)));
         }
+        // The engine records the reason of every end but a panic.
         Ok(()) => {
-            fault.send_replace(Some(Fault::new(
-                "running the consensus engine",
-                "it stopped",
-            )));
+            let panicked = Fatal::<TypeConfig>::Panicked;
+            fault.send_replace(Some(Fault::new("running the consensus engine", panicked)));
         }
     }
 }

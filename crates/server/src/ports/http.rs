@@ -137,7 +137,7 @@ async fn serve(
             UNSENT_BYTES_MAX,
         ),
     };
-    let is_known = !matches!(remote.holder, TlsCertificateHolderRole::Other);
+    let has_certificate = !matches!(remote.holder, TlsCertificateHolderRole::Other);
     let (untaken, under_way) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
     let requests = under_way.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
@@ -169,7 +169,7 @@ async fn serve(
         .max_send_buf_size(unsent)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
-    if is_known {
+    if has_certificate {
         // By default, 20 requests that are cancelled before the server has read them end the connection. That protects
         // against floods, but would fail the other calls of a known client whose requests time out together.
         builder

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorid_directory::Revision;
-use quorid_storage::{RaftLogStorageOptions, StateStoreOptions};
+use quorid_storage::{Fault, RaftLogStorageOptions, StateStoreOptions};
 use tokio::{
     sync::watch,
     task::JoinHandle,
@@ -293,14 +293,14 @@ impl RunningQuoridServer {
 
     /// Waits until the running server fails, and returns the reason.
     pub async fn failed(&mut self) -> anyhow::Error {
-        tokio::select! {
-            fault = self.node.fatal() => fault.into(),
-            ended = &mut self.clients => {
-                anyhow::anyhow!("the client port is no longer served: {ended:?}")
-            }
-            ended = &mut self.peers => {
-                anyhow::anyhow!("the peer port is no longer served: {ended:?}")
-            }
+        let (port, ended) = tokio::select! {
+            fault = self.node.fatal() => return fault.into(),
+            ended = &mut self.clients => ("client", ended),
+            ended = &mut self.peers => ("peer", ended),
+        };
+        match ended {
+            Ok(()) => anyhow::anyhow!("the {port} port is no longer served"),
+            Err(panic) => Fault::new(format!("serving the {port} port"), panic).into(),
         }
     }
 

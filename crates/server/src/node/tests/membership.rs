@@ -15,7 +15,7 @@ use crate::{
     named_server::ServerNameAndAddresses,
     node::{
         ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError,
-        joint_consensus::leaving_voters,
+        joint_consensus::is_joint,
     },
     seams::{Network as _, TcpNetwork},
 };
@@ -136,7 +136,7 @@ async fn interrupt_change(leader: &RunningRaftNode, voters: BTreeSet<u64>) -> im
         .raft()
         .change_membership(ChangeMembers::ReplaceAllVoters(voters), true);
     assert!(tokio::task::unconstrained(change).now_or_never().is_none());
-    wait("joint consensus", || leaving_voters(leader.raft())).await;
+    wait("joint consensus", || is_joint(leader.raft()).then_some(())).await;
     locked
 }
 
@@ -203,12 +203,12 @@ async fn the_next_leader_completes_a_change_of_voters() {
         .wait_applied(write(&leader, 0..1).await)
         .await
         .expect("applied");
-    assert!(leaving_voters(learner.raft()).is_some());
+    assert!(is_joint(learner.raft()));
 
     drop(leader);
     cluster.kill(number);
 
-    let is_complete = || leaving_voters(learner.raft()).is_none();
+    let is_complete = || !is_joint(learner.raft());
     wait("the second step", || is_complete().then_some(())).await;
     assert_eq!(voters(&learner), BTreeSet::from([1, 2, 3, 4]));
 }
