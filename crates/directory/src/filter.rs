@@ -358,7 +358,8 @@ impl SearchFilter {
         };
         let row = schema.by_number(*attribute)?;
         let has_keys = row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys();
-        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`.
+        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`, so a final `i` is
+        // dropped from the prefix.
         let ascii = like.begins.split(|it: char| !it.is_ascii()).next()?;
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
         let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;

@@ -166,19 +166,22 @@ impl AttributeVisibility {
         self.own
     }
 
+    /// Whether the client may see this attribute in all objects.
+    pub(super) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
+        let read_by = || self.schema.by_number(attribute).map(|row| row.read_by);
+        self.attributes || read_by() == Some(AttributeReadAccessLevel::Everyone)
+    }
+
     /// Returns the object without the attributes that the client may not see. Searches also compare
     /// only this reduced object, so that a filter cannot reveal hidden values.
     pub(super) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
-        let for_staff = |number: &AttributeNumber| {
-            let row = self.schema.by_number(*number);
-            row.is_none_or(|row| row.read_by == AttributeReadAccessLevel::Staff)
-        };
-        let hides = object.attributes.keys().any(for_staff);
-        if !hides || self.attributes || self.own == Some(object.id) {
+        let shows_all = object.attributes.keys().all(|it| self.shows_of_all(*it));
+        if shows_all || self.own == Some(object.id) {
             return Cow::Borrowed(object);
         }
         let mut seen = object.clone();
-        seen.attributes.retain(|number, _| !for_staff(number));
+        seen.attributes
+            .retain(|number, _| self.shows_of_all(*number));
         Cow::Owned(seen)
     }
 

@@ -246,7 +246,9 @@ impl AccessCheckedDirectoryReader {
         }
         let filter = filter.resolved(&self.view)?;
         Ok(RunningDirectorySearch {
-            source: self.view.search_source(&filter)?,
+            source: self
+                .view
+                .search_source(&filter, &|it| self.sight.shows_of_all(it))?,
             filter,
             after,
             pace: FEW,

@@ -1,8 +1,8 @@
 //! Selects the objects that a search has to read, by the indexes.
 
 use quorid_directory::{
-    AttributeSearchIndexKey, DirectoryObjectReader as _, GROUP_NAME, ObjectId, ObjectKind,
-    SearchFilter,
+    AttributeNumber, AttributeSearchIndexKey, DirectoryObjectReader as _, GROUP_NAME, ObjectId,
+    ObjectKind, SearchFilter,
 };
 use quorid_storage::Fault;
 
@@ -32,17 +32,27 @@ pub enum SearchCandidateSource {
 impl DirectoryReadView {
     /// Finds a set of objects that contains every match of a search filter, by the indexes. The
     /// filter must be [resolved](SearchFilter::resolved).
-    pub fn search_source(&self, filter: &SearchFilter) -> Result<SearchCandidateSource, Fault> {
+    ///
+    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has a successor depends on
+    /// the candidates, so it would reveal hidden values.
+    pub fn search_source(
+        &self,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Result<SearchCandidateSource, Fault> {
         let mut ids_left = IDS_MAX;
-        self.source_within(filter, &mut ids_left)
+        self.source_within(filter, is_visible, &mut ids_left)
     }
 
     fn source_within(
         &self,
         filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
         left: &mut usize,
     ) -> Result<SearchCandidateSource, Fault> {
-        if let Some(key) = filter.unique_key(self.schema()) {
+        if let Some(key) = filter.unique_key(self.schema())
+            && is_visible(key.attribute)
+        {
             return Ok(SearchCandidateSource::Ids(
                 self.unique_value_owner(&key)?.into_iter().collect(),
             ));
@@ -50,15 +60,20 @@ impl DirectoryReadView {
         if let Some(ids) = filter.required_ids() {
             return Ok(SearchCandidateSource::Ids(ids.iter().copied().collect()));
         }
-        if let Some(key) = filter.index_key(self.schema()) {
+        if let Some(key) = filter.index_key(self.schema())
+            && is_visible(key.attribute)
+        {
             return Ok(SearchCandidateSource::Indexed(key));
         }
         if let Some(attribute) = filter.indexed_attribute(self.schema())
+            && is_visible(attribute)
             && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*left))?
         {
             return Ok(SearchCandidateSource::Ids(taken(ids, left)));
         }
-        if let Some((attribute, prefix)) = filter.index_prefix(self.schema()) {
+        if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
+            && is_visible(attribute)
+        {
             let limit = HOLDERS_MAX.min(*left);
             let mut ids = taken(
                 self.holders_with_prefix(attribute, prefix, limit + 1)?,
@@ -73,7 +88,7 @@ impl DirectoryReadView {
         Ok(match filter {
             SearchFilter::And(filters) => {
                 for filter in filters {
-                    let source = self.source_within(filter, left)?;
+                    let source = self.source_within(filter, is_visible, left)?;
                     if source != SearchCandidateSource::All {
                         return Ok(source);
                     }
@@ -83,7 +98,7 @@ impl DirectoryReadView {
             SearchFilter::Or(filters) => {
                 let mut all = Vec::new();
                 for filter in filters {
-                    match self.source_within(filter, left)? {
+                    match self.source_within(filter, is_visible, left)? {
                         SearchCandidateSource::Indexed(key) if *left > 0 => {
                             all.append(&mut taken(self.indexed(&key)?, left));
                         }

@@ -378,7 +378,7 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
     let view = store.read().expect("a view");
     let filter = |text| SearchFilter::parse(view.schema(), text).expect("a condition");
     let boss = filter("login_name=* and title=BOSS");
-    let indexed = view.search_source(&boss).expect("read");
+    let indexed = view.search_source(&boss, &|_| true).expect("read");
     assert!(matches!(indexed, SearchCandidateSource::Indexed(_)));
     let one = SearchPageLimits {
         objects_read: 1,
@@ -396,13 +396,17 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
         "without the index, one object is not enough"
     );
 
-    let titled = view.search_source(&filter("title=*")).expect("read");
+    let titled = view
+        .search_source(&filter("title=*"), &|_| true)
+        .expect("read");
     let SearchCandidateSource::Ids(titled) = titled else {
         panic!("the index also finds the objects that have any title");
     };
     assert!(titled.contains(&object_id(3)) && !titled.contains(&object_id(0)));
 
-    let admins = view.search_source(&filter("title=Admin")).expect("read");
+    let admins = view
+        .search_source(&filter("title=Admin"), &|_| true)
+        .expect("read");
     let (mut seen, mut after) = (Vec::new(), None);
     let pages = SearchPageLimits {
         objects: 7,
@@ -489,7 +493,7 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
             });
             page.expect("read").0
         };
-        let source = view.search_source(&filter).expect("read");
+        let source = view.search_source(&filter, &|_| true).expect("read");
         assert!(
             matches!(&source, SearchCandidateSource::Ids(ids) if ids.len() == read),
             "{text}: {source:?}"

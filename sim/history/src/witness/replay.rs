@@ -272,8 +272,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::TombstoneRemoved { .. }
             | StateChangeEvent::FormerMembershipStored { .. }
             | StateChangeEvent::FormerMembershipRemoved { .. }
-        | StateChangeEvent::MembershipsSuspended { .. }
-        | StateChangeEvent::SuspensionEnded { .. }
+            | StateChangeEvent::MembershipsSuspended { .. }
+            | StateChangeEvent::SuspensionEnded { .. }
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }
             | StateChangeEvent::SettingChanged(_)

@@ -51,8 +51,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::TombstoneRemoved { .. }
             | StateChangeEvent::FormerMembershipStored { .. }
             | StateChangeEvent::FormerMembershipRemoved { .. }
-        | StateChangeEvent::MembershipsSuspended { .. }
-        | StateChangeEvent::SuspensionEnded { .. }
+            | StateChangeEvent::MembershipsSuspended { .. }
+            | StateChangeEvent::SuspensionEnded { .. }
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }
             | StateChangeEvent::ChangeRedacted { .. }

@@ -145,3 +145,26 @@ async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
     let seen = program.get(&format!("/Users/{ana}")).await.body;
     assert_eq!(seen["externalId"], Json::Null);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cursor_does_not_depend_on_a_hidden_value() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let operator = servers[0].connect_as_operator().await;
+    fill(&operator).await;
+    crate::changes::set(&operator, "xena", "employee_number", "417").await;
+    let mut otto = ScimTestClient::new(&servers, Some("otto:secret"));
+    let number = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber";
+    for guesses in [["sw \"4\"", "sw \"5\""], ["eq \"417\"", "eq \"418\""]] {
+        let mut answers = Vec::new();
+        for guess in guesses {
+            let search = filtered(
+                "/Users",
+                &format!("userName eq \"opal\" or {number} {guess}"),
+            );
+            let answer = otto.get(&format!("{search}&count=1&cursor=")).await;
+            assert_eq!(answer.body["itemsPerPage"], 1, "{}", answer.body);
+            answers.push(answer.body);
+        }
+        assert_eq!(answers[0], answers[1], "{guesses:?}");
+    }
+}
