@@ -23,8 +23,10 @@ use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::planted::{PlantedBug, is_planted};
 use crate::recorded::DirectoryWideChange;
 use crate::rejection::Rejection;
+use crate::retention::OutcomeAndHistoryRetention;
 use crate::schema::{LOGIN_NAME, SECOND_FACTORS};
 use crate::settings::DirectorySetting;
+use crate::suspended::rejoin_large_group;
 use crate::view::DirectoryStateReader;
 
 /// The data that is stored of a deleted object, so that it can be restored.
@@ -181,7 +183,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         ];
         let verifier = tombstone.verifier;
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
-        let joined = restore_memberships(self.view, self.revision, &self.stamp, &id)?;
+        let joined =
+            restore_memberships(self.view, self.retention, self.revision, &self.stamp, &id)?;
         events.extend(joined.events);
         if self.view.suspended_groups()?.contains(&id) {
             events.push(StateChangeEvent::SuspensionEnded { group: id });
@@ -249,6 +252,7 @@ struct RestoredGroupMemberships {
 /// deleted too, its tombstone gets the membership, so that restoring that object restores the membership.
 fn restore_memberships<V: DirectoryStateReader>(
     view: &V,
+    retention: &OutcomeAndHistoryRetention,
     revision: Revision,
     stamp: &ChangeMetadata,
     gone: &ObjectId,
@@ -276,10 +280,16 @@ fn restore_memberships<V: DirectoryStateReader>(
                 events.push(StateChangeEvent::ObjectStored(other));
             }
         } else if view.tombstone(&other)?.is_some() {
-            events.push(StateChangeEvent::FormerMembershipStored {
-                gone: other,
-                membership,
-            });
+            let suspended = match membership.group == other {
+                true => rejoin_large_group(view, membership, retention.ended_memberships_max)?,
+                false => None,
+            };
+            events.extend(suspended.unwrap_or_else(|| {
+                vec![StateChangeEvent::FormerMembershipStored {
+                    gone: other,
+                    membership,
+                }]
+            }));
         }
     }
     let mut judge: Option<NewGroupMemberValidator<'_, V>> = None;
@@ -367,6 +377,9 @@ fn is_about(event: &StateChangeEvent, ends: &TombstoneOrReservation) -> bool {
             StateChangeEvent::FormerMembershipStored { gone, .. },
             TombstoneOrReservation::Tombstone(of),
         ) => gone == of,
+        (StateChangeEvent::MemberAdded(membership), TombstoneOrReservation::Tombstone(of)) => {
+            membership.group == *of
+        }
         (
             StateChangeEvent::ReservationEnded { reserved },
             TombstoneOrReservation::Reservation(of),

@@ -11,8 +11,8 @@ use crate::members::GroupMembership;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::view::DirectoryStateReader;
 
-/// Maximum number of suspended memberships that one command removes in passing. Hundreds of commands may be applied
-/// together.
+/// Maximum number of suspended memberships that one command removes besides its own work. It is small, because
+/// hundreds of commands may share one transaction.
 const REMOVED_MAX: usize = 16;
 
 /// Whether the deletion of an object suspends memberships: it is a group with more than `accounts_max` accounts as
@@ -47,6 +47,24 @@ pub(crate) fn suspended_memberships<V: DirectoryStateReader>(
         }
     }
     Ok(found)
+}
+
+/// The events that give a restored account a suspended membership in a group that is still deleted. `None` if the group
+/// is small: it has no suspended memberships, and fewer than `former_max` former ones.
+pub(crate) fn rejoin_large_group<V: DirectoryStateReader>(
+    view: &V,
+    membership: GroupMembership,
+    former_max: usize,
+) -> Result<Option<Vec<StateChangeEvent>>, V::Error> {
+    if !membership.kind.is_account() || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
+        return Ok(None);
+    }
+    let (group, added) = (membership.group, StateChangeEvent::MemberAdded(membership));
+    if view.suspended_groups()?.contains(&group) {
+        return Ok(Some(vec![added]));
+    }
+    let has_grown = view.former_memberships(&group)?.len() >= former_max;
+    Ok(has_grown.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
 }
 
 /// Adds events that remove some suspended memberships of a group that can no longer be restored, and the group's mark

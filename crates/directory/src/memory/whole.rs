@@ -89,7 +89,10 @@ impl InMemoryDirectoryState {
         {
             let kind_of = |id| self.objects.get(id).map(|object| object.kind);
             match self.suspended.contains(group) {
-                true => assert!(kind.is_account(), "{member} is a suspended group"),
+                true => assert!(
+                    kind.is_account(),
+                    "the group {member} has a suspended membership"
+                ),
                 false => assert_eq!(kind_of(group), Some(ObjectKind::Group)),
             }
             assert_eq!(kind_of(member), Some(*kind));

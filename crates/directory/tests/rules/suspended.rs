@@ -66,6 +66,24 @@ fn no_command_changes_many_memberships_of_a_large_group() {
 }
 
 #[test]
+fn accounts_that_are_restored_before_their_group_do_not_make_its_restore_large() {
+    for is_group_deleted_first in [true, false] {
+        let mut log = filled(FeatureLevel::SUPPORTED, 10, 50);
+        let mut story: Vec<_> = (0..50).map(account).map(delete).collect();
+        story.insert(
+            if is_group_deleted_first { 0 } else { 50 },
+            delete(group(0)),
+        );
+        story.extend((0..50).map(account).chain([group(0)]).map(restore));
+        for operation in story {
+            log.run(operation).expect("done");
+        }
+        assert!(log.events.len() < 30, "{:?}", log.events);
+        assert_eq!(log.directory.memberships().len(), 3 * 50);
+    }
+}
+
+#[test]
 fn below_feature_level_10_all_memberships_end_at_once() {
     let mut log = filled(FeatureLevel(9), 10, 20);
     log.run(delete(group(0))).expect("deleted");
@@ -90,8 +108,9 @@ proptest! {
     #[test]
     fn suspended_memberships_give_the_same_answers_as_ended_ones(
         operations in proptest::collection::vec(operation(), 1..40),
+        ended_memberships_max in prop_oneof![Just(0), 18_usize..21],
     ) {
-        let [mut suspending, mut ending] = [0, usize::MAX].map(|max| filled(FeatureLevel::SUPPORTED, max, 20));
+        let [mut suspending, mut ending] = [ended_memberships_max, usize::MAX].map(|max| filled(FeatureLevel::SUPPORTED, max, 20));
         for (ms, operation) in (100..).zip(operations) {
             let command = command(request_at(ms, 0), ms, operation);
             prop_assert_eq!(suspending.execute(&command), ending.execute(&command));

@@ -310,7 +310,8 @@ impl DirectoryReadView {
         group: &ObjectId,
     ) -> Result<Vec<(ObjectId, ObjectKind)>, Fault> {
         let mut found = BTreeMap::new();
-        let mut groups = vec![*group];
+        // A deleted group may have suspended memberships.
+        let mut groups = Vec::from_iter(self.object(group)?.map(|it| it.id));
         while let Some(group) = groups.pop() {
             let (members, _) = self.members(&group, None, usize::MAX)?;
             for GroupMembership { member, kind, .. } in members {
