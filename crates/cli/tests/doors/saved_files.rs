@@ -109,8 +109,9 @@ async fn an_export_for_spreadsheets_has_no_formula_and_is_imported_unchanged() {
 async fn an_endless_file_is_refused_as_a_password_configuration_or_certificate() {
     let directory = CliTestCluster::start().await;
     for option in ["--password-file", "--config", "--ca"] {
-        let (exit, stderr) = directory.refuse(&["create", "ana", "Ana", option, "/dev/zero"]);
-        assert_eq!(exit, Some(2), "{option}: {stderr}");
+        let output = directory.run(&["create", "ana", "Ana", option, "/dev/zero"]);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{option}: {stderr}");
         assert!(
             stderr.contains("is it the right file?"),
             "{option}: {stderr}"

@@ -36,7 +36,7 @@ use quorid_server::{
     serve::RunningQuoridServer,
     tls::{ServerTls, ServerTlsFilePaths},
 };
-use quorid_storage::DataDirectory;
+use quorid_storage::{DataDirectory, DataDirectoryError};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _};
 use serde_json::Value;
@@ -431,7 +431,7 @@ async fn start_server(
     config.supports = supports;
     let tls = ServerTls::load(&config.tls).expect("certificates");
     let outside = InjectedServerDependencies {
-        disk: Arc::new(DataDirectory::open(&config.data_dir).expect("directory")),
+        disk: Arc::new(open_when_unlocked(&config).await),
         network,
         clock,
         entropy: Arc::new(SystemRandomByteSource),
@@ -440,6 +440,19 @@ async fn start_server(
     };
     let server = RunningQuoridServer::start(config, &tls, outside, || {}).await;
     server.expect("started")
+}
+
+/// Opens a server's data directory. After a stop, tasks of the same process may hold its lock for a moment.
+async fn open_when_unlocked(config: &ValidatedServerConfig) -> DataDirectory {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    loop {
+        match DataDirectory::open(&config.data_dir) {
+            Err(DataDirectoryError::Locked { .. }) if Instant::now() < deadline => {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+            opened => return opened.expect("directory"),
+        }
+    }
 }
 
 pub(crate) async fn tls(

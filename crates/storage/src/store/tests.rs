@@ -199,7 +199,8 @@ fn opening_the_state_on_a_nearly_full_disk_returns_unused_space() {
     drop(store);
 
     let store = open(&folder);
-    assert_eq!(store.disk_bytes(), full, "there is space enough");
+    // `redb` itself may cut free pages off the end of the file.
+    assert!(store.disk_bytes() > full / 4 * 3, "there is space enough");
     drop(store);
     let options = StateStoreOptions {
         compact_below_free_bytes: u64::MAX,
