@@ -80,6 +80,18 @@ async fn what_may_be_a_mistake_is_named() {
         ),
         ("d.jsonl", "\n", 2, "empty"),
         ("e.ldif", "version: 1\n", 2, "empty"),
+        (
+            "f.ldif",
+            "dn: uid=ana,dc=x\ruid: ana\r",
+            2,
+            "carriage return",
+        ),
+        (
+            "g.jsonl",
+            "{\"login_name\":\"ana\"}\r{\"login_name\":\"ben\"}\r",
+            7,
+            "carriage return",
+        ),
     ] {
         let (exit, _, stderr) = directory.import_text(name, text, &[]);
         assert!(

@@ -16,7 +16,7 @@ use super::{
     entries::{LdifAccountsAndGroups, LdifGroupsAndIgnoredCounts, LdifImportConverter},
     json,
     ldif::{LdifReader, LdifRecord},
-    text::TextDecodingReader,
+    text::{CARRIAGE_RETURNS, TextDecodingReader},
 };
 
 const NOT_UTF8: &str = "the line is not valid UTF-8; save the file as UTF-8, or convert it, such as by \
@@ -488,6 +488,9 @@ fn next_json<R: BufRead, C: ImportLineParser>(
         } else {
             match columns.of_json(&text) {
                 Ok(content) => content,
+                Err(_) if text.trim_ascii_end().contains(&b'\r') => {
+                    Err(InvalidImportLine::invalid("", CARRIAGE_RETURNS))
+                }
                 Err(error) if error.is_eof() && !complete => {
                     return Err(ImportReadError::truncated(
                         *line,

@@ -10,6 +10,10 @@ const SIGNATURE_BYTES: u64 = 3;
 /// instead of imported with a changed name.
 const NO_CHARACTER: u8 = 0xff;
 
+/// Reason why a file with the line ends of classic Mac OS is refused.
+pub(super) const CARRIAGE_RETURNS: &str =
+    "the lines end with a carriage return alone; save the file with LF or CRLF";
+
 const SPREADSHEET: &str =
     "it is a spreadsheet or an archive, and no text; save the sheet as CSV, and import that file";
 /// First bytes of files that are not text, with advice for the user.

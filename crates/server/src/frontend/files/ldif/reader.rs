@@ -5,6 +5,7 @@ use std::io::{self, BufRead, Read as _};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{HAS, LACKS, LdifEntry};
+use crate::frontend::files::text::CARRIAGE_RETURNS;
 
 /// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because entries may contain
 /// pictures.
@@ -25,6 +26,9 @@ pub enum LdifReadError {
     /// The last line of the LDIF file has no line end, so the file may be truncated.
     #[error("line {line}: the file ends in this line: is it cut off? If not, add a line break")]
     CutOff { line: u64 },
+    /// The lines of the LDIF file end with a carriage return alone.
+    #[error("line {line}: {CARRIAGE_RETURNS}")]
+    CarriageReturns { line: u64 },
     /// A line of the LDIF file exceeds the maximum length.
     #[error("line {line}: it is longer than 16 MiB: is this an LDIF file?")]
     TooLong { line: u64 },
@@ -129,6 +133,9 @@ impl<R: BufRead> LdifReader<R> {
         if line.len() == before || line.pop_if(|last| *last == b'\n').is_none() {
             return Err(match line.len() > LINE_BYTES_MAX {
                 true => LdifReadError::TooLong { line: number },
+                false if line.trim_ascii_end().contains(&b'\r') => {
+                    LdifReadError::CarriageReturns { line: number }
+                }
                 false => LdifReadError::CutOff { line: number },
             });
         }
