@@ -99,6 +99,7 @@ async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
         assert!(text.contains("was revoked"), "{text}");
     }
     directory.succeed(&["cluster", "settings"]);
+    assert_eq!(directory.succeed(&["cluster", "revoke"]), told);
 
     let next = directory.certify(&["operator", "ana"]);
     directory
@@ -113,7 +114,6 @@ async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
         .settings()
         .await
         .expect("an operator still");
-    assert_eq!(directory.succeed(&["cluster", "revoke"]), told);
 }
 
 #[tokio::test(flavor = "multi_thread")]
