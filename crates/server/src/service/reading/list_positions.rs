@@ -13,7 +13,7 @@ use quorid_storage::Fault;
 use super::{AccessCheckedDirectoryReader, RunningDirectorySearch};
 use crate::{service::ServiceError, state::DirectoryReadView};
 
-/// Number of positions that a server remembers.
+/// Number of page ends in lists of accounts or groups that a server remembers.
 const POSITIONS_MAX: usize = 64;
 /// Maximum size of the changes by which a position is corrected, in bytes as stored.
 const CHANGES_BYTES_MAX: u64 = 1024 * 1024;

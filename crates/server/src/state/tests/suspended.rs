@@ -26,7 +26,7 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
             remove: Vec::new(),
         }),
     };
-    // Each operation with whether memberships are suspended after it.
+    // Operations, each with a flag: whether the memberships of the group are suspended afterwards.
     let story = [
         (create_group(99, 0), false),
         (join, false),
