@@ -48,11 +48,7 @@ fn crates_depend_on_those_below_them_only() {
 
 #[test]
 fn each_engine_is_a_dependency_of_one_crate_only() {
-    for (engine, owner) in [
-        ("openraft", "server"),
-        ("raft-log", "storage"),
-        ("redb", "storage"),
-    ] {
+    for (engine, owner) in [("openraft", "server"), ("redb", "storage")] {
         for name in [
             "directory",
             "oidc",

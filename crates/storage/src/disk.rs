@@ -171,10 +171,9 @@ impl DataDirectoryError {
 /// is damaged. After an error of the operating system, the data may be intact.
 #[must_use]
 pub fn remedy(error: &io::Error) -> &'static str {
-    use io::ErrorKind::{InvalidData, InvalidInput, PermissionDenied, UnexpectedEof};
+    use io::ErrorKind::{InvalidData, PermissionDenied, UnexpectedEof};
     let kind = error.kind();
-    // The log library reports `InvalidInput` for log records that contradict each other.
-    if matches!(kind, InvalidData | InvalidInput | UnexpectedEof) {
+    if matches!(kind, InvalidData | UnexpectedEof) {
         "empty the data directory, start this server with --join, and then run: quorid cluster replace"
     } else if kind == PermissionDenied {
         "give the data directory, and all that is in it, to the user who runs the server, and start it again; \
@@ -195,12 +194,7 @@ fn with_cause(path: &Path, error: &io::Error) -> io::Error {
             format!("{path} belongs to user {owner}, and the server runs as user {this}")
         })
     } else {
-        // The Raft log library drops the operating system's code from some errors. Opening the path
-        // again reproduces the code.
-        let again = File::open(path)
-            .err()
-            .and_then(|again| again.raw_os_error());
-        (again == Some(Errno::MFILE.raw_os_error())).then(|| {
+        (error.raw_os_error() == Some(Errno::MFILE.raw_os_error())).then(|| {
             let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
             format!(
                 "this process may have {limit} files open; LimitNOFILE= of its unit, or ulimit -n, sets how many"

@@ -9,7 +9,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use raft_log::{RaftLogAction, WALRecord};
 use redb::{Builder, Database};
 
 use super::{
@@ -21,8 +20,8 @@ use super::{
     state_file::RandomAccessStateFile as _,
     store::STATE,
     table::StateTableDefinitions,
-    torn_tail,
     view::StateReadView,
+    wal::{record::LogRecord, torn_tail},
 };
 
 /// Format version of the data directories that this module reads.
@@ -172,21 +171,23 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         ));
     };
     let mut lacking = BTreeSet::new();
-    let log = torn_tail::read_each(&path.join(LOG), |record| match record {
-        WALRecord::Action(RaftLogAction::Append((_, index), payload)) => {
+    let log = torn_tail::read_each(&path.join(LOG), |_, _, record| {
+        match record {
             // Only unapplied log entries with commands are a problem, because only they change
             // accounts. The last server to stop may have other entries that it could not commit.
-            if matches!(payload.0, RaftLogEntryPayload::Command(_)) && *index > applied.index {
-                lacking.insert(*index);
+            LogRecord::Entry(at, RaftLogEntryPayload::Command(_)) if at.index > applied.index => {
+                lacking.insert(at.index);
             }
+            LogRecord::TruncatedAfter(last) => {
+                lacking.split_off(&last.map_or(0, |at| at.index + 1));
+            }
+            LogRecord::Entry(..)
+            | LogRecord::Vote(_)
+            | LogRecord::Committed(_)
+            | LogRecord::Purged(_)
+            | LogRecord::Summary { .. } => {}
         }
-        WALRecord::Action(RaftLogAction::TruncateAfter(last)) => {
-            lacking.split_off(&last.map_or(0, |(_, index)| index + 1));
-        }
-        WALRecord::Action(
-            RaftLogAction::SaveVote(_) | RaftLogAction::PurgeUpto(_) | RaftLogAction::Commit(_),
-        )
-        | WALRecord::Checkpoint(_) => {}
+        Ok(())
     });
     let log = log.map_err(unreadable(path, "read its log"))?;
     let refused = |why: String, remedy| {

@@ -14,7 +14,7 @@ use super::{
     disk::{self, DataDirectoryError, ServerIdentityFileContent, ServerStorageBackend},
     log::{DurableRaftLog, RaftLogStorageOptions},
     state_file::{OnDiskStateFile, RandomAccessStateFile},
-    torn_tail::{self, RaftLogFilesSummary},
+    wal::torn_tail::{self, RaftLogFilesSummary},
 };
 
 /// Read-only access to the data directory of a stopped server. The server cannot start while this value exists.
@@ -37,7 +37,7 @@ impl ReadOnlyDataDirectory {
 
     /// Reads every record of the Raft log and returns a summary.
     pub fn log(&self) -> io::Result<RaftLogFilesSummary> {
-        torn_tail::read_all(&self.path.join(disk::LOG))
+        torn_tail::read_each(&self.path.join(disk::LOG), |_, _, _| Ok(()))
     }
 }
 

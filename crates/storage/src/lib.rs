@@ -11,7 +11,6 @@ mod damage;
 mod database;
 mod disk;
 mod fault;
-mod first_error;
 mod format;
 mod format_one;
 #[cfg(feature = "fuzzing")]
@@ -32,7 +31,6 @@ mod store;
 mod table;
 #[cfg(test)]
 mod tests;
-mod torn_tail;
 mod view;
 mod wal;
 
@@ -68,5 +66,5 @@ pub use table::{
     SnapshotRowValidatorFn, StateTable, StateTableDefinitions, TableDigestCoverage,
     TableKeyValueTypes,
 };
-pub use torn_tail::RaftLogFilesSummary;
 pub use view::StateReadView;
+pub use wal::torn_tail::RaftLogFilesSummary;

@@ -1,6 +1,6 @@
 //! Types of the Raft log's entries, and the trait with which the consensus engine uses the log.
 
-use std::{fmt, io, time::Duration};
+use std::{fmt, io};
 
 use bytes::Bytes;
 
@@ -41,6 +41,17 @@ pub enum RaftLogEntryPayload {
     Membership(Bytes),
 }
 
+impl RaftLogEntryPayload {
+    /// The encoded content; empty for a blank entry.
+    #[must_use]
+    pub fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Blank => &[],
+            Self::Command(bytes) | Self::Membership(bytes) => bytes,
+        }
+    }
+}
+
 /// Summary of the Raft log: the last, purged and committed positions, and the last vote.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RaftLogSummary {
@@ -60,28 +71,27 @@ pub type RaftLogFlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 /// Options of the Raft log on disk.
 #[derive(Debug, Clone)]
 pub struct RaftLogStorageOptions {
-    /// Size of the cache for log entries that followers will soon request, in bytes. The log library also keeps all
-    /// entries of its newest file in memory.
+    /// Size of the cache for the newest entries, which followers will soon request, in bytes.
     pub cache_bytes: usize,
     /// Size in bytes at which a log file is closed and a new one is started.
-    pub chunk_bytes: usize,
-    /// Time for which the writer thread waits for more entries before it syncs. With zero, each append costs an fsync,
-    /// even if others are already queued. A longer time delays single writes.
-    pub group_commit_wait: Duration,
+    pub file_bytes: u64,
+    /// The last file is filled with zeros up to the next multiple of this size, in bytes. Must not be 0.
+    pub preallocated_bytes: u64,
 }
 
 impl Default for RaftLogStorageOptions {
     fn default() -> Self {
         Self {
             cache_bytes: 4 << 20,
-            chunk_bytes: 4 << 20,
-            group_commit_wait: Duration::from_micros(10),
+            file_bytes: 4 << 20,
+            preallocated_bytes: 256 << 10,
         }
     }
 }
 
 /// A Raft log on disk. Votes and entries are written in the order of the calls: when a [`RaftLogFlushCallback`] reports
-/// success, all earlier writes are on disk too.
+/// success, all earlier writes are on disk too. No write waits for the disk, so the caller must limit how much it
+/// appends before the callbacks have run.
 ///
 /// An error of a write or a sync is final: the log accepts no more writes, and the server stops. A repeated fsync could
 /// report success although data was lost.
@@ -104,6 +114,6 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     fn purge(&self, upto: RaftLogPosition, done: RaftLogFlushCallback) -> io::Result<()>;
     /// Reads the existing log entries from index `from` up to but excluding `to`, in order.
     fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>>;
-    /// Size of the Raft log on disk in bytes.
+    /// Size of the records of the Raft log in bytes.
     fn disk_bytes(&self) -> u64;
 }

@@ -1,289 +1,217 @@
-//! The Raft log on disk, which uses the crate `raft-log`. All waiting writes share one fsync.
+//! The Raft log on disk: one sequence of records, which is split into files.
+//!
+//! A call encodes its records and updates the log's summary and index in memory. The thread of [`writer`] does all
+//! writes to the disk.
+
+mod entries;
+mod files;
+pub(crate) mod record;
+#[cfg(test)]
+mod tests;
+pub(crate) mod torn_tail;
+mod writer;
 
 use std::{
-    io::{self, Read, Write},
-    num::NonZeroU64,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-        mpsc,
-    },
+    collections::VecDeque, fs::File, io, ops::Range, os::unix::fs::FileExt as _, path::Path,
+    sync::Arc,
 };
 
 use bytes::Bytes;
-use parking_lot::RwLock;
-use raft_log::{
-    Config, RaftLog, Segment,
-    api::raft_log_writer::RaftLogWriter as _,
-    codeq::{Decode, Encode, OffsetSize as _},
+use parking_lot::Mutex;
+
+use self::{
+    entries::LogEntryIndex,
+    files::LogFile,
+    record::LogRecord,
+    writer::{LogFlush, LogWriter},
 };
-use rustix::thread::{current_timer_slack, set_current_timer_slack};
-
-use super::{
-    first_error::{FirstRaftLogWriteError, RaftLogWriteCallback},
-    log::{
-        DurableRaftLog, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
-        RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
-    },
-    torn_tail,
+use super::log::{
+    DurableRaftLog, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
+    RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
 };
-
-/// Maximum size of a log entry in bytes. Commands are much smaller, because the size of requests is limited.
-const PAYLOAD_BYTES_MAX: u32 = 16 << 20;
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct WalTypeConfig;
-
-impl raft_log::Types for WalTypeConfig {
-    /// Term and index of a log entry.
-    type LogId = (u64, u64);
-    type LogPayload = WalEncodedEntryPayload;
-    type Vote = WalEncodedVote;
-    type Callback = RaftLogWriteCallback;
-    /// Sync mark: all bytes of the log before this offset were on disk when the mark was written. If a record before
-    /// the offset is unreadable, it was damaged later, and not by a power cut.
-    type UserData = u64;
-
-    fn log_index(log_id: &Self::LogId) -> u64 {
-        log_id.1
-    }
-
-    fn payload_size(payload: &Self::LogPayload) -> u64 {
-        // Size of the log entry, plus 96 bytes for its item in the map of cached log entries.
-        payload.bytes().len() as u64 + 96
-    }
-}
-
-/// A log entry in its format on disk: kind (1 byte), length (4 bytes, big-endian), content. The log library adds
-/// checksums.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct WalEncodedEntryPayload(pub(super) RaftLogEntryPayload);
-
-impl WalEncodedEntryPayload {
-    fn bytes(&self) -> &[u8] {
-        match &self.0 {
-            RaftLogEntryPayload::Blank => &[],
-            RaftLogEntryPayload::Command(bytes) | RaftLogEntryPayload::Membership(bytes) => bytes,
-        }
-    }
-}
-
-impl Encode for WalEncodedEntryPayload {
-    fn encode<W: Write>(&self, mut to: W) -> Result<usize, io::Error> {
-        let kind: u8 = match &self.0 {
-            RaftLogEntryPayload::Blank => 0,
-            RaftLogEntryPayload::Command(_) => 1,
-            RaftLogEntryPayload::Membership(_) => 2,
-        };
-        let bytes = self.bytes();
-        let length = u32::try_from(bytes.len())
-            .ok()
-            .filter(|length| *length <= PAYLOAD_BYTES_MAX)
-            .ok_or_else(|| io::Error::other("log entry too large"))?;
-        to.write_all(&[kind])?;
-        to.write_all(&length.to_be_bytes())?;
-        to.write_all(bytes)?;
-        Ok(5 + bytes.len())
-    }
-}
-
-impl Decode for WalEncodedEntryPayload {
-    fn decode<R: Read>(mut from: R) -> Result<Self, io::Error> {
-        let mut head = [0; 5];
-        from.read_exact(&mut head)?;
-        let [kind, length @ ..] = head;
-        let length = u32::from_be_bytes(length);
-        if length > PAYLOAD_BYTES_MAX {
-            return Err(invalid(format!("log entry of {length} bytes")));
-        }
-        let mut bytes = vec![0; length as usize];
-        from.read_exact(&mut bytes)?;
-        match kind {
-            0 if bytes.is_empty() => Ok(Self(RaftLogEntryPayload::Blank)),
-            0 => Err(invalid("blank log entry that is not empty".to_owned())),
-            1 => Ok(Self(RaftLogEntryPayload::Command(Bytes::from(bytes)))),
-            2 => Ok(Self(RaftLogEntryPayload::Membership(Bytes::from(bytes)))),
-            other => Err(invalid(format!("log entry of unknown kind {other}"))),
-        }
-    }
-}
-
-/// A Raft vote in its format on disk: term and candidate (8 bytes each, big-endian), committed (1 byte).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct WalEncodedVote(pub(super) StoredRaftVote);
-
-impl PartialOrd for WalEncodedVote {
-    /// Votes for different candidates in the same term have no order, because a server has only one vote in each term.
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        let (a, b) = (&self.0, &other.0);
-        if a.term == b.term && a.candidate != b.candidate && a.committed == b.committed {
-            return None;
-        }
-        Some((a.term, a.committed).cmp(&(b.term, b.committed)))
-    }
-}
-
-impl Encode for WalEncodedVote {
-    fn encode<W: Write>(&self, mut to: W) -> Result<usize, io::Error> {
-        to.write_all(&self.0.term.to_be_bytes())?;
-        to.write_all(&self.0.candidate.to_be_bytes())?;
-        to.write_all(&[u8::from(self.0.committed)])?;
-        Ok(17)
-    }
-}
-
-impl Decode for WalEncodedVote {
-    fn decode<R: Read>(mut from: R) -> Result<Self, io::Error> {
-        let (mut term, mut candidate, mut committed) = ([0; 8], [0; 8], [0; 1]);
-        from.read_exact(&mut term)?;
-        from.read_exact(&mut candidate)?;
-        from.read_exact(&mut committed)?;
-        Ok(Self(StoredRaftVote {
-            term: u64::from_be_bytes(term),
-            candidate: u64::from_be_bytes(candidate),
-            committed: match committed {
-                [0] => false,
-                [1] => true,
-                [other] => return Err(invalid(format!("vote of unknown kind {other}"))),
-            },
-        }))
-    }
-}
-
-fn invalid(why: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
-}
 
 /// The Raft log in a folder of files.
-pub(super) struct FileBackedRaftLog {
-    log: RwLock<WalWithByteOffsets>,
-    /// Offset in the log before which all bytes are on disk.
-    synced: Arc<AtomicU64>,
-    first_error: FirstRaftLogWriteError,
-}
+pub(super) struct FileBackedRaftLog(Mutex<OpenLog>);
 
-/// The log of the crate `raft-log`, with the byte offsets of its end and its last sync mark. An
-/// offset counts all bytes since the log was created.
-struct WalWithByteOffsets {
-    log: RaftLog<WalTypeConfig>,
-    /// Offset in the log at which the next record begins.
+/// The part of the log that is in memory. An offset counts all bytes since the log was created.
+struct OpenLog {
+    summary: RaftLogSummary,
+    entries: LogEntryIndex,
+    /// The files that are full, the oldest first, each with the last position of the log at its end.
+    full_files: VecDeque<(Arc<LogFile>, Option<RaftLogPosition>)>,
+    last_file: Arc<LogFile>,
+    /// Offset at which the next record begins.
     end: u64,
-    /// Offset in the last sync mark of the log: all bytes before it were on disk when the mark was written.
-    noted: u64,
-}
-
-impl WalWithByteOffsets {
-    /// If more of the log was synced since the last sync mark, writes a new one: a log record with the offset before
-    /// which all bytes are on disk.
-    fn note_synced(&mut self, synced: &AtomicU64) -> io::Result<()> {
-        let synced = synced.load(Ordering::Acquire);
-        if synced > self.noted {
-            let note = self.log.save_user_data(Some(synced))?;
-            self.wrote(note);
-            self.noted = synced;
-        }
-        Ok(())
-    }
-
-    fn wrote(&mut self, last: Segment) {
-        self.end = last.end().0;
-    }
-
-    /// Requests a sync of all log records that were written so far. `done` runs when they are on disk.
-    fn sync(
-        &mut self,
-        synced: &Arc<AtomicU64>,
-        first_error: &FirstRaftLogWriteError,
-        done: RaftLogFlushCallback,
-    ) -> io::Result<()> {
-        let (synced, end) = (Arc::clone(synced), self.end);
-        let told = Box::new(move |result: io::Result<()>| {
-            if result.is_ok() {
-                synced.fetch_max(end, Ordering::Release);
-            }
-            done(result);
-        });
-        self.log.flush(true, Some(first_error.wrap(told)))
-    }
+    /// Offset in the last sync mark.
+    noted_synced: u64,
+    /// Work for the writer thread that was not sent yet.
+    next_flush: LogFlush,
+    file_bytes_max: u64,
+    writer: LogWriter,
+    /// The locked folder. It is the last field, so that the lock lasts until the writer thread has ended.
+    _lock: File,
 }
 
 impl FileBackedRaftLog {
     /// Opens the log in an existing folder. Removes records at the end that a power cut has left half written; they
     /// were never acknowledged. Any other damage is an error.
     pub(super) fn open(folder: &Path, options: &RaftLogStorageOptions) -> io::Result<Self> {
+        let lock = File::open(folder)?;
+        lock.try_lock()?;
         torn_tail::repair(folder)?;
-        let mut config = Config::new(folder.display());
-        config.wal.flush_batch_wait = Some(options.group_commit_wait);
-        config.wal.chunk_max_size = Some(options.chunk_bytes);
-        config.wal.read_buffer_size = Some(1 << 20);
-        // If `truncate_incomplete_record` were true, the log library would treat a record with a damaged length as half
-        // written, and remove it.
-        config.wal.truncate_incomplete_record = Some(false);
-        config.log_cache_capacity = Some(options.cache_bytes);
-        let log = with_exact_timers(|| RaftLog::open(Arc::new(config)))?;
-        let end = log.stat().open_chunk.global_end;
-        let mut records = WalWithByteOffsets { log, end, noted: 0 };
-        // An earlier process may have been killed after it wrote log records and before it synced them. These records
-        // can be read, so they must be on disk before the log is used.
-        let synced = Arc::new(AtomicU64::new(0));
-        let first_error = FirstRaftLogWriteError::default();
-        let (tell, told) = mpsc::channel();
-        let tell = Box::new(move |result| drop(tell.send(result)));
-        records.sync(&synced, &first_error, tell)?;
-        told.recv().map_err(io::Error::other)??;
-        Ok(Self {
-            log: RwLock::new(records),
-            synced,
-            first_error,
-        })
+        let mut summary = RaftLogSummary::default();
+        let mut entries = LogEntryIndex::new(options.cache_bytes);
+        let mut full_files = VecDeque::new();
+        let mut end = 0;
+        torn_tail::read_each(folder, |file_start, bytes, record| {
+            if bytes.start == file_start {
+                full_files.push_back((Arc::new(LogFile::open(folder, file_start)?), None));
+            }
+            record.apply_to(&mut summary)?;
+            end = bytes.end;
+            entries.update(record, bytes, &summary)?;
+            // A cached payload would keep the whole content of its file in memory.
+            entries.clear_cache();
+            if let Some((_, last)) = full_files.back_mut() {
+                *last = summary.last;
+            }
+            Ok(())
+        })?;
+        let last_file = match full_files.pop_back() {
+            Some((file, _)) => file,
+            None => Arc::new(LogFile::planned(folder, 0)),
+        };
+        let mut log = OpenLog {
+            summary,
+            entries,
+            full_files,
+            writer: LogWriter::start(Arc::clone(&last_file), end, options.preallocated_bytes)?,
+            last_file,
+            end,
+            noted_synced: 0,
+            next_flush: LogFlush::default(),
+            file_bytes_max: options.file_bytes,
+            _lock: lock,
+        };
+        if end == 0 {
+            log.encode(&log.summary_record())?;
+        }
+        Ok(Self(Mutex::new(log)))
     }
 
-    /// Writes log records. If `done` is given, also requests a sync.
-    ///
-    /// After a failure of the writer thread, no more records are queued. The library's count of queued bytes may then
-    /// be wrong, and a caller could wait forever for space in the queue.
+    /// Adds records to the log and requests a sync. `done` runs when they are on disk.
     fn write(
         &self,
-        write: impl FnOnce(&mut RaftLog<WalTypeConfig>) -> io::Result<Option<Segment>>,
-        done: Option<RaftLogFlushCallback>,
+        add: impl FnOnce(&mut OpenLog) -> io::Result<()>,
+        done: RaftLogFlushCallback,
     ) -> io::Result<()> {
-        let mut records = self.log.write();
-        self.first_error.check()?;
-        self.write_to(&mut records, write, done)
-            .map_err(|error| self.first_error.or(error))
+        let mut log = self.0.lock();
+        log.writer.check()?;
+        let synced = log.writer.synced();
+        log.entries.shrink_cache(synced);
+        if synced > log.noted_synced {
+            log.noted_synced = synced;
+            let mark = log.summary_record();
+            log.add(mark)?;
+        }
+        add(&mut log)?;
+        log.flush(done)
+    }
+}
+
+impl OpenLog {
+    fn summary_record(&self) -> LogRecord {
+        LogRecord::Summary {
+            summary: self.summary,
+            synced: (self.noted_synced > 0).then_some(self.noted_synced),
+        }
     }
 
-    fn write_to(
+    /// Adds a record to the next flush. Begins a new file if the last one is full.
+    fn add(&mut self, record: LogRecord) -> io::Result<()> {
+        let mut summary = self.summary;
+        record.apply_to(&mut summary)?;
+        let bytes = self.encode(&record)?;
+        self.summary = summary;
+        self.entries.update(&record, bytes, &summary)?;
+        if self.end - self.last_file.start >= self.file_bytes_max {
+            let next = Arc::new(self.last_file.next(self.end));
+            let full = std::mem::replace(&mut self.last_file, next);
+            self.full_files.push_back((full, summary.last));
+            // Each file begins with a summary, so that the files before it can be removed.
+            self.encode(&self.summary_record())?;
+        }
+        Ok(())
+    }
+
+    /// Encodes a record at the end of the log, and returns its offsets.
+    fn encode(&mut self, record: &LogRecord) -> io::Result<Range<u64>> {
+        let start = self.end;
+        self.end += record.encode(self.next_flush.buffer_of(&self.last_file))?;
+        Ok(start..self.end)
+    }
+
+    /// Sends the added records to the writer thread, with the files that contain only purged entries.
+    fn flush(&mut self, done: RaftLogFlushCallback) -> io::Result<()> {
+        let purged = self.summary.purged;
+        let is_obsolete = |(_, last): &mut (_, _)| purged.is_some() && *last <= purged;
+        while let Some((file, _)) = self.full_files.pop_front_if(is_obsolete) {
+            self.next_flush.obsolete_files.push(file);
+        }
+        self.writer.send(std::mem::take(&mut self.next_flush), done)
+    }
+
+    /// Reads entries that are not in the cache. Entries of one file take one read.
+    fn read_from_files(
         &self,
-        records: &mut WalWithByteOffsets,
-        write: impl FnOnce(&mut RaftLog<WalTypeConfig>) -> io::Result<Option<Segment>>,
-        done: Option<RaftLogFlushCallback>,
-    ) -> io::Result<()> {
-        if done.is_some() {
-            records.note_synced(&self.synced)?;
+        indexes: Range<u64>,
+    ) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
+        let locations: Vec<_> = self.entries.locations(indexes).collect();
+        let file_start = |bytes: &Range<u64>| self.file_at(bytes.start).start;
+        let mut entries = Vec::with_capacity(locations.len());
+        for run in locations.chunk_by(|(_, one), (_, next)| file_start(one) == file_start(next)) {
+            let (start, end) = (run[0].1.start, run[run.len() - 1].1.end);
+            let file = self.file_at(start);
+            let mut content = vec![0; (end - start) as usize];
+            file.handle()?
+                .read_exact_at(&mut content, start - file.start)?;
+            let content = Bytes::from(content);
+            for (at, bytes) in run {
+                let record = LogRecord::decode(&content, (bytes.start - start) as usize);
+                let why = match record {
+                    Ok((LogRecord::Entry(found, payload), _)) if found == *at => {
+                        entries.push((found, payload));
+                        continue;
+                    }
+                    Ok(_) => format!("it is not the entry {at}"),
+                    Err(unreadable) => unreadable.error.to_string(),
+                };
+                return Err(files::damaged(&file.path, bytes.start - file.start, &why));
+            }
         }
-        if let Some(last) = write(&mut records.log)? {
-            records.wrote(last);
+        Ok(entries)
+    }
+
+    /// The file that contains this offset.
+    fn file_at(&self, offset: u64) -> &LogFile {
+        if offset >= self.last_file.start {
+            return &self.last_file;
         }
-        match done {
-            Some(done) => records.sync(&self.synced, &self.first_error, done),
-            // The log needs no sync now: the next write with a callback syncs this record too.
-            None => Ok(()),
-        }
+        let begun = |(file, _): &(Arc<LogFile>, _)| file.start <= offset;
+        &self.full_files[self.full_files.partition_point(begun) - 1].0
+    }
+}
+
+impl Drop for OpenLog {
+    fn drop(&mut self) {
+        // Only a committed position can be unwritten, and the server does not depend on it.
+        let _ = self.flush(Box::new(drop));
     }
 }
 
 impl DurableRaftLog for FileBackedRaftLog {
     fn state(&self) -> RaftLogSummary {
-        let records = self.log.read();
-        let state = records.log.log_state();
-        RaftLogSummary {
-            last: state.last().map(pos),
-            purged: state.purged().map(pos),
-            committed: state.committed().map(pos),
-            vote: state.vote().map(|vote| vote.0),
-        }
+        self.0.lock().summary
     }
 
     fn append(
@@ -291,76 +219,62 @@ impl DurableRaftLog for FileBackedRaftLog {
         entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
         done: RaftLogFlushCallback,
     ) -> io::Result<()> {
-        let entries = entries
+        let mut records = entries
             .into_iter()
-            .map(|(at, payload)| (id(at), WalEncodedEntryPayload(payload)));
-        self.write(|log| log.append(entries).map(Some), Some(done))
+            .map(|(at, payload)| LogRecord::Entry(at, payload));
+        self.write(|log| records.try_for_each(|record| log.add(record)), done)
     }
 
     fn save_vote(&self, vote: StoredRaftVote, done: RaftLogFlushCallback) -> io::Result<()> {
-        self.write(
-            |log| log.save_vote(WalEncodedVote(vote)).map(Some),
-            Some(done),
-        )
+        self.write(|log| log.add(LogRecord::Vote(vote)), done)
     }
 
     fn save_committed(&self, committed: RaftLogPosition) -> io::Result<()> {
-        let state = self.state();
+        let mut log = self.0.lock();
+        log.writer.check()?;
         // The cluster can commit an entry before this server has it. The committed position is then
         // recorded later, when this server's log has the entry.
-        if state.last < Some(committed) || state.committed >= Some(committed) {
+        if log.summary.last < Some(committed) || log.summary.committed >= Some(committed) {
             return Ok(());
         }
-        self.write(|log| log.commit(id(committed)).map(Some), None)
+        // The record is written with the next flush.
+        log.add(LogRecord::Committed(committed))
     }
 
     fn truncate(&self, index: u64, done: RaftLogFlushCallback) -> io::Result<()> {
-        let cut = |log: &mut RaftLog<WalTypeConfig>| {
-            // Truncating is not needed if the log has no entries from this index on.
-            let reaches = log.log_state().last().is_some_and(|last| last.1 >= index);
-            reaches.then(|| log.truncate(index)).transpose()
+        let truncate = |log: &mut OpenLog| {
+            let RaftLogSummary { last, purged, .. } = log.summary;
+            if last.is_none_or(|last| last.index < index) {
+                return Ok(());
+            }
+            let kept = match index == purged.map_or(0, |at| at.index + 1) {
+                true => purged,
+                false => Some(log.entries.position_before(index)?),
+            };
+            log.add(LogRecord::TruncatedAfter(kept))
         };
-        self.write(cut, Some(done))
+        self.write(truncate, done)
     }
 
     fn purge(&self, upto: RaftLogPosition, done: RaftLogFlushCallback) -> io::Result<()> {
-        self.write(|log| log.purge(id(upto)).map(Some), Some(done))
+        let purge = |log: &mut OpenLog| match log.summary.purged {
+            Some(purged) if upto.index <= purged.index => Ok(()),
+            Some(_) | None => log.add(LogRecord::Purged(upto)),
+        };
+        self.write(purge, done)
     }
 
     fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
-        self.log
-            .read()
-            .log
-            .read(from, to)
-            .map(|entry| entry.map(|(at, payload)| (pos(&at), payload.0)))
-            .collect()
+        let log = self.0.lock();
+        let first_cached = log.entries.first_cached();
+        let mut entries = log.read_from_files(from..to.min(first_cached))?;
+        entries.extend(log.entries.cached(from.max(first_cached)..to));
+        Ok(entries)
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.log.read().log.on_disk_size()
+        let log = self.0.lock();
+        let first = log.full_files.front();
+        log.end - first.map_or(&log.last_file, |(file, _)| file).start
     }
-}
-
-/// Runs `begin` so that the threads which it starts have exact timers. By default, Linux delays timers by up to 50 us,
-/// which is five times as long as the log's writer thread waits for more entries.
-fn with_exact_timers<T>(begin: impl FnOnce() -> T) -> T {
-    let before = current_timer_slack();
-    // If the system refuses exact timers, appends are slower but still correct.
-    let _ = set_current_timer_slack(NonZeroU64::new(1));
-    let begun = begin();
-    if let Ok(before) = before {
-        let _ = set_current_timer_slack(NonZeroU64::new(before));
-    }
-    begun
-}
-
-pub(super) fn pos(id: &(u64, u64)) -> RaftLogPosition {
-    RaftLogPosition {
-        term: id.0,
-        index: id.1,
-    }
-}
-
-fn id(pos: RaftLogPosition) -> (u64, u64) {
-    (pos.term, pos.index)
 }

@@ -7,7 +7,7 @@ use openraft::{
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
 use quorid_storage::{DurableRaftLog, RaftLogFlushCallback, RaftLogPosition};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::{
     checkpoints::LastSyncedRaftLogIndex,
@@ -16,6 +16,9 @@ use super::{
     wire,
 };
 
+/// Maximum size of the entries that wait in memory for the disk, in bytes. Above it, the Raft engine waits too.
+const UNSYNCED_BYTES_MAX: usize = 8 << 20;
+
 /// The Raft log. The Raft engine writes to the log, and the engine's replication tasks read from
 /// it.
 #[derive(Clone)]
@@ -23,6 +26,8 @@ pub(crate) struct RaftLogStore {
     log: Arc<dyn DurableRaftLog>,
     given: Arc<LastRaftVoteToPersist>,
     flushed: LastSyncedRaftLogIndex,
+    /// One permit for each byte of entries that may wait for the disk.
+    unsynced_bytes: Arc<Semaphore>,
 }
 
 impl RaftLogStore {
@@ -39,6 +44,7 @@ impl RaftLogStore {
             log,
             given,
             flushed,
+            unsynced_bytes: Arc::new(Semaphore::new(UNSYNCED_BYTES_MAX)),
         }
     }
 
@@ -134,11 +140,17 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
         let entries: Vec<_> = entries.into_iter().map(wire::payload).collect();
         let index = |entry: Option<&(RaftLogPosition, _)>| entry.map_or(0, |(at, _)| at.index);
         let (first, last) = (index(entries.first()), index(entries.last()));
+        let bytes: usize = entries.iter().map(|(_, it)| it.bytes().len()).sum();
+        let permits = Arc::clone(&self.unsynced_bytes)
+            .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)
+            .await
+            .map_err(io::Error::other)?;
         tell_entries("appended", first, last);
         let flushed = self.flushed.clone();
         self.log.append(
             entries,
             Box::new(move |result| {
+                drop(permits);
                 tell_entries("synced", first, last);
                 match &result {
                     Ok(()) => flushed.note(Some(last)),
