@@ -26,7 +26,7 @@ use super::{
 
 /// Size of a block in bytes. Each block has one checksum. The database reads and writes pages of this size or of
 /// multiples of it.
-const BLOCK: usize = 4096;
+pub(crate) const BLOCK: usize = 4096;
 /// Number of content blocks whose checksums fill one block. These blocks form a block group.
 const GROUP: u64 = (BLOCK / SUM_BYTES) as u64;
 const SUM_BYTES: usize = size_of::<u32>();

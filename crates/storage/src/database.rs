@@ -10,12 +10,15 @@ use super::{
     checked_file::ChecksummedFile,
     damage::{StateFileCorruptionReporter, storage_error},
     table::{StateTableDefinitions, open_to_read, open_to_write},
+    write_behind::WriteBehindFile,
 };
 
 /// A `redb` database, with the last disk error. After most disk errors, `redb` refuses all operations and reports only
 /// that there was an earlier error: see <https://github.com/cberner/redb/pull/836>.
 pub(super) struct StateDatabase {
     database: Database,
+    /// The file below the checksums.
+    pub(super) file: WriteBehindFile,
     disk_error: LastDiskError,
     pub(super) damage: StateFileCorruptionReporter,
 }
@@ -49,9 +52,11 @@ impl StateDatabase {
         options: &StateStoreOptions,
         damage: StateFileCorruptionReporter,
     ) -> Result<Self, Fault> {
-        let file = ChecksummedFile::open(file, damage.clone()).or_fault("opening the state")?;
-        let is_doubtful = file.may_be_outdated();
-        let backend = RedbFileBackend::new(file);
+        let file = WriteBehindFile::new(file);
+        let checked = ChecksummedFile::open(Box::new(file.clone()), damage.clone())
+            .or_fault("opening the state")?;
+        let is_doubtful = checked.may_be_outdated();
+        let backend = RedbFileBackend::new(checked);
         let disk_error = backend.disk_error.clone();
         let database = Builder::new()
             .set_cache_size(options.cache_bytes)
@@ -61,6 +66,7 @@ impl StateDatabase {
         create_tables(&database, tables)?;
         Ok(Self {
             database,
+            file,
             disk_error,
             damage,
         })

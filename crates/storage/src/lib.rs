@@ -33,6 +33,7 @@ mod table;
 mod tests;
 mod view;
 mod wal;
+mod write_behind;
 
 pub use batch::TableWriteBatch;
 pub use cluster_secrets::CLUSTER_SECRETS_MAX;
@@ -61,7 +62,7 @@ pub use snapshot::{
     SnapshotRowCountAndChecksum, SnapshotTotalsBuilder, SnapshotVerifier, VerifiedSnapshotSummary,
 };
 pub use state_file::RandomAccessStateFile;
-pub use store::{DAMAGED_STATE, StateStore, StateStoreOptions};
+pub use store::{DAMAGED_STATE, PendingCheckpoint, StateStore, StateStoreOptions};
 pub use table::{
     SnapshotRowValidatorFn, StateTable, StateTableDefinitions, TableDigestCoverage,
     TableKeyValueTypes,

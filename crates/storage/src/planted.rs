@@ -16,6 +16,8 @@ pub enum PlantedStorageBug {
     ReadUnsettled,
     /// Deliberate bug: checksums of the state are not verified when it is read.
     ChecksumNotCompared,
+    /// Deliberate bug: writes to the state do not wait for a checkpoint that is not on disk yet.
+    WriteOvertakesCheckpoint,
 }
 
 #[cfg(feature = "planted-bugs")]

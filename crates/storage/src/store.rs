@@ -75,6 +75,8 @@ pub struct StateStore {
     view: Mutex<Option<Arc<StateReadView>>>,
     /// Lock for async tasks that will write to the state. They wait for it without blocking their thread.
     writer_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Lock for async tasks that write a checkpoint. It is held until the checkpoint is on disk.
+    checkpoint_lock: Arc<tokio::sync::Mutex<()>>,
     /// Held while a batch is written, and while a thread waits for the only write transaction of `redb`. It must be
     /// locked before `open_batches`.
     writing: Mutex<()>,
@@ -88,6 +90,15 @@ pub struct StateStore {
     /// Total size of the commands that were applied since the last checkpoint, in bytes.
     bytes: AtomicU64,
     checkpoint_due: Notify,
+    /// Notified when no blocks of a checkpoint wait for the disk any more.
+    queue_drained: Notify,
+}
+
+/// A checkpoint that is not on disk yet. Until it is finished, all writes to the state stay in memory.
+#[must_use]
+pub struct PendingCheckpoint {
+    database: Arc<StateDatabase>,
+    position: AppliedPositionAndMembership,
 }
 
 /// Batches of changes since the last commit.
@@ -149,6 +160,7 @@ impl StateStore {
             database: RwLock::new(Arc::new(database)),
             view: Mutex::new(None),
             writer_lock: Arc::default(),
+            checkpoint_lock: Arc::default(),
             writing: Mutex::new(()),
             open_batches: Mutex::new(WriteTransactionStatus::Committed),
             durable: Mutex::new(durable),
@@ -156,6 +168,7 @@ impl StateStore {
             loads: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
             checkpoint_due: Notify::new(),
+            queue_drained: Notify::new(),
         })
     }
 
@@ -182,10 +195,21 @@ impl StateStore {
 
     /// Waits for the lock for writing to the state, without blocking the thread.
     ///
-    /// During a checkpoint, [`write`](Self::write) blocks its thread until the disk has finished. So a task on a thread
-    /// with other work takes this lock before it writes, and the checkpoint holds it too.
+    /// While a checkpoint begins or a snapshot is installed, [`write`](Self::write) blocks its thread. So a task on a
+    /// thread with other work takes this lock before it writes, and so do checkpoints and snapshots. If the blocks that
+    /// wait for the disk take more memory than the cache, this also waits until they are written.
     pub async fn lock_writer(&self) -> OwnedMutexGuard<()> {
+        let drained = self.queue_drained.notified();
+        if self.database().file.queued_bytes() > self.options.cache_bytes {
+            drained.await;
+        }
         Arc::clone(&self.writer_lock).lock_owned().await
+    }
+
+    /// Waits for the lock for a checkpoint. A task takes it before the lock for writing, and holds it until
+    /// [`finish_checkpoint`](Self::finish_checkpoint) has returned.
+    pub async fn lock_checkpoint(&self) -> OwnedMutexGuard<()> {
+        Arc::clone(&self.checkpoint_lock).lock_owned().await
     }
 
     /// Writes a batch of changes to the state: all changes of `work`, or none if it fails. `work` must record the last
@@ -216,7 +240,7 @@ impl StateStore {
                 WriteTransactionStatus::Committed => {
                     *made = WriteTransactionStatus::Committed;
                     // Unlock the open batches while waiting for the write transaction, so that readers are not blocked.
-                    // A checkpoint may hold that transaction for a long time.
+                    // A checkpoint holds that transaction while it commits in memory.
                     drop(made);
                     let transaction = begin_batch(database)?;
                     made = self.open_batches.lock();
@@ -265,21 +289,51 @@ impl StateStore {
         commit(&mut self.open_batches.lock())
     }
 
-    /// Writes all changes of the state so far to disk and returns their log position. Waits for a batch that is being
-    /// written, and blocks the next one until the disk has finished.
+    /// Writes all changes of the state so far to disk and returns their log position.
     pub fn checkpoint(&self) -> Result<AppliedPositionAndMembership, Fault> {
-        let database = self.database();
-        database.with_disk_error(self.write_checkpoint(&database))
+        self.finish_checkpoint(self.begin_checkpoint()?)
     }
 
-    fn write_checkpoint(
+    /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written, and blocks the next
+    /// one until it returns.
+    pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
+        let database = self.database();
+        let committed = database.file.defer(|| self.commit_checkpoint(&database));
+        if committed.is_err() {
+            self.drain(&database)?;
+        }
+        let position = database.with_disk_error(committed)?;
+        Ok(PendingCheckpoint { database, position })
+    }
+
+    fn drain(&self, database: &StateDatabase) -> Result<(), Fault> {
+        let drained = database.file.drain();
+        self.queue_drained.notify_waiters();
+        drained.or_fault("writing a checkpoint")
+    }
+
+    /// Writes a checkpoint to disk and returns its log position. Batches and readers continue meanwhile.
+    pub fn finish_checkpoint(
+        &self,
+        PendingCheckpoint { database, position }: PendingCheckpoint,
+    ) -> Result<AppliedPositionAndMembership, Fault> {
+        self.drain(&database)?;
+        let mut last = self.durable.lock();
+        // A snapshot that was installed meanwhile has a later log position, and is on disk too.
+        if position.applied > last.applied {
+            last.clone_from(&position);
+        }
+        Ok(position)
+    }
+
+    fn commit_checkpoint(
         &self,
         database: &StateDatabase,
     ) -> Result<AppliedPositionAndMembership, Fault> {
         let mut transaction = {
             let _writing = self.writing.lock();
             // Commit the open batches first, in a transaction without a sync. If they became visible only with the
-            // checkpoint, readers would have to wait for the disk.
+            // checkpoint, readers would have to wait for it.
             self.commit_batches()?;
             database.begin_write().or_fault("beginning a checkpoint")?
         };
@@ -296,11 +350,6 @@ impl StateStore {
         };
         transaction.commit().or_fault("writing a checkpoint")?;
         self.forget_view();
-        let mut last = self.durable.lock();
-        // A snapshot that was installed during this commit has a later log position, and is on disk too.
-        if durable.applied > last.applied {
-            last.clone_from(&durable);
-        }
         Ok(durable)
     }
 

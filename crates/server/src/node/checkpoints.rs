@@ -97,13 +97,16 @@ impl CheckpointWriter {
     pub(super) async fn write(&self) -> Result<AppliedPositionAndMembership, Fault> {
         // The checkpoint waits twice for the log to be synced: first without the state's write
         // lock, while entries are still applied, and then briefly with the lock.
+        let checkpoint_guard = self.store.lock_checkpoint().await;
         self.log_is_there().await?;
-        let turn = self.store.lock_writer().await;
+        let writer_guard = self.store.lock_writer().await;
         self.log_is_there().await?;
         let store = Arc::clone(&self.store);
         let write = move || {
-            let _turn = turn;
-            store.checkpoint()
+            let _checkpoint_guard = checkpoint_guard;
+            let pending = store.begin_checkpoint()?;
+            drop(writer_guard);
+            store.finish_checkpoint(pending)
         };
         self.threads.run_in_pool(write).await?
     }

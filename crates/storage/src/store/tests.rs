@@ -212,3 +212,19 @@ fn opening_the_state_on_a_nearly_full_disk_returns_unused_space() {
     put(&store, KEPT + 3);
     assert_eq!(seen(&store), (KEPT + 3, KEPT + 1));
 }
+
+#[test]
+fn batches_are_written_and_read_while_a_checkpoint_waits_for_the_disk() {
+    let folder = TempDir::new().expect("folder");
+    let store = open(&folder);
+    let file = || std::fs::read(folder.path().join("data").join(STATE)).expect("the file");
+    put(&store, 1);
+    let before = file();
+    let pending = store.begin_checkpoint().expect("begun");
+    put(&store, 2);
+    assert_eq!(seen(&store), (2, 2));
+    assert!(file() == before && store.durable().applied.is_none());
+    store.finish_checkpoint(pending).expect("finished");
+    assert_eq!(store.durable().applied.map(|at| at.index), Some(1));
+    assert!(file() != before);
+}
