@@ -294,7 +294,7 @@ fn done(change: &Change) -> &'static str {
 }
 
 /// Prints a change of the directory on one line, as text or JSON.
-fn line(change: &Change, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) fn line(change: &Change, context: &CliClientAndOutput) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&DirectoryChangeJson::of(change));
     }
@@ -337,7 +337,7 @@ fn by(change: &Change) -> String {
     }
 }
 
-fn what(change: &Change) -> String {
+pub(crate) fn what(change: &Change) -> String {
     let name = if_empty(&change.display_name, &change.id);
     let done = done(change);
     match kind(&change.name) {
@@ -382,7 +382,7 @@ fn details(change: &Change) -> Vec<String> {
 }
 
 /// Describes a token or a second factor that a change has created or revoked.
-fn token_detail(token: &TokenChange) -> String {
+pub(crate) fn token_detail(token: &TokenChange) -> String {
     let (done, factor_done) = match token.created {
         true => ("created", "added"),
         false => ("revoked", "removed"),

@@ -22,7 +22,10 @@ const PARTS: &[(&str, &str)] = &[
     ),
     ("Files and other servers", "import export migrate backup"),
     ("The cluster", "cluster operator cert bench"),
-    ("The server on this machine", "serve health check recover"),
+    (
+        "The server on this machine",
+        "serve health check recover salvage",
+    ),
     ("The command line itself", "completions man-pages help"),
 ];
 

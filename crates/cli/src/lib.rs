@@ -47,6 +47,7 @@ mod record;
 mod recover;
 mod restore;
 mod reverse_lookup;
+mod salvage;
 mod schema;
 mod serve;
 mod service;
@@ -214,6 +215,9 @@ enum CliCommand {
     /// Makes a new cluster of one server, if no majority is left
     #[command(after_help = recover::EXAMPLES)]
     Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
+    /// Brings back changes that only a stopped server has
+    #[command(after_help = salvage::EXAMPLES)]
+    Salvage(ClusterClientCommandArgs<salvage::SalvageChangesArgs>),
     /// Starts three servers on this machine, to try Quorid
     #[command(after_help = demo::EXAMPLES)]
     Demo(OfflineCommandArgs<demo::DemoCommandArgs>),
@@ -322,6 +326,7 @@ pub fn main() -> ExitCode {
         CliCommand::Join(c) => offline(&outer, *c, join::run),
         CliCommand::Check(c) => offline(&outer, c, check::run),
         CliCommand::Recover(c) => offline(&outer, c, recover::run),
+        CliCommand::Salvage(c) => client(outer, c, salvage::run),
         CliCommand::Health(args) => local(&outer, None, |out| health::run(&args, out)),
         CliCommand::Demo(c) => local(&outer, Some(c.display), |out| {
             Ok(demo::run(c.args, out.screen())?)

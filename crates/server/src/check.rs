@@ -3,8 +3,8 @@
 use std::{path::Path, sync::Arc};
 
 use quorid_storage::{
-    AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
-    RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
+    AppliedPositionAndMembership, DataDirectoryBar, DataDirectoryError, Fault,
+    IntoStorageFault as _, RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
     ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
 };
 use serde::Serialize;
@@ -81,10 +81,25 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError
     if let (Some(log), Some((_, position))) = (&log, &state) {
         problems.extend(misfit(log, position));
     }
+    // The server's identity file was already read when the data directory was opened, so `identity()` cannot fail.
+    let identity = directory.identity().unwrap_or_default();
+    problems.extend(
+        identity
+            .as_ref()
+            .and_then(|it| it.barred.clone())
+            .map(|bar| match bar {
+                DataDirectoryBar::Outdated(what) => DataDirectoryProblem {
+                    what: format!("it has less than its server acknowledged: {what}"),
+                    remedy: REPLACE,
+                },
+                DataDirectoryBar::Diverged(what) => DataDirectoryProblem {
+                    what: format!("it may have changes that the cluster lacks: {what}"),
+                    remedy: "keep it, and run: quorid salvage",
+                },
+            }),
+    );
     Ok(DataDirectoryCheckReport {
-        // The server's identity file was already read when the data directory was opened, so
-        // `identity()` cannot fail.
-        identity: directory.identity().unwrap_or_default(),
+        identity,
         log,
         state: state.map(|(content, _)| content),
         problems,

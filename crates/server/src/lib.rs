@@ -30,6 +30,7 @@ pub mod ports;
 pub mod recover;
 pub mod restore;
 pub mod revoked;
+pub mod salvage;
 pub mod seams;
 pub mod serve;
 pub mod service;

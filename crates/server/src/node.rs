@@ -14,6 +14,7 @@ mod compare_sums;
 mod config;
 mod dialer;
 mod disk_space;
+mod divergence;
 mod fetch_state;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -76,6 +77,7 @@ use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use tracing::{info, warn};
 
+pub(crate) use self::new_cluster::apply_entries;
 use self::{
     answer_followers::PasswordAttemptCallback,
     checkpoints::CheckpointWriter,

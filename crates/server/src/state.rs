@@ -38,7 +38,7 @@ use std::{
 };
 
 use parking_lot::RwLock;
-use quorid_directory::{FeatureLevel, Schema};
+use quorid_directory::{FeatureLevel, Revision, Schema};
 use quorid_storage::{
     AppliedPositionAndMembership, Fault, ServerStorageBackend, SnapshotReader,
     SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier, StateStore,
@@ -200,6 +200,15 @@ impl DirectoryStateStore {
             revoked.set(revocation::all(&*view)?);
         }
         Ok(position)
+    }
+
+    /// The revision of this state's last change, if a loaded snapshot should have that change in its history and does
+    /// not.
+    pub fn last_change_missing_in(
+        &self,
+        loaded: &SnapshotReadyToInstall,
+    ) -> Result<Option<Revision>, Fault> {
+        change::last_missing_in(&*self.store.view()?, &self.store.view_of(loaded)?)
     }
 
     /// The current feature level of the directory.

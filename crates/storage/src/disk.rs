@@ -23,7 +23,7 @@ use super::{
     log::{DurableRaftLog, RaftLogStorageOptions},
     replacement,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
-    store::{DAMAGED_STATE, STATE},
+    store::{DAMAGED_STATE, DIFFERING_STATE, STATE},
     wal::FileBackedRaftLog,
 };
 
@@ -46,6 +46,15 @@ pub struct ServerIdentityFileContent {
     /// is recognised by its lower number.
     #[serde(default)]
     pub starts: u64,
+    /// Random numbers of the last starts, the newest first.
+    #[serde(default)]
+    pub marks: StartMarks,
+    /// Why the server must never run with this data directory again, although it is still a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub barred: Option<DataDirectoryBar>,
+    /// The checkpoint from which the last starts began to apply the log, and the number of these starts.
+    #[serde(default)]
+    pub replays: (u64, u32),
     /// Log index of the last committed cluster membership that is known to include this server.
     pub member_as_of: Option<u64>,
     /// Whether the cluster has removed this server. If so, the server must not continue under its id.
@@ -55,6 +64,19 @@ pub struct ServerIdentityFileContent {
     /// contain the members.
     #[serde(default)]
     pub members: Vec<IdentityFileClusterMember>,
+}
+
+/// Random numbers that a server chose at consecutive starts, the newest first; 0 if unknown.
+pub type StartMarks = [u64; 8];
+
+/// Reason why a data directory must not be used in its cluster any more, with a description of the evidence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DataDirectoryBar {
+    /// It lacks votes or changes that its server has acknowledged.
+    Outdated(String),
+    /// It has changes that the cluster lacks.
+    Diverged(String),
 }
 
 /// A member of the cluster, as the identity file of this server describes it.
@@ -88,10 +110,17 @@ pub struct MinimumExpectedDiskProgress {
     /// Random number that the server chose at its last start; 0 if unknown. Two servers that run with copies of the
     /// same data directory have different numbers.
     pub mark: u64,
+    /// Random numbers of the starts before the last one. An older copy of the data directory has others, however often
+    /// it is started.
+    #[serde(default)]
+    pub earlier_marks: StartMarks,
     /// Highest Raft term in which the server is known to have voted.
     pub term: u64,
     /// Log index of a committed entry that the server is known to have stored.
     pub index: u64,
+    /// Raft term of a committed entry that the server is known to have stored; 0 if unknown.
+    #[serde(default)]
+    pub committed_term: u64,
 }
 
 /// Reason why a data directory cannot be used.
@@ -557,9 +586,9 @@ impl ServerStorageBackend for DataDirectory {
             ));
         }
         metadata(LOG)?;
-        // The state file may exist only under the name for damaged files: the running server keeps
-        // using it after renaming it.
-        metadata(STATE).or_else(|why| metadata(DAMAGED_STATE).map_err(|_| why))?;
+        // The running server keeps using the state file after it has set it aside.
+        let set_aside = || metadata(DAMAGED_STATE).or_else(|_| metadata(DIFFERING_STATE));
+        metadata(STATE).or_else(|why| set_aside().map_err(|_| why))?;
         Ok(())
     }
 }

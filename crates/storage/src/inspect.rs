@@ -12,9 +12,13 @@ use parking_lot::Mutex;
 
 use super::{
     disk::{self, DataDirectoryError, ServerIdentityFileContent, ServerStorageBackend},
-    log::{DurableRaftLog, RaftLogStorageOptions},
+    log::{DurableRaftLog, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions},
     state_file::{OnDiskStateFile, RandomAccessStateFile},
-    wal::torn_tail::{self, RaftLogFilesSummary},
+    store::STATE,
+    wal::{
+        record::LogRecord,
+        torn_tail::{self, RaftLogFilesSummary},
+    },
 };
 
 /// Read-only access to the data directory of a stopped server. The server cannot start while this value exists.
@@ -23,7 +27,9 @@ use super::{
 #[derive(Debug)]
 pub struct ReadOnlyDataDirectory {
     path: PathBuf,
-    _lock: File,
+    /// Path of the state file.
+    state: PathBuf,
+    _lock: Option<File>,
 }
 
 impl ReadOnlyDataDirectory {
@@ -31,8 +37,36 @@ impl ReadOnlyDataDirectory {
     pub fn open(path: &Path) -> Result<Self, DataDirectoryError> {
         Ok(Self {
             path: path.to_owned(),
-            _lock: disk::lock_existing(path)?,
+            state: path.join(STATE),
+            _lock: Some(disk::lock_existing(path)?),
         })
+    }
+
+    /// Gives access to a state file that was set aside. A server may run in the data directory that contains it.
+    #[must_use]
+    pub fn with_state_file(file: &Path) -> Self {
+        Self {
+            path: file.with_file_name(""),
+            state: file.to_owned(),
+            _lock: None,
+        }
+    }
+
+    /// Reads the entries of the Raft log from this index on.
+    pub fn entries_from(
+        &self,
+        from: u64,
+    ) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
+        let mut entries = Vec::new();
+        torn_tail::read_each(&self.path.join(disk::LOG), |_, _, record| {
+            if let LogRecord::Entry(at, payload) = record {
+                entries.extend((at.index >= from).then(|| (*at, payload.clone())));
+            } else if let LogRecord::TruncatedAfter(kept) = record {
+                entries.retain(|(at, _)| Some(at.index) <= kept.map(|kept| kept.index));
+            }
+            Ok(())
+        })?;
+        Ok(entries)
     }
 
     /// Reads every record of the Raft log and returns a summary.
@@ -47,7 +81,11 @@ impl ServerStorageBackend for ReadOnlyDataDirectory {
     }
 
     fn open_state(&self, name: &str, empty: bool) -> io::Result<Box<dyn RandomAccessStateFile>> {
-        let below = match File::open(self.path.join(name)) {
+        let path = match name {
+            STATE => self.state.clone(),
+            _ => self.path.join(name),
+        };
+        let below = match File::open(path) {
             Ok(_) if empty => None,
             Ok(file) => Some(file),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,

@@ -38,8 +38,9 @@ mod write_behind;
 pub use batch::TableWriteBatch;
 pub use cluster_secrets::CLUSTER_SECRETS_MAX;
 pub use disk::{
-    DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, IdentityFileClusterMember,
-    MinimumExpectedDiskProgress, ServerIdentityFileContent, ServerStorageBackend, remedy,
+    DataDirectory, DataDirectoryBar, DataDirectoryError, FULL_DISK_ADVICE,
+    IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent,
+    ServerStorageBackend, StartMarks, remedy,
 };
 pub use fault::{Fault, IntoStorageFault};
 pub use format::{DIRECTORY_FORMATS, FormatVersionRange, ROW_FORMATS};
@@ -62,7 +63,7 @@ pub use snapshot::{
     SnapshotRowCountAndChecksum, SnapshotTotalsBuilder, SnapshotVerifier, VerifiedSnapshotSummary,
 };
 pub use state_file::RandomAccessStateFile;
-pub use store::{DAMAGED_STATE, PendingCheckpoint, StateStore, StateStoreOptions};
+pub use store::{DAMAGED_STATE, DIFFERING_STATE, PendingCheckpoint, StateStore, StateStoreOptions};
 pub use table::{
     SnapshotRowValidatorFn, StateTable, StateTableDefinitions, TableDigestCoverage,
     TableKeyValueTypes,

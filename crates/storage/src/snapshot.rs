@@ -420,7 +420,7 @@ impl IncomingSnapshotWriter {
 
 /// A complete snapshot in its own file, ready to replace the state.
 pub struct SnapshotReadyToInstall {
-    database: StateDatabase,
+    pub(super) database: StateDatabase,
     file: IncomingSnapshotFile,
     position: AppliedPositionAndMembership,
 }

@@ -35,6 +35,8 @@ use super::{
 pub(super) const STATE: &str = "state.redb";
 /// Name to which a damaged state file is renamed.
 pub const DAMAGED_STATE: &str = "damaged.redb";
+/// Name to which a state file is renamed whose rows differ from those of the majority. Only an operator removes it.
+pub const DIFFERING_STATE: &str = "differing.redb";
 
 /// Maximum number of batches in one transaction.
 const OPEN_BATCHES_MAX: u32 = 256;
@@ -394,6 +396,23 @@ impl StateStore {
     pub fn rename_damaged_state(disk: &dyn ServerStorageBackend) -> Result<(), Fault> {
         disk.rename(STATE, DAMAGED_STATE)
             .or_fault("renaming the damaged state")
+    }
+
+    /// Renames the state file because its rows differ from those of the majority. Returns false and renames nothing if
+    /// an earlier state is still kept under that name.
+    pub fn rename_differing_state(disk: &dyn ServerStorageBackend) -> Result<bool, Fault> {
+        const RENAMING: &str = "renaming the differing state";
+        let earlier = disk.open_state(DIFFERING_STATE, false);
+        let is_free = earlier.and_then(|file| file.size()).or_fault(RENAMING)? == 0;
+        if is_free {
+            disk.rename(STATE, DIFFERING_STATE).or_fault(RENAMING)?;
+        }
+        Ok(is_free)
+    }
+
+    /// Returns a read view of a loaded snapshot, before it is installed.
+    pub fn view_of(&self, loaded: &SnapshotReadyToInstall) -> Result<StateReadView, Fault> {
+        StateReadView::of(&loaded.database, self.tables)
     }
 
     /// Returns a loader for a snapshot from another server. The loader writes to a new file and leaves the current

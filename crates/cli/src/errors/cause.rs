@@ -80,6 +80,8 @@ causes! {
     Servers = "SERVERS",
     /// A check failed: in the tour of `quorid demo`, or of a data directory.
     CheckFailed = "CHECK_FAILED",
+    /// `quorid salvage` could not bring back all changes.
+    NotSalvaged = "NOT_SALVAGED",
     /// The writing clients in the tour of `quorid demo` got no acknowledgement in time.
     WritesStandStill = "WRITES_STAND_STILL",
     /// A client in the tour of `quorid demo` was not informed of a new leader in time.

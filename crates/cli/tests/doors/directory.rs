@@ -11,7 +11,7 @@ use serde_json::Value;
 
 /// Path of the `quorid` program under test: the binary that was built with the tests, or the one in
 /// `QUORID_TEST_PROGRAM`.
-fn program() -> PathBuf {
+pub(crate) fn program() -> PathBuf {
     let other = env::var_os("QUORID_TEST_PROGRAM");
     other.map_or_else(|| env!("CARGO_BIN_EXE_quorid").into(), PathBuf::from)
 }

@@ -28,6 +28,7 @@ mod memory;
 mod migrate;
 mod password_hashes;
 mod rights;
+mod salvage;
 mod saved_files;
 mod ssh_keys;
 mod sso;

@@ -42,6 +42,7 @@ use tonic::{
 };
 use tonic_reflection::server as reflection;
 
+pub use self::convert::change as change_message;
 use self::errors::InvalidGrpcRequestReason;
 use crate::{
     access::AccessDenied,

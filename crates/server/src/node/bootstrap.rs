@@ -61,6 +61,9 @@ pub(super) async fn find_cluster(
                 found: identity.name,
             });
         }
+        if let Some(bar) = identity.barred.clone() {
+            return Err(ServerStartRefusalReason::of_bar(bar, identity));
+        }
         if identity.removed {
             return Err(ServerStartRefusalReason::Removed {
                 cluster_id: identity.cluster_id,

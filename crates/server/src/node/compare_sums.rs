@@ -1,5 +1,5 @@
 //! Regular comparison of the servers' states, by a checksum over all rows after the same log entry. A server whose
-//! state differs from that of a majority stops, and fetches the state from another server at its next start.
+//! state differs from that of a majority stops, keeps that state in another file, and rebuilds it at its next start.
 
 use std::{
     sync::{
@@ -12,7 +12,7 @@ use std::{
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_storage::{Fault, ServerStorageBackend, StateRowHashSum, StateStore};
+use quorid_storage::{DIFFERING_STATE, Fault, ServerStorageBackend, StateRowHashSum, StateStore};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval, timeout},
@@ -23,6 +23,7 @@ use tracing::{debug, error};
 use super::{
     network::PeerClientFactory,
     peer_service::IntoGrpcStatus as _,
+    start_refusal::ServerStartRefusalReason,
     types::{RaftEngine, current_members},
     wire::proto,
 };
@@ -67,7 +68,7 @@ pub(super) async fn compare(
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         timer.tick().await;
-        let Some((index, own)) = store.last_sum() else {
+        let Some((index, own)) = store.last_sum().filter(|_| follows_current_log(&raft)) else {
             continue;
         };
         let members = current_members(&raft);
@@ -115,18 +116,43 @@ pub(super) async fn compare(
                     "the state at revision {index} is not that of the majority, {}",
                     names.join(", ")
                 );
-                error!(
-                    event = "state_differs",
-                    revision = index,
-                    "{why}; this server stops, and takes the state from another server at its next start"
-                );
-                let aside = StateStore::rename_damaged_state(&*disk);
-                let end = Fault::new("comparing the state with the other servers'", why);
-                fault.send_replace(Some(aside.err().unwrap_or(end)));
+                match StateStore::rename_differing_state(&*disk) {
+                    Ok(true) => {
+                        error!(
+                            event = "state_differs",
+                            revision = index,
+                            "{why}; this server stops, keeps the state as {DIFFERING_STATE}, and rebuilds it at its \
+                             next start; to list changes that only this file has: quorid salvage \
+                             DATA_DIR/{DIFFERING_STATE}"
+                        );
+                        let end = Fault::new("comparing the state with the other servers'", why);
+                        fault.send_replace(Some(end));
+                    }
+                    // Either the server's own log leads to the other state, or nobody has looked at the earlier one.
+                    Ok(false) => {
+                        let what = format!(
+                            "{why}, and {DIFFERING_STATE} has an earlier state that differed too"
+                        );
+                        error!(event = "state_differs", revision = index, "{what}");
+                        peers
+                            .roll()
+                            .end(ServerStartRefusalReason::Diverged { what });
+                    }
+                    Err(failed) => drop(fault.send_replace(Some(failed))),
+                }
                 return;
             }
         }
     }
+}
+
+/// Whether this server has applied an entry of its present leader. Until then its log may be another one than the
+/// leader's, which `divergence` detects without setting the state aside.
+fn follows_current_log(raft: &RaftEngine) -> bool {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
+    metrics.current_leader.is_some() && applied_term == Some(metrics.current_term)
 }
 
 /// Result of a comparison of the servers' state checksums.

@@ -13,14 +13,14 @@ use std::{collections::BTreeMap, sync::OnceLock};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use quorid_storage::{
-    IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent,
+    IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent, StartMarks,
 };
 use tokio::sync::{Notify, watch};
 use tracing::{error, warn};
 
 pub(super) use self::peer_refusal::PeerMessageRefusalReason;
 use self::{
-    acknowledged::{acknowledged_from, acknowledged_message, missing_data},
+    acknowledged::{acknowledged_from, acknowledged_message, is_behind, missing_data},
     registry_data::{ClusterMemberAddressChange, ClusterMemberList, ClusterMemberRegistryData},
 };
 use super::{
@@ -51,6 +51,8 @@ pub(super) struct DurableTermAndLogIndexes {
     pub(super) last_index: u64,
     /// Index of the last log entry that the server knows to be committed.
     pub(super) committed: u64,
+    /// Term of that entry.
+    pub(super) committed_term: u64,
 }
 
 /// List of the cluster's members, with the log entries and votes that each is known to have
@@ -58,6 +60,8 @@ pub(super) struct DurableTermAndLogIndexes {
 pub(super) struct ClusterMemberRegistry {
     /// Random number that identifies this run of the server. It is drawn at each start.
     mark: u64,
+    /// Random numbers of the earlier runs.
+    earlier_marks: StartMarks,
     own: OnceLock<OwnClusterMemberIdentity>,
     engine: OnceLock<RaftEngine>,
     facts: Mutex<ClusterMemberRegistryData>,
@@ -66,6 +70,8 @@ pub(super) struct ClusterMemberRegistry {
     lapse: watch::Sender<Option<ServerStartRefusalReason>>,
     /// Notified when a server that is no known member sends a message.
     stranger: Notify,
+    /// Notified when a start of another member becomes known.
+    new_start: Notify,
 }
 
 impl ClusterMemberRegistry {
@@ -94,6 +100,8 @@ impl ClusterMemberRegistry {
         }
         Self {
             mark: mark.max(1),
+            earlier_marks: identity.map(|it| it.marks).unwrap_or_default(),
+            new_start: Notify::new(),
             own: OnceLock::new(),
             engine: OnceLock::new(),
             facts: Mutex::new(facts),
@@ -141,6 +149,22 @@ impl ClusterMemberRegistry {
         self.stranger.notified().await;
     }
 
+    /// Completes when a start of another member has become known.
+    pub(super) async fn wait_new_start(&self) {
+        self.new_start.notified().await;
+    }
+
+    fn note_acknowledged(
+        &self,
+        facts: &mut ClusterMemberRegistryData,
+        id: u64,
+        said: MinimumExpectedDiskProgress,
+    ) {
+        if facts.take_acknowledged(id, said) {
+            self.new_start.notify_one();
+        }
+    }
+
     /// Updates the list of members from the memberships in this server's log.
     pub(super) fn note_members(
         &self,
@@ -170,11 +194,12 @@ impl ClusterMemberRegistry {
             servers: BTreeMap::new(),
         };
         for member in roll.members {
-            let acknowledged = acknowledged_from(member.acknowledged);
+            let acknowledged = acknowledged_from(member.acknowledged.as_ref());
             if member.server_id == self.id() {
                 self.compare_own(&acknowledged);
-            } else {
-                facts.take_acknowledged(member.server_id, acknowledged);
+            } else if !is_behind(&acknowledged, &facts.heard_of(member.server_id)) {
+                // An older copy answers greetings too. Its start must not count, or the original would be refused.
+                self.note_acknowledged(&mut facts, member.server_id, acknowledged);
             }
             let server = wire::initial_server_from(&member.server.unwrap_or_default());
             members.servers.insert(member.server_id, server);
@@ -338,7 +363,7 @@ impl ClusterMemberRegistry {
                 own.id, who.to
             )));
         }
-        let said = acknowledged_from(who.own);
+        let said = acknowledged_from(who.own.as_ref());
         if who.from == own.id {
             if said.mark != self.mark {
                 error!(
@@ -352,7 +377,7 @@ impl ClusterMemberRegistry {
                 "this is {name} itself"
             )));
         }
-        if !self.compare_own(&acknowledged_from(who.known)) {
+        if !self.compare_own(&acknowledged_from(who.known.as_ref())) {
             return Err(PeerMessageRefusalReason::OwnDataLost);
         }
         let mut facts = self.facts.lock();
@@ -386,7 +411,7 @@ impl ClusterMemberRegistry {
         if !goes_on && let Some(what) = missing_data(&known, &said, who.last_index) {
             return Err(PeerMessageRefusalReason::PeerLostData(what));
         }
-        facts.take_acknowledged(who.from, said);
+        self.note_acknowledged(&mut facts, who.from, said);
         Ok(())
     }
 
@@ -397,12 +422,7 @@ impl ClusterMemberRegistry {
             return true;
         };
         let kept = (own.kept)();
-        let has = MinimumExpectedDiskProgress {
-            starts: own.starts,
-            mark: self.mark,
-            term: kept.term,
-            index: kept.committed,
-        };
+        let has = self.own_progress(own, kept);
         let Some(what) = missing_data(known, &has, kept.last_index) else {
             return true;
         };
@@ -432,7 +452,8 @@ impl ClusterMemberRegistry {
         }
     }
 
-    fn end(&self, why: ServerStartRefusalReason) {
+    /// Makes this server stop being a member of the cluster.
+    pub(super) fn end(&self, why: ServerStartRefusalReason) {
         self.lapse.send_if_modified(|known| {
             let first = known.is_none();
             if first {
@@ -470,85 +491,24 @@ impl ClusterMemberRegistry {
 
     fn own_message(&self) -> Option<proto::Acknowledged> {
         let own = self.own.get()?;
-        let kept = (own.kept)();
-        Some(proto::Acknowledged {
+        Some(acknowledged_message(&self.own_progress(own, (own.kept)())))
+    }
+
+    fn own_progress(
+        &self,
+        own: &OwnClusterMemberIdentity,
+        kept: DurableTermAndLogIndexes,
+    ) -> MinimumExpectedDiskProgress {
+        MinimumExpectedDiskProgress {
             starts: own.starts,
             mark: self.mark,
+            earlier_marks: self.earlier_marks,
             term: kept.term,
             index: kept.committed,
-        })
+            committed_term: kept.committed_term,
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn member(id: u64) -> ServerNameAndAddresses {
-        ServerNameAndAddresses {
-            name: format!("s{id}"),
-            peer_address: format!("s{id}:7401"),
-            client_address: format!("s{id}:7400"),
-        }
-    }
-
-    /// Creates the registry of a server that was started this number of times and whose log ends at
-    /// this index.
-    fn server(id: u64, starts: u64, index: u64) -> ClusterMemberRegistry {
-        let roll = ClusterMemberRegistry::new(100 * id + starts, None);
-        roll.begin(OwnClusterMemberIdentity {
-            cluster_id: "c".to_owned(),
-            id,
-            server: member(id),
-            starts,
-            kept: Box::new(move || DurableTermAndLogIndexes {
-                term: 1,
-                last_index: index,
-                committed: index,
-            }),
-        });
-        let members = [1, 2].map(|id| proto::Member {
-            server_id: id,
-            server: Some(wire::initial_server_message(&member(id))),
-            acknowledged: None,
-        });
-        roll.update_from_peer(proto::Roll {
-            index: 0,
-            members: members.into(),
-        });
-        roll
-    }
-
-    #[test]
-    fn a_server_that_lost_entries_is_refused_only_after_a_restart() {
-        let own = server(1, 1, 50);
-        let says = |starts, index| server(2, starts, index).introduction(1);
-        let cases = [
-            (says(3, 20), true),
-            // Two messages that a server sent in the same run arrive in reverse order.
-            (says(3, 10), true),
-            (says(4, 19), false),
-            (says(4, 20), true),
-            // A lower start count shows an older copy of the data directory, so the server is
-            // refused although its log is longer.
-            (says(3, 90), false),
-        ];
-        for (number, (who, admitted)) in cases.into_iter().enumerate() {
-            let judged = own.admit(&who, "s2");
-            assert_eq!(judged.is_ok(), admitted, "case {number}: {judged:?}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_server_that_has_less_than_it_acknowledged_must_stop() {
-        let (own, other) = (server(1, 2, 50), server(2, 1, 50));
-        let newer = server(1, 3, 90).introduction(2);
-        other.admit(&newer, "s1").expect("a member");
-        let judged = own.admit(&other.introduction(1), "s2");
-        assert_eq!(judged, Err(PeerMessageRefusalReason::OwnDataLost));
-        assert!(matches!(
-            own.wait_membership_end().await,
-            ServerStartRefusalReason::Forgot { .. }
-        ));
-    }
-}
+mod tests;

@@ -7,8 +7,8 @@ use openraft::EntryPayload;
 use quorid_directory::{FeatureLevel, Revision};
 use quorid_storage::{
     DIRECTORY_FORMATS, DurableRaftLog, Fault, IdentityFileClusterMember, IntoStorageFault as _,
-    RaftLogFlushCallback, RaftLogPosition, ServerIdentityFileContent, ServerStorageBackend,
-    StoredRaftVote,
+    RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition, ServerIdentityFileContent,
+    ServerStorageBackend, StoredRaftVote,
 };
 
 use super::{
@@ -54,21 +54,29 @@ pub fn apply_all(state: &DirectoryStateStore, log: &dyn DurableRaftLog) -> Resul
             return Err(Fault::new(APPLYING, format!("entry {next} is missing")));
         };
         next = last.index + 1;
-        state.write(|changes| {
-            for (at, payload) in entries {
-                let entry = wire::entry(at, payload)?;
-                match entry.payload {
-                    EntryPayload::Blank => changes.applied(at),
-                    EntryPayload::Normal(proposal) => drop(changes.command(at, &proposal.0)?),
-                    EntryPayload::Membership(membership) => {
-                        store_membership(changes, entry.log_id, membership)?;
-                    }
-                }
-            }
-            Ok(())
-        })?;
+        apply_entries(state, entries)?;
     }
     Ok(())
+}
+
+/// Applies consecutive log entries to the directory's state in one transaction.
+pub(crate) fn apply_entries(
+    state: &DirectoryStateStore,
+    entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+) -> Result<(), Fault> {
+    state.write(|changes| {
+        for (at, payload) in entries {
+            let entry = wire::entry(at, payload)?;
+            match entry.payload {
+                EntryPayload::Blank => changes.applied(at),
+                EntryPayload::Normal(proposal) => drop(changes.command(at, &proposal.0)?),
+                EntryPayload::Membership(membership) => {
+                    store_membership(changes, entry.log_id, membership)?;
+                }
+            }
+        }
+        Ok(())
+    })
 }
 
 /// Converts the directory's state and the log into those of a new cluster with one member. The

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_storage::{
-    DIRECTORY_FORMATS, Fault, IdentityFileClusterMember, IntoStorageFault as _,
+    DIRECTORY_FORMATS, DataDirectoryBar, Fault, IdentityFileClusterMember, IntoStorageFault as _,
     ServerIdentityFileContent, ServerStorageBackend,
 };
 use tokio::sync::watch;
 use tracing::info;
+
+use super::start_refusal::ServerStartRefusalReason;
 
 /// The cluster id and server id of this server, in memory and on disk.
 pub(super) struct OwnServerIdentityStore {
@@ -86,9 +88,13 @@ impl OwnServerIdentityStore {
         Ok(())
     }
 
-    /// Increases the stored number of starts of this server by one, and returns the new number.
-    pub(super) fn begin(&self) -> Result<u64, Fault> {
-        self.change(|identity| identity.starts += 1)?;
+    /// Stores a start of this server with its random number, and returns the number of starts.
+    pub(super) fn begin(&self, mark: u64) -> Result<u64, Fault> {
+        self.change(|identity| {
+            identity.starts += 1;
+            identity.marks.rotate_right(1);
+            identity.marks[0] = mark;
+        })?;
         Ok(self.known.borrow().as_ref().map_or(0, |it| it.starts))
     }
 
@@ -106,9 +112,30 @@ impl OwnServerIdentityStore {
         })
     }
 
-    /// Stores in the identity file that this server was removed from the cluster.
-    pub(super) fn note_removed(&self) -> Result<(), Fault> {
-        self.change(|identity| identity.removed = true)
+    /// Stores that this start begins to apply the log after this checkpoint. Returns how many starts before it
+    /// did the same.
+    pub(super) fn note_replay(&self, checkpoint: u64) -> Result<u32, Fault> {
+        let mut earlier = 0;
+        self.change(|identity| {
+            if identity.replays.0 == checkpoint {
+                earlier = identity.replays.1;
+            }
+            identity.replays = (checkpoint, earlier.saturating_add(1));
+        })?;
+        Ok(earlier)
+    }
+
+    /// Stores why this server stops being a member, so that it does not start again.
+    pub(super) fn note_end(&self, why: &ServerStartRefusalReason) -> Result<(), Fault> {
+        self.change(|identity| {
+            if let ServerStartRefusalReason::Forgot { what, .. } = why {
+                identity.barred = Some(DataDirectoryBar::Outdated(what.clone()));
+            } else if let ServerStartRefusalReason::Diverged { what } = why {
+                identity.barred = Some(DataDirectoryBar::Diverged(what.clone()));
+            } else if let ServerStartRefusalReason::Removed { .. } = why {
+                identity.removed = true;
+            }
+        })
     }
 
     /// Changes this server's identity on disk. Does nothing if the server belongs to no cluster.

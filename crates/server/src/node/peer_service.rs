@@ -15,7 +15,7 @@ use openraft::{
 };
 use prost::Message as _;
 use quorid_directory::{FeatureLevel, PlantedBug, Time, is_planted};
-use quorid_storage::{ROW_FORMATS, ServerIdentityFileContent, StoredRaftVote};
+use quorid_storage::{DurableRaftLog, ROW_FORMATS, ServerIdentityFileContent, StoredRaftVote};
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 use tracing::{error, warn};
 
@@ -24,6 +24,7 @@ use super::{
     answer_followers::{self, WeakRaftNodeHandle},
     compare_sums,
     disk_space::FreeDiskSpaceMonitor,
+    divergence::DivergenceDetector,
     last_vote::LastRaftVoteToPersist,
     leader_contact::LastLeaderContact,
     leader_death::LeaderDeathDetector,
@@ -35,7 +36,8 @@ use super::{
     share_secrets,
     state_machine::position,
     types::{
-        RaftAppendRequest, RaftEngine, RaftSnapshotMetadata, RaftVote, TypeConfig, current_members,
+        RaftAppendRequest, RaftEngine, RaftSnapshot, RaftSnapshotMetadata, RaftVote, TypeConfig,
+        current_members,
     },
     wire::{
         self,
@@ -83,6 +85,7 @@ struct RunningRaftEngine {
     raft: RaftEngine,
     store: Arc<DirectoryStateStore>,
     threads: Arc<dyn ServerWorkExecutor>,
+    divergence: DivergenceDetector,
     /// Locked while a snapshot is received and installed, so that only one is received at a time.
     receiving: Arc<tokio::sync::Mutex<()>>,
 }
@@ -141,10 +144,17 @@ impl PeerService {
     pub(super) fn open(
         &self,
         raft: RaftEngine,
+        log: Arc<dyn DurableRaftLog>,
         store: Arc<DirectoryStateStore>,
         threads: Arc<dyn ServerWorkExecutor>,
     ) {
+        let divergence = DivergenceDetector {
+            log,
+            store: Arc::clone(&store),
+            registry: Arc::clone(&self.inner.roll),
+        };
         let running = RunningRaftEngine {
+            divergence,
             raft,
             store,
             threads,
@@ -368,10 +378,11 @@ impl Peer for PeerService {
         // The stream of append requests ends at a connection error or an invalid message. The
         // leader then opens a new stream and continues after the last response.
         let (leader, engine) = (Arc::clone(&self.inner.leader), raft.clone());
-        let supports = self.inner.supports;
+        let (supports, divergence) = (self.inner.supports, running.divergence.clone());
         let requests = request.into_inner().scan((), move |(), message| {
             let request = message.ok().and_then(|it| entries(it, supports).ok());
             let request = request.filter(|it| check_vote(&engine, from, &it.vote).is_ok());
+            let request = request.filter(|it| divergence.check_append(it).is_ok());
             if let Some(request) = &request {
                 leader.record_message(&engine, &request.vote);
             }
@@ -392,9 +403,10 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::HeartbeatsStream>, Status> {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
-        let leader = Arc::clone(&self.inner.leader);
+        let (leader, divergence) = (Arc::clone(&self.inner.leader), running.divergence.clone());
         let answers = receive_heartbeats::answers(request.into_inner(), move |request| {
-            let checked = check_vote(&raft, from, &request.vote);
+            let checked = check_vote(&raft, from, &request.vote)
+                .and_then(|()| divergence.check_append(&request));
             if checked.is_ok() {
                 leader.record_message(&raft, &request.vote);
             }
@@ -480,7 +492,10 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::SnapshotResponse>, Status> {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
-        let check = |vote: &RaftVote| check_vote(&raft, from, vote);
+        let check = |vote: &RaftVote, snapshot: &RaftSnapshot| {
+            check_vote(&raft, from, vote)?;
+            running.divergence.check_snapshot(snapshot)
+        };
         let received = receive_snapshot::receive(
             raft.clone(),
             check,

@@ -19,11 +19,11 @@ use crate::{seams::ServerWorkExecutor, state::DirectoryStateStore};
 /// Time-out for receiving the next part of a snapshot. The transfer fails after that.
 const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Receives a snapshot and installs it, if `check` accepts the leader's vote. Only one snapshot is
+/// Receives a snapshot and installs it, if `check` accepts it and the leader's vote. Only one snapshot is
 /// received at a time; further ones wait.
 pub(super) async fn receive(
     raft: RaftEngine,
-    check: impl Fn(&RaftVote) -> Result<(), Status>,
+    check: impl Fn(&RaftVote, &RaftSnapshot) -> Result<(), Status>,
     store: &DirectoryStateStore,
     threads: &dyn ServerWorkExecutor,
     receiving: &Arc<Mutex<()>>,
@@ -33,7 +33,7 @@ pub(super) async fn receive(
     let one = Arc::clone(receiving).lock_owned().await;
     let why = "the leader's log no longer has what this server lacks";
     let (vote, snapshot) = load(store, threads, supports, parts, (0, why)).await?;
-    check(&vote)?;
+    check(&vote, &snapshot)?;
     // Once the installation of a snapshot has started, it is completed even if the leader cancels
     // the call. The next snapshot waits for it.
     let install = tokio::spawn(async move {

@@ -13,10 +13,11 @@ use openraft::{
 use quorid_directory::FeatureLevel;
 use quorid_oidc::ClusterSecret;
 use quorid_storage::{
-    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, ServerStorageBackend,
+    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
+    ServerStorageBackend,
 };
 use tokio::{sync::watch, task::JoinSet};
-use tracing::info;
+use tracing::{info, warn};
 
 use super::{
     ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, RunningRaftNodeInner, bootstrap,
@@ -32,6 +33,7 @@ use super::{
     log_store::RaftLogStore,
     member_registry::{DurableTermAndLogIndexes, OwnClusterMemberIdentity},
     network::PeerClientFactory,
+    own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
     secret_store::{self, ClusterSecretStore},
@@ -193,12 +195,13 @@ impl StartingClusterNode {
             .into());
         }
         fetch_state::check_log(&identity, &state, &store)?;
+        warn_of_repeated_replay(gate.identity(), &state, &store)?;
         let roll = Arc::clone(gate.roll());
         roll.begin(OwnClusterMemberIdentity {
             cluster_id: identity.cluster_id.clone(),
             id: identity.server_id,
             server: config.own.clone(),
-            starts: gate.identity().begin()?,
+            starts: gate.identity().begin(roll.mark())?,
             kept: kept(
                 Arc::clone(&log),
                 Arc::clone(&store),
@@ -243,6 +246,7 @@ impl StartingClusterNode {
         roll.follow(raft.clone());
         gate.open(
             raft.clone(),
+            Arc::clone(&log),
             Arc::clone(&store),
             Arc::clone(&outside.threads),
         );
@@ -269,6 +273,30 @@ impl StartingClusterNode {
     }
 }
 
+/// Warns if several starts in a row have ended before they applied the log beyond the same checkpoint. A process that is
+/// killed for lack of memory cannot say so itself.
+fn warn_of_repeated_replay(
+    identity: &OwnServerIdentityStore,
+    log: &RaftLogSummary,
+    store: &DirectoryStateStore,
+) -> Result<(), Fault> {
+    let checkpoint = store.durable().applied.map_or(0, |at| at.index);
+    if log.last.is_none_or(|last| last.index <= checkpoint) {
+        return Ok(());
+    }
+    let earlier = identity.note_replay(checkpoint)?;
+    if earlier >= 2 {
+        warn!(
+            event = "replay_repeated",
+            checkpoint,
+            "the last {earlier} starts ended before they had applied the log beyond revision {checkpoint}; if they \
+             were killed for lack of memory, allow more for one start; if that is impossible, copy the data directory to \
+             a larger machine, and run there: quorid recover"
+        );
+    }
+    Ok(())
+}
+
 /// Returns a function that reads how far this server's log and votes are on disk. The log up to a
 /// checkpoint counts as present, even if its entries were removed.
 fn kept(
@@ -285,6 +313,7 @@ fn kept(
             term: given.kept_term().max(term),
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
+            committed_term: applied.map_or(0, |at| at.term),
         }
     })
 }

@@ -1,6 +1,6 @@
 //! Reasons why a server refuses to start, with hints for its operator.
 
-use quorid_storage::FormatVersionRange;
+use quorid_storage::{DataDirectoryBar, FormatVersionRange, ServerIdentityFileContent};
 
 /// Reason why a server refuses to start, or to continue as a member of its cluster.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -65,6 +65,15 @@ pub enum ServerStartRefusalReason {
         /// Server id of the server that has lost data.
         server_id: u64,
         /// Description of the acknowledged data that is missing on the server's disk.
+        what: String,
+    },
+    /// This server has committed changes that the other members lack.
+    #[error(
+        "this server may have the only copy of acknowledged changes: {what}; its data directory must not be emptied \
+         before these changes are salvaged"
+    )]
+    Diverged {
+        /// Description of the difference between this server and the cluster.
         what: String,
     },
     /// Another server runs with the same server id at the address that the cluster knows. One of
@@ -171,6 +180,19 @@ pub enum ServerStartRefusalReason {
 }
 
 impl ServerStartRefusalReason {
+    /// The refusal that an earlier run of this server has stored in its identity.
+    pub(crate) fn of_bar(bar: DataDirectoryBar, identity: ServerIdentityFileContent) -> Self {
+        match bar {
+            DataDirectoryBar::Outdated(what) => Self::Forgot {
+                cluster_id: identity.cluster_id,
+                name: identity.name,
+                server_id: identity.server_id,
+                what,
+            },
+            DataDirectoryBar::Diverged(what) => Self::Diverged { what },
+        }
+    }
+
     /// Advice for the operator of the server that refuses to start.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
@@ -184,6 +206,11 @@ impl ServerStartRefusalReason {
                 "if another server runs with a copy of this data directory, stop that one for good; then empty this \
                  data directory, start this server with --join, and run: quorid cluster replace {name}"
             ),
+            Self::Diverged { .. } => {
+                "quorid salvage DATA_DIR lists the changes, and with --apply brings them back; then move the data \
+                 directory elsewhere, start this server with --join, and run: quorid cluster replace"
+                    .to_owned()
+            }
             Self::Copied { name, .. } => format!(
                 "stop one of the two for good; if the other one is to go, start this one again and run: quorid cluster \
                  move {name}"

@@ -20,7 +20,6 @@ use super::{
     checkpoints::CheckpointWriter,
     member_registry::ClusterMemberRegistry,
     own_identity::OwnServerIdentityStore,
-    start_refusal::ServerStartRefusalReason,
     types::{RaftEngine, RaftMember, TypeConfig},
 };
 use crate::{
@@ -80,8 +79,8 @@ pub(super) async fn make_checkpoints(
 }
 
 /// Stores the members of the cluster, with the log entries and votes that each has acknowledged, in
-/// the server's identity file. Does so after each change of the members and at regular intervals,
-/// once the log has an entry.
+/// the server's identity file. Does so after each change or start of a member and at regular
+/// intervals, once the log has an entry.
 pub(super) async fn note_members(
     raft: RaftEngine,
     own: Arc<OwnServerIdentityStore>,
@@ -121,8 +120,11 @@ pub(super) async fn note_members(
             }
             Err(_) => return,
         }
-        if let Ok(Err(_)) = timeout(every, metrics.changed()).await {
-            return;
+        tokio::select! {
+            changed = timeout(every, metrics.changed()) => if let Ok(Err(_)) = changed {
+                return;
+            },
+            () = roll.wait_new_start() => {}
         }
     }
 }
@@ -166,8 +168,8 @@ pub(super) async fn note_moves(raft: RaftEngine, roll: Arc<ClusterMemberRegistry
     }
 }
 
-/// Stops this server when it must not be a member of the cluster any more: it was removed, or has lost data that it
-/// acknowledged.
+/// Stops this server when it must not be a member of the cluster any more: it was removed, has lost data that it
+/// acknowledged, or has changes that the cluster lacks.
 pub(super) async fn watch_membership(
     own: Arc<OwnServerIdentityStore>,
     roll: Arc<ClusterMemberRegistry>,
@@ -176,10 +178,8 @@ pub(super) async fn watch_membership(
     let why = roll.wait_membership_end().await;
     let hint = why.hint().unwrap_or_default();
     error!(event = "refused", "{why}; this server stops; try: {hint}");
-    if matches!(why, ServerStartRefusalReason::Removed { .. })
-        && let Err(error) = own.note_removed()
-    {
-        error!(event = "fault", %error, "could not record on the disk that this server was removed");
+    if let Err(error) = own.note_end(&why) {
+        error!(event = "fault", %error, "could not record on the disk that this server must not start again");
     }
     fault.send_replace(Some(Fault::new("continuing as a member", why)));
 }

@@ -65,6 +65,22 @@ pub struct ClientViewOfChange {
     pub schema: Schema,
 }
 
+impl ClientViewOfChange {
+    /// A change with all its parts, for somebody who can read the server's disk.
+    pub(crate) fn unrestricted(
+        view: &DirectoryReadView,
+        revision: Revision,
+        record: HistoryRecord,
+    ) -> Result<Self, Fault> {
+        let sight = ChangeHistoryVisibility {
+            addresses: true,
+            own: None,
+            member_names: usize::MAX,
+        };
+        shown(view, sight, revision, record)
+    }
+}
+
 /// Size of a page of changes that a client asks for.
 #[derive(Debug, Clone, Copy)]
 pub struct ChangePageLimits {

@@ -126,6 +126,33 @@ pub(super) fn find(
     rows.get(&TABLE, &revision.0.to_be_bytes(), decode)
 }
 
+/// The revision of the last change in `own`, if `other` has a history of that revision without this change.
+pub(super) fn last_missing_in(
+    own: &StateReadView,
+    other: &StateReadView,
+) -> Result<Option<Revision>, Fault> {
+    let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
+    // Tables are read forwards only, so a binary search finds the last row.
+    let (mut last, mut upper) = (0, applied(own)?);
+    while last < upper {
+        let after = last + (upper - last) / 2;
+        let key = |key: &[u8], _: &[u8]| revision_of(key);
+        match first_rows(own, &TABLE, Some(&after.to_be_bytes()), 1, key)?.pop() {
+            Some(Revision(found)) => last = found,
+            None => upper = after,
+        }
+    }
+    if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
+        return Ok(None);
+    }
+    // A purge removes names and values from a record, but keeps its time and its object.
+    let identity = |view| {
+        let record = find(view, Revision(last))?;
+        Ok::<_, Fault>(record.map(|it| (it.stamp().time, it.object().map(|object| object.id))))
+    };
+    Ok((identity(own)? != identity(other)?).then_some(Revision(last)))
+}
+
 /// Calls `row` for each record of a change after the revision `after`, in the order of revisions,
 /// until `row` returns false.
 pub(super) fn scan(

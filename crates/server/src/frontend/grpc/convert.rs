@@ -21,8 +21,8 @@ use quorid_directory::{
 };
 use zeroize::Zeroizing;
 
+pub use self::changes::change;
 pub(super) use self::{
-    changes::change,
     deleted::{deleted_object, reserved_name, restored},
     factors::{factor_list, factor_reset},
     groups::{group, group_change, group_name, member, members, new_group, object_name},

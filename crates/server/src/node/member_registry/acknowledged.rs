@@ -1,7 +1,7 @@
 //! Compares the data that a server reports to have on disk with the data that it acknowledged earlier.
 
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_storage::MinimumExpectedDiskProgress;
+use quorid_storage::{MinimumExpectedDiskProgress, StartMarks};
 
 use crate::node::wire::proto;
 
@@ -13,10 +13,10 @@ pub(super) fn missing_data(
     said: &MinimumExpectedDiskProgress,
     last_index: u64,
 ) -> Option<String> {
-    if is_planted(PlantedBug::OldCopyAdmitted) {
+    if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(said, known) {
         return None;
     }
-    let other_start = said.starts == known.starts && known.mark != 0 && said.mark != known.mark;
+    let other_start = has_other_start(said, known);
     if said.starts < known.starts {
         Some(format!(
             "it was started {} times, and says {}",
@@ -42,22 +42,63 @@ pub(super) fn missing_data(
     }
 }
 
+/// Whether a server has an entry that was committed in a later term than any in which `earlier` has seen it. The server
+/// then has everything that the cluster has from those terms, so it does not matter any more what it lost.
+pub(super) fn supersedes(
+    said: &MinimumExpectedDiskProgress,
+    earlier: &MinimumExpectedDiskProgress,
+) -> bool {
+    said.committed_term > earlier.term
+}
+
+/// Whether a report has a lower term or index than is known.
+pub(super) fn is_behind(
+    said: &MinimumExpectedDiskProgress,
+    known: &MinimumExpectedDiskProgress,
+) -> bool {
+    said.term < known.term || said.index < known.index
+}
+
+/// Whether the start of a server that is known had another random number in the data directory with which it runs now.
+pub(super) fn has_other_start(
+    said: &MinimumExpectedDiskProgress,
+    known: &MinimumExpectedDiskProgress,
+) -> bool {
+    let mut marks = (0..=said.starts)
+        .rev()
+        .zip([said.mark].into_iter().chain(said.earlier_marks));
+    known.mark != 0
+        && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
+}
+
 pub(super) fn acknowledged_message(it: &MinimumExpectedDiskProgress) -> proto::Acknowledged {
     proto::Acknowledged {
         starts: it.starts,
         mark: it.mark,
+        earlier_marks: it
+            .earlier_marks
+            .into_iter()
+            .take_while(|mark| *mark != 0)
+            .collect(),
+        committed_term: it.committed_term,
         term: it.term,
         index: it.index,
     }
 }
 
 pub(super) fn acknowledged_from(
-    message: Option<proto::Acknowledged>,
+    message: Option<&proto::Acknowledged>,
 ) -> MinimumExpectedDiskProgress {
-    let message = message.unwrap_or_default();
+    let Some(message) = message else {
+        return MinimumExpectedDiskProgress::default();
+    };
+    let mark = |at: usize| message.earlier_marks.get(at).copied().unwrap_or(0);
+    let earlier_marks: StartMarks = std::array::from_fn(mark);
     MinimumExpectedDiskProgress {
         starts: message.starts,
         mark: message.mark,
+        earlier_marks,
+        committed_term: message.committed_term,
         term: message.term,
         index: message.index,
     }

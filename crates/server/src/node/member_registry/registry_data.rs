@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_storage::MinimumExpectedDiskProgress;
 
+use super::acknowledged::{has_other_start, supersedes};
 use crate::{named_server::ServerNameAndAddresses, node::types::RaftMembershipWithLogId};
 
 /// A list of the cluster's members, and the log index of the membership change that led to it.
@@ -94,12 +95,22 @@ impl ClusterMemberRegistryData {
         }
     }
 
-    pub(super) fn take_acknowledged(&mut self, id: u64, said: MinimumExpectedDiskProgress) {
+    /// Adds to what a member is known to have acknowledged. Returns true if the start of the member was not known.
+    pub(super) fn take_acknowledged(&mut self, id: u64, said: MinimumExpectedDiskProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
-        if said.starts > known.starts {
-            (known.starts, known.mark) = (said.starts, said.mark);
+        let before = *known;
+        if supersedes(&said, known) {
+            *known = said;
+        } else if !supersedes(known, &said) && !has_other_start(&said, known) {
+            // An older copy of the member's data directory must not replace the evidence against it.
+            if said.starts > known.starts {
+                (known.starts, known.mark) = (said.starts, said.mark);
+                known.earlier_marks = said.earlier_marks;
+            }
+            known.term = known.term.max(said.term);
+            known.index = known.index.max(said.index);
+            known.committed_term = known.committed_term.max(said.committed_term);
         }
-        known.term = known.term.max(said.term);
-        known.index = known.index.max(said.index);
+        known.mark != before.mark
     }
 }

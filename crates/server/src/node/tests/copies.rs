@@ -76,15 +76,14 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         let revision = write(&leader, 20..40).await;
         cluster.all_at(revision).await;
         let third = 3 - number - follower;
+        // The third server learns from the follower's greeting messages which log entries the follower has.
+        let knows = cluster.roll(third);
+        let id = follower as u64 + 1;
+        wait("the third server to hear of it", || {
+            (knows.heard_of(id).index >= revision.0).then_some(())
+        })
+        .await;
         if leader_dies {
-            // The third server learns from the follower's greeting messages which log entries the
-            // follower has.
-            let knows = cluster.roll(third);
-            let id = follower as u64 + 1;
-            wait("the third server to hear of it", || {
-                (knows.heard_of(id).index >= revision.0).then_some(())
-            })
-            .await;
             cluster.kill(number);
         }
         drop(leader);

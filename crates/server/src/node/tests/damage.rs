@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_storage::{DAMAGED_STATE, StateStoreOptions};
+use quorid_storage::{DAMAGED_STATE, DIFFERING_STATE, StateStoreOptions};
 use tokio::time::timeout;
 
 use super::harness::{DEADLINE, TestCluster, create, propose, wait, write};
@@ -157,7 +157,10 @@ async fn a_server_whose_state_differs_from_the_majority_stops_and_fetches_it() {
     })
     .await;
     drop(node);
-    is_equal_after(&mut cluster, follower, |_| (), 1000..1010).await;
+    for more in [1000..1010, 1010..1020] {
+        is_equal_after(&mut cluster, follower, |_| (), more).await;
+        assert!(directory(&cluster, follower).join(DIFFERING_STATE).exists());
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

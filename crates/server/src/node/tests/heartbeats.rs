@@ -113,7 +113,7 @@ async fn heartbeats_of_unknown_servers_and_for_another_leader_are_refused() {
             kept: Box::new(|| DurableTermAndLogIndexes {
                 term: u64::MAX,
                 last_index: u64::MAX,
-                committed: 0,
+                ..DurableTermAndLogIndexes::default()
             }),
         });
         let network = cluster.peer_network_of(other, Arc::new(roll), PATIENCE);

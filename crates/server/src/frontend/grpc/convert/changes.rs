@@ -11,7 +11,8 @@ use super::timestamp;
 use crate::service::ClientViewOfChange;
 
 /// Converts a change record to a gRPC message.
-pub(crate) fn change(shown: &ClientViewOfChange) -> proto::Change {
+#[must_use]
+pub fn change(shown: &ClientViewOfChange) -> proto::Change {
     let stamp = shown.record.stamp();
     let whole = proto::Change {
         revision: shown.revision.0,

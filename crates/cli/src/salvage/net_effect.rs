@@ -1,0 +1,86 @@
+//! The combined effect of several changes on each account and group.
+
+use std::collections::{BTreeMap, HashMap};
+
+use quorid_api::{
+    AttributeChange, Change,
+    proto::{
+        MemberChange, TokenChange,
+        change::{Done, Password},
+    },
+};
+
+/// The combined effect of changes on one account or group.
+#[derive(Debug, Default)]
+pub(super) struct NetEffect {
+    pub(super) id: String,
+    pub(super) is_group: bool,
+    /// Login name or group name after the last change.
+    pub(super) name: String,
+    pub(super) is_created: bool,
+    pub(super) is_restored: bool,
+    pub(super) is_deleted: bool,
+    pub(super) is_purged: bool,
+    /// Values before the first change and after the last one, by attribute name.
+    pub(super) attributes: BTreeMap<String, AttributeChange>,
+    pub(super) has_other_password: bool,
+    /// The last change of each member, by id.
+    pub(super) members: BTreeMap<String, MemberChange>,
+    /// The last change of each token or second factor, by id.
+    pub(super) tokens: BTreeMap<String, TokenChange>,
+}
+
+/// Combines the changes of accounts and groups, in the order of their first changes. Leaves out objects that the
+/// changes create and delete.
+pub(super) fn of(changes: &[Change]) -> Vec<NetEffect> {
+    let mut effects = Vec::<NetEffect>::new();
+    let mut positions = HashMap::new();
+    for change in changes.iter().filter(|change| !change.id.is_empty()) {
+        let position = *positions.entry(&change.id).or_insert(effects.len());
+        if position == effects.len() {
+            effects.push(NetEffect {
+                id: change.id.clone(),
+                is_group: change.name.starts_with("groups/"),
+                ..NetEffect::default()
+            });
+        }
+        effects[position].add(change);
+    }
+    effects.retain(|effect| !(effect.is_created && effect.is_deleted));
+    effects
+}
+
+impl NetEffect {
+    fn add(&mut self, change: &Change) {
+        if !change.display_name.is_empty() {
+            self.name.clone_from(&change.display_name);
+        }
+        // A deletion and a restoration list all values, but the deleted object keeps them.
+        match change.done() {
+            Done::Deleted => self.is_deleted = true,
+            Done::Purged => (self.is_deleted, self.is_purged) = (true, true),
+            Done::Restored if self.is_deleted => self.is_deleted = false,
+            Done::Restored => self.is_restored = true,
+            Done::Created | Done::Changed | Done::Unspecified => self.add_edits(change),
+        }
+    }
+
+    fn add_edits(&mut self, change: &Change) {
+        self.is_created |= change.done() == Done::Created;
+        self.has_other_password |= matches!(change.password(), Password::Set | Password::Removed);
+        for values in &change.attributes {
+            let known = self.attributes.entry(values.attribute.clone());
+            let known = known.or_insert_with(|| values.clone());
+            known.after.clone_from(&values.after);
+        }
+        let members = change.members.iter();
+        self.members
+            .extend(members.map(|it| (it.id.clone(), it.clone())));
+        for token in &change.tokens {
+            // A token that the changes create and revoke never reached the cluster.
+            if self.tokens.remove(&token.id).is_none() {
+                self.tokens.insert(token.id.clone(), token.clone());
+            }
+        }
+    }
+}

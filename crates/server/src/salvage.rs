@@ -1,0 +1,103 @@
+//! Reads the changes in the data of a server that has left its cluster, for the command `quorid salvage`. Nothing is
+//! written to the disk.
+
+use std::{path::Path, sync::Arc};
+
+use quorid_directory::{
+    DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind, Revision,
+    StoredPasswordHash,
+};
+use quorid_storage::{
+    DataDirectoryError, Fault, IntoStorageFault as _, ReadOnlyDataDirectory,
+    ServerStorageBackend as _, StateStoreOptions,
+};
+
+use crate::{
+    node::apply_entries,
+    service::ClientViewOfChange,
+    state::{DirectoryReadView, DirectoryStateStore},
+};
+
+/// The directory as one server has it.
+pub struct DirectoryCopy {
+    /// Id of the cluster to which the server belonged, if its identity file says so.
+    pub cluster_id: Option<String>,
+    /// Revision up to which the server knows its changes to be committed. Later ones may never have been acknowledged.
+    pub committed: Revision,
+    view: DirectoryReadView,
+    _state: DirectoryStateStore,
+}
+
+/// Reason why a copy of the directory cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum DirectoryCopyError {
+    /// The data directory cannot be opened.
+    #[error(transparent)]
+    Directory(#[from] DataDirectoryError),
+    /// The log or the state is damaged.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
+impl DirectoryCopy {
+    /// Opens the data directory of a stopped server, or a state file that a server has set aside. The log of a data
+    /// directory is applied in memory.
+    pub fn open(path: &Path) -> Result<Self, DirectoryCopyError> {
+        let has_log = !path.is_file();
+        let directory = Arc::new(match has_log {
+            true => ReadOnlyDataDirectory::open(path)?,
+            false => ReadOnlyDataDirectory::with_state_file(path),
+        });
+        let identity = directory.identity().or_fault("reading the identity")?;
+        let disk = Arc::<ReadOnlyDataDirectory>::clone(&directory);
+        let state = DirectoryStateStore::open(disk, StateStoreOptions::default())?;
+        let mut committed = state.durable().applied;
+        if has_log {
+            const READING: &str = "reading the log";
+            let next = committed.map_or(0, |at| at.index + 1);
+            let entries = directory.entries_from(next).or_fault(READING)?;
+            if entries
+                .first()
+                .is_some_and(|(first, _)| first.index != next)
+            {
+                return Err(Fault::new(READING, format!("entry {next} is missing")).into());
+            }
+            apply_entries(&state, entries)?;
+            committed = committed.max(directory.log().or_fault(READING)?.committed);
+        }
+        Ok(Self {
+            cluster_id: identity.map(|identity| identity.cluster_id),
+            committed: Revision(committed.map_or(0, |at| at.index)),
+            view: state.read()?,
+            _state: state,
+        })
+    }
+
+    /// The revision after which the copy has all changes.
+    pub fn floor(&self) -> Result<Revision, Fault> {
+        self.view.changes_floor()
+    }
+
+    /// The first change after a revision.
+    pub fn change_after(&self, after: Revision) -> Result<Option<ClientViewOfChange>, Fault> {
+        let mut first = None;
+        self.view.changes(after, |revision, record| {
+            first = Some(ClientViewOfChange::unrestricted(
+                &self.view, revision, record,
+            )?);
+            Ok(false)
+        })?;
+        Ok(first)
+    }
+
+    /// Whether an object is a service account.
+    pub fn is_service(&self, id: &ObjectId) -> Result<bool, Fault> {
+        let object = self.view.object(id)?;
+        Ok(object.is_some_and(|object| object.kind == ObjectKind::Service))
+    }
+
+    /// The password hash of an account.
+    pub fn password_hash(&self, account: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
+        self.view.verifier(account)
+    }
+}
