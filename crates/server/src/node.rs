@@ -15,6 +15,7 @@ mod config;
 mod dialer;
 mod disk_space;
 mod divergence;
+mod engine_ticks;
 mod fetch_state;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;

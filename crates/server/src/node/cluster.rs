@@ -170,7 +170,9 @@ pub(super) async fn watch_cluster(
                 Some(_) | None => Instant::now(),
             };
             elected = Some((new.term, since));
-            if !new.votes_alone() {
+            if new.votes_alone() {
+                pause = lease.silence;
+            } else {
                 let left = lease.lease.saturating_sub(majority_silence(&raft, since));
                 match left.is_zero() {
                     true => new.leader = None,
@@ -179,6 +181,8 @@ pub(super) async fn watch_cluster(
             }
         } else if contact.silence() >= lease.silence {
             new.leader = None;
+        } else {
+            pause = lease.silence.saturating_sub(contact.silence());
         }
         let before = Arc::clone(&state.borrow());
         tell_role(&before, &new, role, new_role, || contact.handed_over());

@@ -48,7 +48,8 @@ pub(super) async fn watch_for_silence(
         // If this election finds no new leader, the random election time-outs of the Raft engine
         // follow, because this server may be the one that is cut off from the others.
         while contact.silence() >= until {
-            sleep(heartbeat).await;
+            // The next silence cannot end earlier than a lease from now.
+            sleep(lease).await;
         }
     }
 }

@@ -26,7 +26,7 @@ use super::{
     compare_clocks::{self, LatestClockSkewStatus},
     compare_sums,
     dialer::PeerDialer,
-    disk_space, fetch_state, greetings, joint_consensus,
+    disk_space, engine_ticks, fetch_state, greetings, joint_consensus,
     last_vote::LastRaftVoteToPersist,
     leader_channel::RequestToLeaderForwarder,
     leader_death, leader_silence,
@@ -391,6 +391,11 @@ impl RunningRaftNode {
             Arc::clone(gate.leader()),
             (lease.lease, lease.every),
             Arc::clone(&own_clock),
+        ));
+        tasks.spawn(engine_ticks::run_when_needed(
+            raft.clone(),
+            Arc::clone(gate.leader()),
+            Duration::from_millis(config.timing.election_min_ms),
         ));
         tasks.spawn(leader_death::watch_for_deaths(
             raft.clone(),
