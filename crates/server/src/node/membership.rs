@@ -10,7 +10,8 @@ use futures_util::future::join_all;
 
 use openraft::{
     ChangeMembers,
-    errors::{ChangeMembershipError, ClientWriteError, RaftError},
+    async_runtime::watch::WatchReceiver as _,
+    errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError},
 };
 use quorid_directory::{Command, CommandOutcome, FeatureLevel};
 use quorid_storage::Fault;
@@ -479,7 +480,10 @@ impl RunningRaftNode {
             server: new.clone(),
             level: supports,
         });
-        let added = self.raft().add_learner(id, member, true);
+        let added = async {
+            self.prefer_snapshot().await?;
+            self.raft().add_learner(id, member, true).await
+        };
         match timeout(CATCH_UP_TIMEOUT, added).await {
             Ok(result) => result.map(drop).map_err(|error| self.refused(error))?,
             Err(_) => {
@@ -488,6 +492,23 @@ impl RunningRaftNode {
             }
         }
         Ok(id)
+    }
+
+    /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading rows is faster than
+    /// applying entries. The engine does so only if the log lacks its first entry, so this purges that entry.
+    async fn prefer_snapshot(&self) -> Result<(), Fatal<TypeConfig>> {
+        let mut metrics = self.raft().metrics();
+        let entries = metrics.borrow_watched().last_log_index.unwrap_or(0);
+        let is_short = entries < self.config().snapshot_after_entries / 10;
+        if is_short || metrics.borrow_watched().purged.is_some() {
+            return Ok(());
+        }
+        // The engine purges only entries that are in a checkpoint which it has requested.
+        self.raft().trigger().snapshot().await?;
+        while metrics.borrow_watched().snapshot.is_none() {
+            metrics.changed().await.map_err(|_| Fatal::Stopped)?;
+        }
+        self.raft().trigger().purge_log(0).await
     }
 
     /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until

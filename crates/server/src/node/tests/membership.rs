@@ -73,6 +73,24 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_new_server_gets_a_snapshot_only_if_the_log_is_long() {
+    for (entries, gets_snapshot) in [(5, false), (100, true)] {
+        let mut cluster = TestCluster::new(2).await;
+        // The log is not cut within the test, and counts as long from 50 entries on.
+        cluster.keep = 500;
+        let second = cluster.servers.pop().expect("two servers");
+        cluster.start(&[0]).await;
+        let (_, leader) = cluster.leader().await;
+        let revision = write(&leader, 0..entries).await;
+        let (_runtime, start) = cluster.starting(joining(&second, &cluster)).await;
+        eventually(|| leader.add_server(second.clone(), false)).await;
+        let node = started(start).await;
+        node.wait_applied(revision).await.expect("applied");
+        assert_eq!(node.inner.store.durable().received.is_some(), gets_snapshot);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_without_which_no_majority_answers_is_not_removed() {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
