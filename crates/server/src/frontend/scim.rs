@@ -6,6 +6,7 @@
 
 mod about;
 mod attribute_paths;
+mod body;
 mod change;
 mod condition;
 mod draft;
@@ -37,6 +38,7 @@ use serde_json::{Map, Value as Json};
 
 use self::{
     attribute_paths::ScimResourceType,
+    body::ScimBodyWriter,
     change::{ScimPutOrPatchBody, find_resource},
     errors::{ScimError, code},
     query::ScimSearchParameters,
@@ -383,7 +385,7 @@ impl ScimRequest {
         // and only if it will hold many ids.
         let room = self.remote.room(&self.frontend.long_answers);
         let found = search(&shows, parameters, room).await?;
-        let page = async { Ok(json(StatusCode::OK, &found.shown(&shows).await?)) };
+        let page = async { Ok(with_body(StatusCode::OK, found.shown(&shows).await?)) };
         Ok(self.long_response(page).await)
     }
 
@@ -412,7 +414,7 @@ impl ScimRequest {
         reading: &AccessCheckedDirectoryReader,
         object: &DirectoryObject,
     ) -> Result<Response, ScimError> {
-        let make = || {
+        let made = async {
             let shows = ScimResourceBuilder {
                 reading,
                 of,
@@ -421,7 +423,9 @@ impl ScimRequest {
                 wanted: &self.parameters.wanted(of),
             };
             let resource = shows.resource(object)?;
-            let mut response = json(status, &resource);
+            let mut body = ScimBodyWriter::new(reading, &self.base);
+            body.push_resource(&resource);
+            let mut response = with_body(status, body.finish().await?);
             let headers = response.headers_mut();
             let mut say = |name, text: &str| {
                 // The URL of the resource contains the client's `Host` header, which may have characters that are
@@ -435,10 +439,10 @@ impl ScimRequest {
             Ok(response)
         };
         match of {
-            ScimResourceType::User => make(),
+            ScimResourceType::User => made.await,
             // A SCIM response with a group first waits for a memory reservation, because its member
             // list can be very long.
-            ScimResourceType::Group => Ok(self.long_response(async { make() }).await),
+            ScimResourceType::Group => Ok(self.long_response(made).await),
         }
     }
 
@@ -497,8 +501,11 @@ impl ScimRequest {
 }
 
 fn json(status: StatusCode, value: &impl Serialize) -> Response {
-    let text = serde_json::to_vec(value).expect("names are text, and nothing else can fail");
-    let mut response = Response::new(Body::from(text));
+    with_body(status, Body::from(body::to_json(value)))
+}
+
+fn with_body(status: StatusCode, json: Body) -> Response {
+    let mut response = Response::new(json);
     *response.status_mut() = status;
     let kind = HeaderValue::from_static(SCIM_JSON);
     response.headers_mut().insert(header::CONTENT_TYPE, kind);

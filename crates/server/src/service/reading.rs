@@ -56,6 +56,7 @@ const PREFIX_CANDIDATES_MAX: usize = 512;
 const IDS_MAX: usize = 1_000;
 
 /// Read transaction at one revision of the directory, reduced to the data that the client may see.
+#[derive(Clone)]
 pub struct AccessCheckedDirectoryReader {
     view: DirectoryReadView,
     sight: AttributeVisibility,
@@ -410,6 +411,16 @@ impl AccessCheckedDirectoryReader {
         let (members, _) = self.view.members(group, None, limit)?;
         let members = members.into_iter();
         Ok(members.map(|it| (it.kind, it.member)).collect())
+    }
+
+    /// Returns up to `limit` direct memberships of a group that follow `after`, and whether there are more.
+    pub fn memberships_after(
+        &self,
+        group: &ObjectId,
+        after: Option<&GroupMembership>,
+        limit: usize,
+    ) -> Result<(Vec<GroupMembership>, bool), ServiceError> {
+        Ok(self.view.members(group, after, limit)?)
     }
 
     /// Returns the login name of the account with which the client reads the directory. Returns

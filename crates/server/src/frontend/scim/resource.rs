@@ -1,7 +1,7 @@
 //! Conversion of accounts and groups to SCIM resources.
 
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, Revision};
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 
 use super::{
@@ -16,47 +16,15 @@ use crate::service::{AccessCheckedDirectoryReader, ServiceError};
 pub(super) struct ScimResource {
     #[serde(flatten)]
     attributes: Map<String, Json>,
-    /// Members of a group in a SCIM response. They are serialized separately from the other attributes, because a group
-    /// can have as many members as there are accounts.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    members: Option<ScimGroupMembers>,
+    /// The group whose members belong to the resource. They are read while the response is sent, because a group can have
+    /// as many members as there are accounts.
+    #[serde(skip)]
+    pub(super) members_of: Option<ObjectId>,
     /// Value of the `ETag` header for the SCIM resource.
     #[serde(skip)]
     pub(super) etag: String,
     #[serde(skip)]
     pub(super) location: String,
-}
-
-impl ScimResource {
-    pub(super) fn members(&self) -> usize {
-        self.members.as_ref().map_or(0, |it| it.all.len())
-    }
-}
-
-/// Members of a group in a SCIM response. Their JSON is generated while the response is written, which saves memory.
-#[derive(Debug)]
-struct ScimGroupMembers {
-    base: String,
-    all: Vec<(ScimResourceType, ObjectId)>,
-}
-
-#[derive(Serialize)]
-struct ScimGroupMember {
-    value: String,
-    #[serde(rename = "$ref")]
-    location: String,
-    #[serde(rename = "type")]
-    kind: &'static str,
-}
-
-impl Serialize for ScimGroupMembers {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.all.iter().map(|(of, id)| ScimGroupMember {
-            value: id.to_string(),
-            location: of.location(&self.base, id),
-            kind: of.name(),
-        }))
-    }
 }
 
 /// Data for converting accounts and groups to SCIM resources.
@@ -100,13 +68,10 @@ impl ScimResourceBuilder<'_> {
         let has = |schema: &&str| *schema == self.of.core() || attributes.contains_key(*schema);
         let schemas: Vec<_> = self.of.schemas().filter(has).collect();
         attributes.insert("schemas".to_owned(), schemas.into());
-        let members = match self.of == ScimResourceType::Group && self.wanted.has("members") {
-            true => Some(self.members(&object.id)?),
-            false => None,
-        };
+        let has_members = self.of == ScimResourceType::Group && self.wanted.has("members");
         Ok(ScimResource {
             attributes,
-            members,
+            members_of: has_members.then_some(object.id),
             etag,
             location,
         })
@@ -167,15 +132,6 @@ impl ScimResourceBuilder<'_> {
             })
         });
         Ok(shown.collect())
-    }
-
-    fn members(&self, group: &ObjectId) -> Result<ScimGroupMembers, ServiceError> {
-        let members = self.reading.member_ids(group, usize::MAX)?.into_iter();
-        let all = members.filter_map(|(kind, id)| Some((type_of(kind)?, id)));
-        Ok(ScimGroupMembers {
-            base: self.base.to_owned(),
-            all: all.collect(),
-        })
     }
 }
 

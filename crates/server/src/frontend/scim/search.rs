@@ -1,16 +1,18 @@
 //! SCIM searches with pagination and sorting.
 
+use axum::body::Body;
 use quorid_directory::{AttributeValue, DirectoryObject, ObjectId, SchemaAttribute};
 use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
     attribute_paths::{RequestedScimAttributePath, SelectedScimAttribute},
+    body::ScimBodyWriter,
     condition::ScimFilterConverter,
     errors::ScimError,
     filter::filter,
     query::{ScimPageStart, ScimSearchParameters, part_of},
-    resource::{ScimResource, ScimResourceBuilder},
+    resource::ScimResourceBuilder,
 };
 
 /// URN of the schema for SCIM list responses.
@@ -18,8 +20,6 @@ pub(super) const LIST: &str = "urn:ietf:params:scim:api:messages:2.0:ListRespons
 
 /// Maximum number of SCIM search results that the server sorts by an attribute.
 const SORTED_MAX: usize = 10_000;
-/// Maximum total number of members of the groups in a SCIM list response.
-const MEMBERS_MAX: usize = 100_000;
 
 /// Result of a SCIM search: ids of the resources on the requested page, with the data for pagination.
 #[derive(Debug, Default)]
@@ -30,10 +30,10 @@ pub(super) struct ScimSearchResult {
     next: Option<ObjectId>,
 }
 
-/// SCIM list response with the resources of one page.
+/// Fields of a SCIM list response, except its resources.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ScimListResponse {
+struct ScimListResponse {
     schemas: [&'static str; 1],
     /// Number of all results of a SCIM search. `None` for a page that starts at a cursor, because the results are not
     /// counted then.
@@ -44,8 +44,6 @@ pub(super) struct ScimListResponse {
     items_per_page: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
-    #[serde(rename = "Resources")]
-    resources: Vec<ScimResource>,
 }
 
 /// Criterion by which SCIM search results are sorted.
@@ -132,36 +130,26 @@ pub(super) async fn search(
 
 impl ScimSearchResult {
     /// Creates the SCIM list response with the resources that the search found.
-    pub(super) async fn shown(
-        self,
-        shows: &ScimResourceBuilder<'_>,
-    ) -> Result<ScimListResponse, ScimError> {
-        let (mut resources, mut members) = (Vec::with_capacity(self.ids.len()), 0);
+    pub(super) async fn shown(self, shows: &ScimResourceBuilder<'_>) -> Result<Body, ScimError> {
+        let mut resources = Vec::with_capacity(self.ids.len());
         let mut since = Instant::now();
         for id in self.ids {
             let Some(object) = shows.reading.find(&shows.of.selector(id))? else {
                 continue;
             };
-            let resource = shows.resource(&object)?;
-            members += resource.members();
-            if members > MEMBERS_MAX {
-                let why = format!(
-                    "these groups have more than {MEMBERS_MAX} members: add excludedAttributes=members, or request \
-                     fewer groups"
-                );
-                return Err(ScimError::too_many(why));
-            }
-            resources.push(resource);
+            resources.push(shows.resource(&object)?);
             shows.reading.yield_after_long_work(&mut since).await;
         }
-        Ok(ScimListResponse {
+        let fields = ScimListResponse {
             schemas: [LIST],
             total_results: self.total,
             start_index: self.start,
             items_per_page: resources.len(),
             next_cursor: self.next.map(|id| id.to_string()),
-            resources,
-        })
+        };
+        let mut body = ScimBodyWriter::new(shows.reading, shows.base);
+        body.push_list(&fields, &resources);
+        Ok(body.finish().await?)
     }
 }
 

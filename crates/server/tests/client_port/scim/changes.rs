@@ -253,6 +253,31 @@ async fn a_change_about_one_member_leaves_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_list_that_is_sent_in_pieces_has_all_members_of_all_groups() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let mut client = ScimTestClient::operator(&servers);
+    let mut ids = Vec::new();
+    for number in 0..300 {
+        let user = json!({"userName": format!("u{number}"), "displayName": "Somebody"});
+        ids.push(client.made("/Users", user).await);
+    }
+    ids.sort();
+    let members: Vec<_> = ids.iter().map(|id| json!({"value": id})).collect();
+    for number in 0..10 {
+        let group = json!({"displayName": format!("g{number}"), "members": members});
+        client.made("/Groups", group).await;
+    }
+    let list = client.get("/Groups").await.body;
+    assert!(list.to_string().len() > 256 << 10, "it fits in one piece");
+    let groups = list["Resources"].as_array().expect("groups");
+    assert_eq!((groups.len(), &list["itemsPerPage"]), (10, &json!(10)));
+    for group in groups {
+        let members = group["members"].as_array().expect("members").iter();
+        assert!(members.map(|member| &member["value"]).eq(&ids));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn requests_are_in_the_metrics_and_changes_in_the_audit_log() {
     let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
