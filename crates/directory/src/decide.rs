@@ -12,6 +12,7 @@ use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::DirectoryObject;
 use crate::planted::{PlantedBug, is_planted};
+use crate::redaction::continue_redaction;
 use crate::rejection::Rejection;
 use crate::retention::{
     OutcomeAndHistoryRetention, forget_changes, forget_outcomes, forget_timed_outcomes,
@@ -152,6 +153,7 @@ pub fn decide_with<V: DirectoryStateReader>(
     let outcome = answer(result);
     remove_expired(view, now, &mut events)?;
     remove_unrestorable(view, &mut events)?;
+    continue_redaction(view, &mut events)?;
     events.push(StateChangeEvent::OutcomeRecorded {
         request: command.request,
         outcome: outcome.clone(),

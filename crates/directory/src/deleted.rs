@@ -22,6 +22,7 @@ use crate::name::LoginName;
 use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::planted::{PlantedBug, is_planted};
 use crate::recorded::DirectoryWideChange;
+use crate::redaction::begin_redaction;
 use crate::rejection::Rejection;
 use crate::retention::OutcomeAndHistoryRetention;
 use crate::schema::{LOGIN_NAME, SECOND_FACTORS};
@@ -215,7 +216,12 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         for (key, _) in view.reserved_of(&id)? {
             events.extend(end_reservation(LoginNameReservation { owner: id, key }));
         }
-        events.extend(redact(view, tombstone)?);
+        events.extend(begin_redaction(
+            self.retention,
+            view,
+            id,
+            tombstone.revision,
+        )?);
         let record = ObjectChangeRecord::of_purge(self.stamp, tombstone);
         let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
         Ok(OperationExecutionResult::object(erased, record, events))
@@ -302,26 +308,6 @@ fn restore_memberships<V: DirectoryStateReader>(
     }
     events.extend(back.into_iter().map(StateChangeEvent::MemberAdded));
     Ok(RestoredGroupMemberships { events, groups })
-}
-
-/// Events that remove names and values from all history records of an object.
-fn redact<V: DirectoryStateReader>(
-    view: &V,
-    tombstone: &Tombstone,
-) -> Result<Vec<StateChangeEvent>, V::Error> {
-    let id = tombstone.object.id;
-    let mut events = Vec::new();
-    let mut next = Some(tombstone.revision);
-    while let Some(revision) = next {
-        let Some(record) = view.change(revision)? else {
-            break;
-        };
-        next = record.previous_of(&id);
-        if record.id == id && !record.is_redacted() {
-            events.push(StateChangeEvent::ChangeRedacted { revision });
-        }
-    }
-    Ok(events)
 }
 
 pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEvent; 2] {

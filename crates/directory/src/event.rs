@@ -132,6 +132,18 @@ pub enum StateChangeEvent {
         /// Id of the group whose memberships were suspended.
         group: ObjectId,
     },
+    /// Marks a purged object whose history is not redacted completely, or moves its mark.
+    RedactionDeferred {
+        /// Id of the purged object.
+        object: ObjectId,
+        /// Revision of its newest record that may still have names and values.
+        next: Revision,
+    },
+    /// Removes the mark of a purged object whose history is redacted completely.
+    RedactionEnded {
+        /// Id of the purged object.
+        object: ObjectId,
+    },
     /// Reserves a login name for the account that had it last.
     NameReserved {
         /// The login name to reserve, and its last owner.

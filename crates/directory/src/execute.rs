@@ -14,7 +14,8 @@ use crate::event::{ObjectChangeKind, StateChangeEvent};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{
-    DirectoryLimit, GroupMemberChanges, change_members, check_limit, end_memberships,
+    DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
+    end_memberships,
 };
 use crate::model::{ChangeMetadata, Revision, StoredPasswordHash};
 use crate::numbers::{advance_counter, next_number};
@@ -247,6 +248,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
         let (view, revision, stamp) = (self.view, self.revision, &self.stamp);
         check_apps_of_deleted(view, &object)?;
+        check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
         let id = object.id;
         let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
         let tombstone = tombstone(view, revision, stamp, &object)?;

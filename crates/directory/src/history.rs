@@ -11,7 +11,7 @@ use crate::view::DirectoryObjectReader;
 /// Read access to the history of the directory's changes.
 pub trait DirectoryHistoryReader: DirectoryObjectReader {
     /// The history record of the change with this revision; `None` if nothing changed at the revision, or if the record
-    /// has expired.
+    /// has expired. The records of a purged object are redacted.
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Self::Error>;
 
     /// The history record of an object's change with this revision. `None` also if the change concerned the directory

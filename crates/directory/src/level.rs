@@ -17,6 +17,7 @@
 //! | 8 | single sign-on: its configuration, apps and logins to them; settings for the length of sessions |
 //! | 9 | lifetime and algorithm of the tokens of each app; second factors, requirements for logins, continued sessions |
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
+//! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -83,8 +84,12 @@ impl FeatureLevel {
     const FURTHER_NAMES: Self = Self(10);
     /// Feature level from which the deletion of a large group suspends its memberships.
     pub(crate) const SUSPENDED_MEMBERSHIPS: Self = Self(10);
+    /// Feature level from which a purge leaves a part of a long history to later commands.
+    pub(crate) const DEFERRED_REDACTION: Self = Self(11);
+    /// Feature level from which a group with very many groups as direct members cannot be deleted.
+    pub(crate) const BOUNDED_GROUP_DELETION: Self = Self(11);
     /// The highest feature level that this program version supports.
-    pub const SUPPORTED: Self = Self(10);
+    pub const SUPPORTED: Self = Self(11);
 
     /// Feature level from which single sign-on can have keys of this algorithm. Servers of level 8 sign all tokens with
     /// the newest key, whatever its algorithm.

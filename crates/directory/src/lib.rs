@@ -31,6 +31,7 @@ mod password;
 mod planted;
 mod profile;
 mod recorded;
+mod redaction;
 mod reference;
 mod rejection;
 mod retention;

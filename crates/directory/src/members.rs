@@ -9,6 +9,7 @@ use crate::command::ObjectSelector;
 use crate::event::StateChangeEvent;
 use crate::execute::{OperationExecutionError, find, reject};
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
@@ -49,6 +50,8 @@ pub enum DirectoryLimit {
     MailedLinks,
     /// Number of passkeys of one account.
     Passkeys,
+    /// Number of groups that are direct members of a group that is deleted.
+    SubgroupsOfDeleted,
 }
 
 impl DirectoryLimit {
@@ -64,6 +67,7 @@ impl DirectoryLimit {
             Self::ReservedNames | Self::Passkeys => 16,
             Self::Tokens => 64,
             Self::MailedLinks => 1,
+            Self::SubgroupsOfDeleted => 2_000,
         }
     }
 }
@@ -101,6 +105,10 @@ impl fmt::Display for DirectoryLimit {
             Self::Passkeys => write!(
                 f,
                 "the account would have more than {most} passkeys; remove some that are not used any more"
+            ),
+            Self::SubgroupsOfDeleted => write!(
+                f,
+                "the group has more than {most} groups as members; remove some of them from it first"
             ),
             Self::MailedLinks => write!(
                 f,
@@ -184,6 +192,24 @@ pub(crate) struct EndedGroupMemberships {
     pub(crate) touched: Vec<StateChangeEvent>,
     /// The groups that lose the deleted object as a member, for the history record.
     pub(crate) groups: Vec<GroupWithChangedMembers>,
+}
+
+/// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the memberships of
+/// accounts, theirs cannot be suspended: restoring them has to check for cycles.
+pub(crate) fn check_nested_groups<V: DirectoryStateReader>(
+    view: &V,
+    gone: &DirectoryObject,
+    groups_max: usize,
+) -> Result<(), OperationExecutionError<V::Error>> {
+    if gone.kind != ObjectKind::Group || view.level()? < FeatureLevel::BOUNDED_GROUP_DELETION {
+        return Ok(());
+    }
+    let nested = view.members(&gone.id, ObjectKind::Group, groups_max + 1)?;
+    let limit = DirectoryLimit::SubgroupsOfDeleted;
+    match nested.len() > groups_max {
+        true => reject(Rejection::LimitExceeded { limit }),
+        false => Ok(()),
+    }
 }
 
 /// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the

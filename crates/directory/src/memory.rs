@@ -5,6 +5,7 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
+use crate::change_record::ObjectChangeRecord;
 use crate::command::Command;
 use crate::decide::decide;
 use crate::deleted::{
@@ -35,6 +36,7 @@ pub struct InMemoryDirectoryState {
     tokens: BTreeMap<TokenId, AccountToken>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
+    deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
     former: BTreeSet<(ObjectId, GroupMembership)>,
     reserved: BTreeMap<LoginNameReservation, Time>,
@@ -141,6 +143,13 @@ impl InMemoryDirectoryState {
             }
             StateChangeEvent::SuspensionEnded { group } => {
                 assert!(self.suspended.remove(group), "{group} is not suspended");
+            }
+            StateChangeEvent::RedactionDeferred { object, next } => {
+                self.deferred_redactions.insert(*object, *next);
+            }
+            StateChangeEvent::RedactionEnded { object } => {
+                let next = self.deferred_redactions.remove(object);
+                assert!(next.is_some(), "the redaction of {object} is not deferred");
             }
             StateChangeEvent::NameReserved { reserved, until } => {
                 let before = self.reserved.insert(reserved.clone(), *until);
@@ -296,6 +305,11 @@ impl InMemoryDirectoryState {
         &self.memberships
     }
 
+    /// The purged objects whose redaction is deferred, each with the revision at which it continues.
+    pub fn deferred_redactions(&self) -> &BTreeMap<ObjectId, Revision> {
+        &self.deferred_redactions
+    }
+
     /// The tombstones of deleted objects that can be restored.
     pub fn tombstones(&self) -> &BTreeMap<ObjectId, Tombstone> {
         &self.tombstones
@@ -374,7 +388,15 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
 
 impl DirectoryHistoryReader for InMemoryDirectoryState {
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Infallible> {
-        Ok(self.changes.get(&revision).cloned())
+        Ok(self
+            .changes
+            .get(&revision)
+            .map(|stored| match stored.object() {
+                Some(record) if self.deferred_redactions.contains_key(&record.id) => {
+                    HistoryRecord::Object(record.redacted())
+                }
+                Some(_) | None => stored.clone(),
+            }))
     }
 
     fn mentions(
@@ -393,6 +415,16 @@ impl DirectoryHistoryReader for InMemoryDirectoryState {
 impl DirectoryStateReader for InMemoryDirectoryState {
     fn suspended_groups(&self) -> Result<Vec<ObjectId>, Infallible> {
         Ok(self.suspended.iter().copied().collect())
+    }
+
+    fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Infallible> {
+        let first = self.deferred_redactions.first_key_value();
+        Ok(first.map(|(object, next)| (*object, *next)))
+    }
+
+    fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Infallible> {
+        let stored = self.changes.get(&revision);
+        Ok(stored.and_then(HistoryRecord::object).cloned())
     }
 
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Infallible> {

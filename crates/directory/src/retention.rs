@@ -2,6 +2,7 @@
 
 use crate::event::StateChangeEvent;
 use crate::id::{RequestId, RequestIdRevisionOrTime};
+use crate::members::DirectoryLimit;
 use crate::model::{Revision, Time};
 use crate::rejection::Rejection;
 use crate::settings::DirectorySetting;
@@ -33,6 +34,11 @@ pub struct OutcomeAndHistoryRetention {
     /// Maximum number of accounts whose memberships end with the deletion of their group. Those of a larger group are
     /// suspended.
     pub ended_memberships_max: usize,
+    /// Size of the history records after which a purge leaves the rest of an object's history to later commands, in
+    /// bytes.
+    pub redacted_bytes_max: u64,
+    /// Maximum number of groups that a group may have as direct members when it is deleted.
+    pub deleted_subgroups_max: usize,
 }
 
 impl OutcomeAndHistoryRetention {
@@ -47,6 +53,8 @@ impl OutcomeAndHistoryRetention {
         history_ms: u64::MAX,
         history_bytes: u64::MAX,
         ended_memberships_max: 1_000,
+        redacted_bytes_max: 256 << 10,
+        deleted_subgroups_max: DirectoryLimit::SubgroupsOfDeleted.max(),
     };
 
     /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older requests may have been

@@ -1,5 +1,6 @@
 //! Traits for read access to the directory's state, which the rules need.
 
+use crate::change_record::ObjectChangeRecord;
 use crate::deleted::{LoginNameReservation, Tombstone, TombstoneOrReservationExpiry};
 use crate::event::CommandOutcome;
 use crate::history::DirectoryHistoryReader;
@@ -59,6 +60,13 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member` and `members` find
     /// these memberships.
     fn suspended_groups(&self) -> Result<Vec<ObjectId>, Self::Error>;
+
+    /// The purged object with the lowest id whose history is not redacted completely, and the revision at which its
+    /// redaction continues.
+    fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Self::Error>;
+
+    /// The record of an object's change as it is stored, even if its redaction is deferred.
+    fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Self::Error>;
 
     /// Whether an object is a direct member of a group.
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Self::Error>;

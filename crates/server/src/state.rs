@@ -17,6 +17,7 @@ mod member;
 mod object;
 mod outcome;
 mod read_view;
+mod redaction;
 mod rejection;
 mod revocation;
 mod scan;
@@ -85,6 +86,7 @@ const TABLES: StateTableDefinitions = &[
     &sso::TABLE,
     &sso::NOTICES,
     &member::SUSPENDED,
+    &redaction::TABLE,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

@@ -178,6 +178,7 @@ impl ExpectedDirectoryState {
             + directory.verifiers().len()
             + 2 * directory.memberships().len()
             + suspended.len()
+            + directory.deferred_redactions().len()
             + directory.tombstones().len()
             + directory.all_former().len()
             + directory.reserved().len()

@@ -31,6 +31,8 @@ const SMALL: OutcomeAndHistoryRetention = OutcomeAndHistoryRetention {
     history_ms: 100,
     history_bytes: 1500,
     ended_memberships_max: 0,
+    redacted_bytes_max: 0,
+    deleted_subgroups_max: 2,
 };
 
 fn selectors() -> impl Strategy<Value = ObjectSelector> {
@@ -295,6 +297,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::NameReserved { .. }
         | StateChangeEvent::ReservationEnded { .. }
         | StateChangeEvent::ChangeRedacted { .. }
+        | StateChangeEvent::RedactionDeferred { .. }
+        | StateChangeEvent::RedactionEnded { .. }
         | StateChangeEvent::MemberAdded(_)
         | StateChangeEvent::MemberRemoved(_)
         | StateChangeEvent::AttributeDefined(_)

@@ -1,9 +1,10 @@
-//! Tests of suspended memberships, by which the deletion of a large group takes as long as that of a small one.
+//! Tests of the limits by which deleting or purging a large group takes as long as for a small one.
 
 use proptest::prelude::*;
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel, InMemoryDirectoryState,
-    ObjectSelector, Operation, OutcomeAndHistoryRetention,
+    DirectoryHistoryReader as _, DirectoryLimit, DirectoryObjectReader as _,
+    DirectoryStateReader as _, FeatureLevel, InMemoryDirectoryState, ObjectSelector, Operation,
+    OutcomeAndHistoryRetention, Rejection,
 };
 
 use crate::support::{
@@ -89,6 +90,58 @@ fn below_feature_level_10_all_memberships_end_at_once() {
     log.run(delete(group(0))).expect("deleted");
     assert_eq!(log.directory.suspended_groups(), Ok(vec![]));
     assert_eq!(log.directory.all_former().len(), 20);
+}
+
+#[test]
+fn a_group_with_too_many_groups_is_deleted_after_some_were_removed() {
+    let limit = DirectoryLimit::SubgroupsOfDeleted;
+    for (level, is_refused) in [(FeatureLevel(10), false), (FeatureLevel::SUPPORTED, true)] {
+        let mut log = filled(level, 10, 0);
+        log.retention.deleted_subgroups_max = 1;
+        log.run(members("g0", vec![group(1), group(2)], vec![]))
+            .expect("joined");
+        let refusal = log.run(delete(group(0))).err();
+        assert_eq!(
+            refusal,
+            is_refused.then_some(Rejection::LimitExceeded { limit })
+        );
+        if is_refused {
+            log.run(members("g0", vec![], vec![group(2)]))
+                .expect("left");
+            log.run(delete(group(0))).expect("deleted");
+        }
+    }
+}
+
+#[test]
+fn a_long_history_is_redacted_in_steps_and_reads_as_redacted_at_once() {
+    let [mut stepwise, mut at_once] = [1_000, u64::MAX].map(|bytes_max| {
+        let mut log = filled(FeatureLevel::SUPPORTED, 10, 1);
+        log.retention.redacted_bytes_max = bytes_max;
+        for _ in 0..100 {
+            log.run(members("g0", vec![], vec![account(0)]))
+                .expect("left");
+            log.run(members("g0", vec![account(0)], vec![]))
+                .expect("joined");
+        }
+        log.run(delete(group(0))).expect("deleted");
+        log
+    });
+    let later = (1..10).map(|number| create(number, &format!("b{number}")));
+    for (step, operation) in [purge(group(0))].into_iter().chain(later).enumerate() {
+        stepwise.run(operation.clone()).expect("done");
+        at_once.run(operation).expect("done");
+        assert!(stepwise.events.len() < 50, "{:?}", stepwise.events);
+        assert!(step > 0 || stepwise.directory.changes() != at_once.directory.changes());
+        for revision in at_once.directory.changes().keys() {
+            assert_eq!(
+                stepwise.directory.recorded(*revision),
+                at_once.directory.recorded(*revision)
+            );
+        }
+    }
+    assert!(stepwise.directory.deferred_redactions().is_empty());
+    assert_eq!(stepwise.directory.changes(), at_once.directory.changes());
 }
 
 fn operation() -> impl Strategy<Value = Operation> {

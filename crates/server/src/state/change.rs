@@ -17,7 +17,7 @@ use quorid_storage::{
 use super::{
     codec::{ProtobufFieldCodec, load, stored_oneof, stored_struct},
     field::{inconsistent, invalid_row, missing, object_id},
-    object, proto,
+    object, proto, redaction,
     scan::first_rows,
     single_values::{CHANGES_BYTES, CHANGES_FLOOR},
     table, tombstone,
@@ -161,7 +161,7 @@ pub(super) fn scan(
     mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     rows.scan(&TABLE, Some(&after.0.to_be_bytes()), |key, record| {
-        row(revision_of(key)?, decode(record)?)
+        row(revision_of(key)?, redaction::shown(rows, decode(record)?)?)
     })
 }
 
@@ -240,7 +240,7 @@ pub(super) fn redact(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Res
     Ok(record.bytes().saturating_sub(redacted.bytes()))
 }
 
-fn revision_of(key: &[u8]) -> Result<Revision, Fault> {
+pub(super) fn revision_of(key: &[u8]) -> Result<Revision, Fault> {
     let key = key.try_into().map(u64::from_be_bytes);
     key.map(Revision).or_fault("reading a stored revision")
 }

@@ -6,7 +6,7 @@ use quorid_directory::{
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
-use super::{DirectoryReadView, change, expirations, index, member, token, tombstone};
+use super::{DirectoryReadView, change, expirations, index, member, redaction, token, tombstone};
 
 impl DirectoryReadView {
     /// Describes the first difference between the stored state and the in-memory model; `None` if
@@ -29,6 +29,7 @@ impl DirectoryReadView {
             (&expirations::RESERVED, model.reserved().len()),
             (&expirations::TABLE, model.all_due().len()),
             (&change::MENTIONS, model.all_mentions().len()),
+            (&redaction::TABLE, model.deferred_redactions().len()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {
@@ -168,7 +169,9 @@ impl DirectoryReadView {
             ));
         }
         for (revision, record) in model.changes() {
-            if self.recorded(*revision)?.as_ref() != Some(record) {
+            let Ok(shown) = model.recorded(*revision);
+            let stored = change::find(self.rows(), *revision)?;
+            if self.recorded(*revision)? != shown || stored.as_ref() != Some(record) {
                 return Ok(Some("a change differs"));
             }
         }

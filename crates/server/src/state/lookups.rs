@@ -61,7 +61,9 @@ macro_rules! implement_readers {
 
         impl DirectoryHistoryReader for $Type {
             fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
-                change::find(self.rows(), revision)
+                let stored = change::find(self.rows(), revision)?;
+                let shown = stored.map(|it| $crate::state::redaction::shown(self.rows(), it));
+                shown.transpose()
             }
 
             fn mentions(
@@ -85,6 +87,17 @@ macro_rules! uncached_lookups {
     () => {
         fn suspended_groups(&self) -> Result<Vec<ObjectId>, Fault> {
             member::suspended_groups(self.rows())
+        }
+
+        fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Fault> {
+            $crate::state::redaction::first(self.rows())
+        }
+
+        fn stored_change(
+            &self,
+            revision: Revision,
+        ) -> Result<Option<quorid_directory::ObjectChangeRecord>, Fault> {
+            Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
         }
 
         fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {

@@ -19,7 +19,7 @@ use super::{
     command::PartlyDecodedLogCommand,
     expirations,
     lookups::uncached_lookups,
-    member, object, outcome, revocation, schema,
+    member, object, outcome, redaction, revocation, schema,
     single_values::{
         self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, LEVEL, NEXT_NUMBER, SERVER_ID_MAX,
         TIMED_REQUESTS_FLOOR,
@@ -253,6 +253,14 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 // is cleared.
                 self.recorded.oldest.clear();
                 Ok(())
+            }
+            StateChangeEvent::RedactionDeferred { object, next } => {
+                let next = next.0.to_be_bytes();
+                self.batch
+                    .insert(&redaction::TABLE, object.as_bytes(), &next)
+            }
+            StateChangeEvent::RedactionEnded { object } => {
+                self.batch.remove(&redaction::TABLE, object.as_bytes())
             }
             StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
             StateChangeEvent::NumberCounterAdvanced { next } => {

@@ -256,7 +256,14 @@ impl DirectoryModelFromCommittedLog {
                 self.forgotten.insert(revision.0, index);
             }
             StateChangeEvent::ChangeRedacted { revision } => {
-                self.redacted.insert(revision.0, index);
+                self.redacted.entry(revision.0).or_insert(index);
+            }
+            StateChangeEvent::RedactionDeferred { object, .. } => {
+                for (revision, record) in &self.changes {
+                    if record.object().is_some_and(|record| record.id == *object) {
+                        self.redacted.entry(*revision).or_insert(index);
+                    }
+                }
             }
             StateChangeEvent::TokenStored(token) => {
                 if let Some(login) = &token.grant {
@@ -274,6 +281,7 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::FormerMembershipRemoved { .. }
             | StateChangeEvent::MembershipsSuspended { .. }
             | StateChangeEvent::SuspensionEnded { .. }
+            | StateChangeEvent::RedactionEnded { .. }
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }
             | StateChangeEvent::SettingChanged(_)

@@ -56,6 +56,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }
             | StateChangeEvent::ChangeRedacted { .. }
+            | StateChangeEvent::RedactionDeferred { .. }
+            | StateChangeEvent::RedactionEnded { .. }
             | StateChangeEvent::NumberCounterAdvanced { .. }
             | StateChangeEvent::SettingChanged(_)
             | StateChangeEvent::Revoked(_)

@@ -8,6 +8,7 @@ use super::*;
 fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
     let retention = OutcomeAndHistoryRetention {
         ended_memberships_max: 20,
+        redacted_bytes_max: 0,
         ..OutcomeAndHistoryRetention::STANDARD
     };
     let account = |number| ObjectSelector::AccountId(object_id(number));
@@ -35,6 +36,7 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
         (Operation::Restore { target: group() }, false),
         (delete(group()), true),
         (Operation::Purge { target: group() }, true),
+        // This command also redacts the rest of the group's history.
         (delete(account(1)), true),
         (delete(account(29)), false),
     ];
