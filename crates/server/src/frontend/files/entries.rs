@@ -1,11 +1,13 @@
 //! Conversion of the entries of an LDIF import file to accounts and groups.
 
 mod account;
+mod compressed_lines;
 mod names;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
+use sha2::{Digest as _, Sha256};
 
 use super::{
     FileLineAndOffset,
@@ -16,6 +18,7 @@ use super::{
     lines::{InvalidImportLine, ParsedImportLine},
 };
 use crate::frontend::ldap::{LdapDistinguishedName, usual_attribute_name};
+use compressed_lines::CompressedImportLines;
 use names::{LdapAttributeImportMapping, LdapAttributeImportTarget};
 
 /// LDAP object classes of groups, in lower case.
@@ -41,13 +44,13 @@ const PEOPLE: [&str; 4] = [
 /// references are resolved after the last entry.
 pub struct LdifImportConverter<'s> {
     names: LdapAttributeImportMapping<'s>,
-    accounts: Vec<ParsedImportLine>,
+    accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
     /// Account or group to which each DN in the LDIF file refers.
-    named: HashMap<String, ObjectNamedByDn>,
+    named: HashMap<NameDigest, ObjectNamedByDn>,
     /// DN of the entry that has each name, by the name's normal form. Entries in different units may have the same name,
     /// but they are different people or groups.
-    owners: HashMap<ObjectNamedByDn, String>,
+    owners: HashMap<NameDigest, Box<str>>,
     /// Login names of the accounts in the LDIF file, by POSIX number (`uidNumber`).
     numbers: HashMap<String, String>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
@@ -58,7 +61,7 @@ pub struct LdifImportConverter<'s> {
 
 /// Accounts and groups of an LDIF import file.
 pub struct LdifAccountsAndGroups {
-    pub(super) accounts: Vec<ParsedImportLine>,
+    pub(super) accounts: CompressedImportLines,
     pub(super) others: LdifGroupsAndIgnoredCounts,
 }
 
@@ -89,21 +92,25 @@ pub struct PrimaryGroupMembership {
 impl LdifAccountsAndGroups {
     /// Makes the import replace existing passwords by the passwords in the LDIF file.
     pub fn replace_passwords(&mut self) {
-        let lines = self.accounts.iter_mut();
-        for line in lines.filter_map(|it| it.content.as_mut().ok()) {
-            line.replaces_password = true;
-        }
+        self.accounts.update(|line| {
+            if let Ok(account) = &mut line.content {
+                account.replaces_password = true;
+            }
+        });
     }
 
     /// Makes the import delete all people who are not in the LDIF file. Fails with the line number of the first invalid
     /// entry without a readable login name, because the entry could belong to anybody.
     pub fn delete_others(&mut self) -> Result<(), u64> {
-        let names = self.accounts.iter().map(|line| match &line.content {
-            Ok(account) => Ok(normal_name(&account.login_name)),
-            Err(bad) if bad.login_name.is_empty() => Err(line.number),
-            Err(bad) => Ok(normal_name(&bad.login_name)),
+        let (mut names, mut nameless) = (HashSet::new(), None);
+        self.accounts.update(|line| match &line.content {
+            Err(bad) if bad.login_name.is_empty() => nameless = nameless.or(Some(line.number)),
+            Err(InvalidImportLine { login_name, .. }) | Ok(ParsedAccount { login_name, .. }) => {
+                names.insert(normal_name(login_name));
+            }
         });
-        self.others.only = Some(names.collect::<Result<_, _>>()?);
+        nameless.map_or(Ok(()), Err)?;
+        self.others.only = Some(names);
         Ok(())
     }
 }
@@ -126,20 +133,28 @@ pub struct LdifGroup {
 }
 
 /// Account or group to which a DN in an LDIF file refers, by its login name or group name.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 enum ObjectNamedByDn {
     Account(String),
     Group(String),
 }
 
 impl ObjectNamedByDn {
-    /// The same account or group, by the form of its name that the directory compares.
-    fn normal(&self) -> Self {
-        match self {
-            Self::Account(name) => Self::Account(normal_name(name)),
-            Self::Group(name) => Self::Group(name.trim().to_ascii_lowercase()),
-        }
+    /// The key of the account or group, by the form of its name that the directory compares.
+    fn key(&self) -> NameDigest {
+        digest(&match self {
+            Self::Account(name) => format!("account {}", normal_name(name)),
+            Self::Group(name) => format!("group {}", name.trim().to_ascii_lowercase()),
+        })
     }
+}
+
+/// The first half of the SHA-256 of a name or a DN. As a key it takes much less memory than the text.
+type NameDigest = [u8; 16];
+
+fn digest(text: &str) -> NameDigest {
+    let whole = Sha256::digest(text);
+    std::array::from_fn(|at| whole[at])
 }
 
 /// Numbers of LDIF entries and values that an import ignores.
@@ -241,7 +256,7 @@ impl<'s> LdifImportConverter<'s> {
     pub fn new(columns: ImportColumnRules<'s>) -> Self {
         Self {
             names: LdapAttributeImportMapping::new(columns),
-            accounts: Vec::new(),
+            accounts: CompressedImportLines::default(),
             groups: Vec::new(),
             named: HashMap::new(),
             owners: HashMap::new(),
@@ -300,17 +315,14 @@ impl<'s> LdifImportConverter<'s> {
 
     /// Records the name of an entry's account or group. Fails if an earlier entry with another DN has the name.
     fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
-        let owner = self
-            .owners
-            .entry(named.normal())
-            .or_insert_with(|| dn.to_owned());
+        let owner = self.owners.entry(named.key()).or_insert_with(|| dn.into());
         if compared(owner) != compared(dn) {
             return Err(format!(
                 "`{dn}` has the same name as `{owner}`, and the directory has no units to keep them apart; rename one \
                  of them"
             ));
         }
-        self.named.insert(compared(dn), named);
+        self.named.insert(digest(&compared(dn)), named);
         Ok(())
     }
 
@@ -381,14 +393,14 @@ impl<'s> LdifImportConverter<'s> {
     /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the login
     /// name, so the account need not be in the file.
     fn resolve_dn(&self, dn: &str) -> Option<ObjectNamedByDn> {
-        if let Some(named) = self.named.get(&compared(dn)) {
+        if let Some(named) = self.named.get(&digest(&compared(dn))) {
             return Some(named.clone());
         }
         let dn = LdapDistinguishedName::parse(dn).ok()?;
         let own = dn.parts().first().filter(|part| part.attribute == "uid")?;
         let named = ObjectNamedByDn::Account(own.value.clone());
         // If the file has this login name in another unit, that is another person.
-        (!self.owners.contains_key(&named.normal())).then_some(named)
+        (!self.owners.contains_key(&named.key())).then_some(named)
     }
 
     /// Resolves all references between LDIF entries after the last entry. Fails if the file has unknown attributes, and
@@ -417,19 +429,18 @@ impl<'s> LdifImportConverter<'s> {
     /// import leaves them out.
     fn resolve_references(&mut self) {
         let mut accounts = std::mem::take(&mut self.accounts);
-        let lines = accounts
-            .iter_mut()
-            .filter_map(|it| it.content.as_mut().ok());
-        for attribute in lines.flat_map(|line| &mut line.attributes) {
-            let row = self.names.schema.by_name(&attribute.name);
-            if row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference) {
-                for value in &mut attribute.values {
-                    if let Some(ObjectNamedByDn::Account(name)) = self.resolve_dn(value) {
-                        *value = name;
+        accounts.update(|line| {
+            for attribute in line.content.iter_mut().flat_map(|it| &mut it.attributes) {
+                let row = self.names.schema.by_name(&attribute.name);
+                if row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference) {
+                    for value in &mut attribute.values {
+                        if let Some(ObjectNamedByDn::Account(name)) = self.resolve_dn(value) {
+                            *value = name;
+                        }
                     }
                 }
             }
-        }
+        });
         self.accounts = accounts;
     }
 

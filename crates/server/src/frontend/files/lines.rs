@@ -3,7 +3,6 @@
 use std::{
     fmt,
     io::{self, BufRead, Read as _},
-    vec,
 };
 
 use super::{
@@ -194,14 +193,14 @@ enum FormatSpecificImportReader<R, C: ImportLineParser> {
         columns: C,
     },
     /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them were read before.
-    Entries(vec::IntoIter<ParsedImportLine<C::Line>>),
+    Entries(Box<dyn Iterator<Item = ParsedImportLine<C::Line>> + Send>),
 }
 
 impl<R> AccountImportFileReader<'_, R> {
     /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
     pub fn of(found: LdifAccountsAndGroups) -> Self {
         Self {
-            format: FormatSpecificImportReader::Entries(found.accounts.into_iter()),
+            format: FormatSpecificImportReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
             others: Some(found.others),
         }

@@ -3,7 +3,12 @@ use quorid_directory::Schema;
 use super::*;
 use crate::frontend::files::{columns::mapping, ldif::LdifReader};
 
-fn read(text: &str, options: &[&str]) -> Result<LdifAccountsAndGroups, String> {
+struct ConvertedLdif {
+    accounts: Vec<ParsedImportLine>,
+    others: LdifGroupsAndIgnoredCounts,
+}
+
+fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
     let (maps, ignored): (Vec<&str>, Vec<&str>) = options.iter().partition(|it| it.contains('='));
     let maps = maps
         .into_iter()
@@ -19,12 +24,14 @@ fn read(text: &str, options: &[&str]) -> Result<LdifAccountsAndGroups, String> {
         };
         entries.add(position, record.content);
     }
-    entries.finish()
+    let LdifAccountsAndGroups { accounts, others } = entries.finish()?;
+    let accounts = accounts.into_lines().collect();
+    Ok(ConvertedLdif { accounts, others })
 }
 
 /// Formats each account of an LDIF file as a line of text. An invalid account becomes its error
 /// message.
-fn accounts(found: &LdifAccountsAndGroups) -> Vec<String> {
+fn accounts(found: &ConvertedLdif) -> Vec<String> {
     let lines = found.accounts.iter().map(|line| match &line.content {
         Ok(line) => {
             let attributes = line.attributes.iter();
@@ -45,7 +52,7 @@ fn accounts(found: &LdifAccountsAndGroups) -> Vec<String> {
 }
 
 /// Formats each group of an LDIF file as `name|members|member groups|unknown members`.
-fn groups(found: &LdifAccountsAndGroups) -> Vec<String> {
+fn groups(found: &ConvertedLdif) -> Vec<String> {
     let groups = found.others.groups.iter().map(|group| {
         let ParsedGroup {
             group_name,
