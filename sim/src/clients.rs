@@ -133,7 +133,7 @@ pub(crate) async fn probe(
         let reader = connect_as(
             settings,
             None,
-            SimClientTargetServers::One(settings.servers[index]),
+            SimClientTargetServers::One(settings.machines[index]),
         )?;
         let reader = worker("reader", reader).with_patience(PROBE_MS);
         let mut prober = StaleReadProber::new(writer, reader);

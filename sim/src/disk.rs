@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorid_storage::{
-    DAMAGED_STATE, DurableRaftLog, RaftLogStorageOptions, RandomAccessStateFile,
+    DAMAGED_STATE, DIFFERING_STATE, DurableRaftLog, RaftLogStorageOptions, RandomAccessStateFile,
     ServerIdentityFileContent, ServerStorageBackend,
 };
 
@@ -464,7 +464,7 @@ impl ServerStorageBackend for PoweredOnSimDisk {
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut platter = self.platter()?;
         platter.operate(self.power)?;
-        if to == DAMAGED_STATE && !platter.decayed {
+        if [DAMAGED_STATE, DIFFERING_STATE].contains(&to) && !platter.decayed {
             platter.observer.saw_violation(format!(
                 "{} treated its state as damaged, although no bit of it had flipped",
                 platter.server

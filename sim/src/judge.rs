@@ -1,10 +1,10 @@
 //! A simulated operator, called the judge. While faults are injected, it transfers leadership as
-//! the fault plan says. Afterwards it checks that the cluster recovers.
+//! the fault plan says, and changes the members. Afterwards it checks that the cluster recovers.
 
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, future::join};
 use quorid_api::{Client, Error, NewAccount, Read, Reason};
 use quorid_directory::{FeatureLevel, RequestId, Revision};
 use quorid_history::{AccountOrGroupSeenByTestClient, chance::SeededRandomGenerator, shown};
@@ -16,6 +16,7 @@ use tokio::{
 use crate::{
     clients::connect,
     disk::SimDisk,
+    member_changes::change_members,
     middlebox::{SimConnectionRefusalReason, SimNetworkMiddlebox},
     observer::{SimDiskRollbackFaultPhase, SimulationRunRecorder},
     plan::{ScheduledSimFault, SimFault},
@@ -73,8 +74,17 @@ impl SimFinalChecker {
         let begun = Instant::now();
         let client = connect(&self.settings)?.with_deadline(RECOVERY_MAX);
         let mut verdict = SimFinalCheckReport::default();
-        self.hand_over(&client, begun, &mut verdict).await;
         let faults_end = Duration::from_millis(self.settings.faults_end_ms());
+        let changed = change_members(&self.settings, &client, &self.observer);
+        let changed = timeout_at(begun + faults_end + RECOVERY_MAX, changed);
+        let (changed, ()) = join(changed, self.hand_over(&client, begun, &mut verdict)).await;
+        changed.with_context(|| {
+            let seen = self.observer.lock();
+            format!(
+                "the changes of members were not complete in time: the last one is {:?}, and {:?} have ended",
+                seen.membership, seen.left
+            )
+        })?;
         sleep_until(begun + faults_end).await;
         let deadline = Instant::now() + RECOVERY_MAX;
         let ended = Instant::now();

@@ -58,10 +58,14 @@ impl SimMachine {
                 peer_address: format!("{server}:{PEER_PORT}"),
                 client_address: format!("{server}:{CLIENT_PORT}"),
             });
+        let is_spare = settings.spares().contains(&name);
         let config = ValidatedServerConfig::from_settings(ServerSettings {
             name: Some(name.to_owned()),
             data_dir: Some("/nowhere".into()),
-            initial_servers: Some(initial_servers.collect()),
+            initial_servers: (!is_spare).then(|| initial_servers.collect()),
+            join: Some(is_spare),
+            client_address: Some(format!("{name}:{CLIENT_PORT}")),
+            peer_address: Some(format!("{name}:{PEER_PORT}")),
             client_listen: Some(format!("0.0.0.0:{CLIENT_PORT}")),
             peer_listen: Some(format!("0.0.0.0:{PEER_PORT}")),
             http_listen: Some(format!("0.0.0.0:{HTTP_PORT}")),
@@ -139,7 +143,10 @@ impl SimMachine {
         };
         note!("{} ends: {ended:#}", self.name);
         self.is_running.store(false, Ordering::Relaxed);
-        if !self.disk.gave_reason_to_end() {
+        let is_leaving = self.observer.lock().leaving.contains(self.name);
+        if is_leaving && format!("{ended:#}").contains("was removed") {
+            self.observer.lock().left.insert(self.name);
+        } else if !self.disk.gave_reason_to_end() {
             let why = format!(
                 "{} ended without a fault that explains it: {ended:#}",
                 self.name

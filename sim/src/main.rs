@@ -11,6 +11,7 @@ mod followers;
 mod http;
 mod judge;
 mod machine;
+mod member_changes;
 mod middlebox;
 mod mutant;
 mod nemesis;
@@ -170,6 +171,7 @@ fn main() -> anyhow::Result<ExitCode> {
             length,
         } => {
             mutant::plant(mutant);
+            quorid_directory::use_small_steps();
             mad_turmoil::rand::set_rng(StdRng::seed_from_u64(seed));
             let clocks = mad_turmoil::time::SimClocksGuard::init();
             trace::begin(trace, &log);
@@ -230,6 +232,7 @@ fn main() -> anyhow::Result<ExitCode> {
             report,
         } => {
             mutant::plant(mutant);
+            quorid_directory::use_small_steps();
             if trace {
                 trace::begin(trace, "quorid=info");
             }

@@ -52,16 +52,23 @@ pub(crate) enum SimInjectedBug {
     ChecksumNotCompared,
     SumNotCompared,
     OldCopyAdmitted,
+    JointConsensusLeft,
+    RemovedServerContinues,
+    SuspensionForgotten,
+    SuspendedMembershipCounts,
+    WriteOvertakesCheckpoint,
 }
 
 /// Bugs that can also be planted when only the storage of one server is simulated.
-pub(crate) const OF_STORAGE: [SimInjectedBug; 6] = [
+pub(crate) const OF_STORAGE: [SimInjectedBug; 8] = [
     SimInjectedBug::AckBeforeSync,
     SimInjectedBug::VoteNotSaved,
     SimInjectedBug::StateNotSynced,
     SimInjectedBug::SnapshotNameNotSynced,
     SimInjectedBug::SnapshotSwapNotSynced,
     SimInjectedBug::FlushedEntryLost,
+    SimInjectedBug::SuspendedMembershipCounts,
+    SimInjectedBug::WriteOvertakesCheckpoint,
 ];
 
 static MUTANT: OnceLock<Option<SimInjectedBug>> = OnceLock::new();
@@ -96,6 +103,7 @@ impl SimInjectedBug {
             | Self::SnapshotForgetsRequests
             | Self::SnapshotSwapNotSynced
             | Self::ChecksumNotCompared
+            | Self::WriteOvertakesCheckpoint
             | Self::ReadUnsettled => None,
             Self::RenameSkipsUniqueness => Some(PlantedBug::RenameSkipsUniqueness),
             Self::NameNotNormalised => Some(PlantedBug::NameNotNormalised),
@@ -120,6 +128,10 @@ impl SimInjectedBug {
             Self::ChangeTwice => Some(PlantedBug::ChangeTwice),
             Self::SumNotCompared => Some(PlantedBug::SumNotCompared),
             Self::OldCopyAdmitted => Some(PlantedBug::OldCopyAdmitted),
+            Self::JointConsensusLeft => Some(PlantedBug::JointConsensusLeft),
+            Self::RemovedServerContinues => Some(PlantedBug::RemovedServerContinues),
+            Self::SuspensionForgotten => Some(PlantedBug::SuspensionForgotten),
+            Self::SuspendedMembershipCounts => Some(PlantedBug::SuspendedMembershipCounts),
         }
     }
 
@@ -130,6 +142,7 @@ impl SimInjectedBug {
             Self::SnapshotSwapNotSynced => Some(PlantedStorageBug::SnapshotSwapNotSynced),
             Self::ReadUnsettled => Some(PlantedStorageBug::ReadUnsettled),
             Self::ChecksumNotCompared => Some(PlantedStorageBug::ChecksumNotCompared),
+            Self::WriteOvertakesCheckpoint => Some(PlantedStorageBug::WriteOvertakesCheckpoint),
             Self::AckBeforeSync
             | Self::VoteNotSaved
             | Self::StateNotSynced
@@ -160,6 +173,10 @@ impl SimInjectedBug {
             | Self::ChangeMissing
             | Self::ChangeTwice
             | Self::SumNotCompared
+            | Self::JointConsensusLeft
+            | Self::RemovedServerContinues
+            | Self::SuspensionForgotten
+            | Self::SuspendedMembershipCounts
             | Self::OldCopyAdmitted => None,
         }
     }

@@ -10,7 +10,7 @@ use crate::{
     machine::SimMachine,
     middlebox::{SimConnectionRefusalReason, SimNetworkMiddlebox},
     observer::SimDiskRollbackFaultPhase,
-    plan::{OLD_COPY, ScheduledSimFault, SimFault},
+    plan::{INTERRUPTED_CHANGE, OLD_COPY, ScheduledSimFault, SimFault},
     settings::{APP_HOST, CLIENT_HOSTS, PEOPLE_HOST, SimulationSettings},
     trace::note,
 };
@@ -21,6 +21,8 @@ const FUSE_MS: u64 = 1500;
 const ENDING_MS: u64 = 300;
 /// Time in ms within which a server with an old copy of its disk must end.
 const COPY_MS: u64 = 5000;
+/// Time in ms for which a leader is off whose change of voters is interrupted.
+const INTERRUPTION_MS: u64 = 500;
 /// Time in ms without faults after which an unexpected election is a violation.
 const CALM_MS: u64 = 5000;
 
@@ -37,6 +39,8 @@ pub(crate) struct SimFaultInjector<'a> {
     calm: SimSpuriousElectionDetector,
     /// Network link that is cut during a transfer of leadership: from the new leader to the old one.
     unheard: Option<(&'static str, &'static str)>,
+    /// Log index of the last change of voters that the injector has noticed.
+    last_joint_index: u64,
     settings: &'a SimulationSettings,
 }
 
@@ -83,6 +87,7 @@ impl<'a> SimFaultInjector<'a> {
             fired: BTreeMap::new(),
             calm: SimSpuriousElectionDetector::default(),
             unheard: None,
+            last_joint_index: 0,
             settings,
         }
     }
@@ -94,6 +99,7 @@ impl<'a> SimFaultInjector<'a> {
 
     pub(crate) fn act(&mut self, sim: &mut Sim<'_>, now_ms: u64) {
         self.finish_power_cuts(sim, now_ms);
+        self.interrupt_change_of_voters(now_ms);
         let (ended, active) = std::mem::take(&mut self.active)
             .into_iter()
             .partition(|planned| planned.to_ms <= now_ms);
@@ -112,6 +118,28 @@ impl<'a> SimFaultInjector<'a> {
         self.copy_back(sim, now_ms);
     }
 
+    /// Cuts the leader's power when it has begun a change of voters at an even log index. The time between the two
+    /// entries of such a change is too short for a planned fault to hit it often.
+    fn interrupt_change_of_voters(&mut self, now_ms: u64) {
+        let observer = &self.machines[0].observer;
+        let index = observer.lock().last_joint_index;
+        let is_new = std::mem::replace(&mut self.last_joint_index, index) != index;
+        let is_in_time = now_ms + INTERRUPTION_MS < self.settings.faults_end_ms();
+        if let Some((leader, _)) = observer.leader_and_highest_term()
+            && is_new
+            && is_in_time
+            && index.is_multiple_of(2)
+        {
+            *self.fired.entry(INTERRUPTED_CHANGE).or_default() += 1;
+            self.fuses.push(ScheduledSimPowerCut {
+                server: usize::try_from(leader - 1).expect("an index fits"),
+                until_ms: now_ms,
+                off_ms: INTERRUPTION_MS,
+                burnt_ms: None,
+            });
+        }
+    }
+
     /// Replaces a follower's disk by an old copy, when the final checks request this. The server must end, because the
     /// other servers know that it acknowledged more than the copy contains.
     fn copy_back(&mut self, sim: &mut Sim<'_>, now_ms: u64) {
@@ -121,7 +149,7 @@ impl<'a> SimFaultInjector<'a> {
             SimDiskRollbackFaultPhase::NotYet | SimDiskRollbackFaultPhase::Over => return,
             SimDiskRollbackFaultPhase::Wanted => {
                 let leader = observer.leader_and_highest_term().map_or(0, |(id, _)| id);
-                let mut followers = (0..self.machines.len())
+                let mut followers = (0..self.settings.servers.len())
                     .filter(|server| *server as u64 + 1 != leader)
                     .filter(|server| self.machines[*server].disk.has_copy());
                 match followers.next() {
@@ -165,7 +193,9 @@ impl<'a> SimFaultInjector<'a> {
     fn look_for_needless_elections(&mut self, now_ms: u64) {
         let harmless =
             |it: &&ScheduledSimFault| matches!(it.fault, SimFault::ConnectionsReset { .. });
-        let calm = self.fuses.is_empty() && self.active.iter().all(harmless);
+        let is_changing_members = self.machines[0].observer.lock().is_changing_members;
+        let calm =
+            self.fuses.is_empty() && self.active.iter().all(harmless) && !is_changing_members;
         let Some((_, term)) = self.machines[0].observer.leader_and_highest_term() else {
             return;
         };
@@ -423,12 +453,12 @@ impl<'a> SimFaultInjector<'a> {
             observer.saw_violation(format!("{name} continued after a failed sync"));
         }
         self.machines[server].disk.power_off();
-        sim.crash(self.settings.servers[server]);
+        sim.crash(*name);
     }
 
     fn power_on(&self, sim: &mut Sim<'_>, server: usize) {
         if !self.machines[server].disk.is_on() {
-            sim.bounce(self.settings.servers[server]);
+            sim.bounce(self.machines[server].name);
         }
     }
 

@@ -9,6 +9,7 @@ use std::{
 use quorid_history::{
     ChangesReceivedBySubscriber, RecordedClientOperation, witness::CommittedRaftLog,
 };
+use quorid_server::state::MembershipServerIds;
 use quorid_storage::{RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
 
 use crate::{seams::true_time_ms, trace::note};
@@ -47,10 +48,19 @@ pub(crate) struct RecordedSimulationEvents {
     /// For each server, the index up to which its Raft log was compared with the committed entries.
     compared: BTreeMap<String, u64>,
     pub(crate) old_copy: SimDiskRollbackFaultPhase,
-    /// Counters for single sign-on and one-time codes, by their name in the report.
-    pub(crate) login_counters: BTreeMap<&'static str, u64>,
+    /// Counters of events such as logins to apps, by their name in the report.
+    pub(crate) counters: BTreeMap<&'static str, u64>,
     /// Sessions for which the simulated app has accepted a back-channel logout notice.
     pub(crate) told: BTreeSet<String>,
+    /// The last committed cluster membership, with its log index.
+    pub(crate) membership: (u64, MembershipServerIds),
+    /// Log index of the last entry that began a change of voters, committed or not.
+    pub(crate) last_joint_index: u64,
+    /// Whether an operator's request to change the members is under way. It may hand leadership over.
+    pub(crate) is_changing_members: bool,
+    /// Servers whose removal an operator has requested, and those of them that have ended because of it.
+    pub(crate) leaving: BTreeSet<&'static str>,
+    pub(crate) left: BTreeSet<&'static str>,
     /// Logical clock that orders the requests and answers of all clients.
     moments: u64,
 }
@@ -66,9 +76,9 @@ impl SimulationRunRecorder {
         self.lock().violations.push(what);
     }
 
-    /// Counts an event of single sign-on or of one-time codes for the report.
+    /// Counts an event for the report.
     pub(crate) fn count(&self, figure: &'static str) {
-        *self.lock().login_counters.entry(figure).or_default() += 1;
+        *self.lock().counters.entry(figure).or_default() += 1;
     }
 
     /// Returns a new logical timestamp, higher than all earlier ones.
@@ -95,6 +105,14 @@ impl SimulationRunRecorder {
                 "two leaders in term {}: server {known}, and server {} according to {server}",
                 vote.term, vote.candidate
             ));
+        }
+    }
+
+    /// Records that a server appends an entry to its log.
+    pub(crate) fn appended(&self, at: RaftLogPosition, payload: &RaftLogEntryPayload) {
+        if membership_of(payload).is_some_and(|it| it.voters.len() > 1) {
+            let mut seen = self.lock();
+            seen.last_joint_index = seen.last_joint_index.max(at.index);
         }
     }
 
@@ -125,6 +143,11 @@ impl SimulationRunRecorder {
         for (at, payload) in entries {
             let mut seen = self.lock();
             seen.compared.insert(server.to_owned(), at.index + 1);
+            if at.index >= seen.membership.0
+                && let Some(membership) = membership_of(payload)
+            {
+                seen.membership = (at.index, membership);
+            }
             let known = seen
                 .committed
                 .entry(at.index)
@@ -140,4 +163,11 @@ impl SimulationRunRecorder {
             }
         }
     }
+}
+
+fn membership_of(payload: &RaftLogEntryPayload) -> Option<MembershipServerIds> {
+    let RaftLogEntryPayload::Membership(bytes) = payload else {
+        return None;
+    };
+    MembershipServerIds::decode(bytes).ok()
 }

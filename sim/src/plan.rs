@@ -68,9 +68,8 @@ pub(crate) enum SimFault {
     Upgrade { server: usize },
 }
 
-/// Names of all kinds of faults in the report: the results of [`SimFault::kind`], and the final
-/// fault of a run, in which a server starts with an old copy of its disk.
-pub(crate) const KINDS: [&str; 25] = [
+/// Names of all kinds of faults in the report: the results of [`SimFault::kind`], and the faults that are not planned.
+pub(crate) const KINDS: [&str; 26] = [
     "power cut",
     "power cut in an operation",
     "sync fails",
@@ -95,8 +94,10 @@ pub(crate) const KINDS: [&str; 25] = [
     "bits flipped",
     "ring",
     "upgrade",
+    INTERRUPTED_CHANGE,
     OLD_COPY,
 ];
+pub(crate) const INTERRUPTED_CHANGE: &str = "power cut in a change of voters";
 pub(crate) const OLD_COPY: &str = "old copy";
 
 impl SimFault {

@@ -36,6 +36,9 @@ use crate::{
     trace::{self, note},
 };
 
+/// Name of the counter of deletions that suspend memberships, in the report.
+pub(crate) const LARGE_GROUPS_DELETED: &str = "large groups deleted";
+
 /// Time at which the test clients start, in simulated ms.
 const CLIENTS_MS: u64 = 1500;
 /// Upper limit in ms for the time from the last fault to the end of the simulation run.
@@ -48,7 +51,7 @@ pub(crate) fn run(
     only: Option<&[usize]>,
 ) -> anyhow::Result<TestRunReport> {
     let mut settings = SimulationSettings::of(seed, faults_ms);
-    let certificates = SimCertificateFolder::make(settings.servers)?;
+    let certificates = SimCertificateFolder::make(settings.machines)?;
     settings.certificates = PathBuf::from(certificates.folder());
     note!("seed {seed}: {settings}");
     let plan: Vec<ScheduledSimFault> = (0..)
@@ -108,7 +111,7 @@ impl SimulationRun {
     fn new(settings: SimulationSettings, plan: Vec<ScheduledSimFault>) -> anyhow::Result<Self> {
         let observer = SimulationRunRecorder::default();
         let middlebox = SimNetworkMiddlebox::default();
-        let names = settings.servers.iter().copied();
+        let names = settings.machines.iter().copied();
         let machines = names.map(|name| SimMachine::new(name, &settings, &observer, &middlebox));
         Ok(Self {
             machines: machines.collect::<Result<_, _>>()?,
@@ -135,7 +138,7 @@ impl SimulationRun {
             .tcp_capacity(4096)
             .enable_random_order()
             .build();
-        for (name, machine) in settings.servers.iter().copied().zip(&self.machines) {
+        for (name, machine) in settings.machines.iter().copied().zip(&self.machines) {
             let host = machine.clone();
             sim.host(name, move || host.clone().live());
         }
@@ -307,7 +310,8 @@ impl SimulationRun {
         report.count(&seen.operations, &new_leaders);
         report.count_changing(checked.mutating);
         report.add("commands committed", checked.commands);
-        for (figure, times) in &seen.login_counters {
+        report.add(LARGE_GROUPS_DELETED, checked.suspensions);
+        for (figure, times) in &seen.counters {
             report.add(figure, *times);
         }
         for followed in &seen.followed {

@@ -5,7 +5,7 @@ use std::{fmt, path::PathBuf};
 use quorid_history::chance::SeededRandomGenerator;
 
 /// Names of the simulated servers, in the order of their ids. Most runs use the first three.
-const SERVERS: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
+const SERVERS: [&str; 7] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 /// Names of the simulated hosts on which test clients run.
 pub(crate) const CLIENT_HOSTS: [&str; 2] = ["c1", "c2"];
 /// Number of test clients on each simulated host.
@@ -32,6 +32,9 @@ pub(crate) struct SimulationSettings {
     pub(crate) seed: u64,
     /// Names of the simulated servers. There are five for every fifth seed, and three otherwise.
     pub(crate) servers: &'static [&'static str],
+    /// Names of all simulated servers. For every third seed, two spare ones follow `servers`; they join the cluster and
+    /// leave it again.
+    pub(crate) machines: &'static [&'static str],
     pub(crate) certificates: PathBuf,
     /// Indexes of the servers that simulate an older version at first. Until their upgrade they support only the first
     /// feature level.
@@ -53,7 +56,7 @@ impl SimulationSettings {
     pub(crate) fn of(seed: u64, faults_ms: u64) -> Self {
         let mut chance = SeededRandomGenerator::of(seed, "settings");
         let servers: &[&str] = match seed % 5 {
-            0 => &SERVERS,
+            0 => &SERVERS[..5],
             _ => &SERVERS[..3],
         };
         let mut versions = SeededRandomGenerator::of(seed, "versions");
@@ -61,6 +64,7 @@ impl SimulationSettings {
         Self {
             seed,
             servers,
+            machines: &SERVERS[..servers.len() + if seed % 3 == 2 { 2 } else { 0 }],
             older: older.collect(),
             closed: seed.is_multiple_of(2),
             certificates: PathBuf::new(),
@@ -82,6 +86,11 @@ impl SimulationSettings {
         self.faults_from_ms.max(FORMED_MS)
     }
 
+    /// Returns the names of the servers that join the cluster later.
+    pub(crate) fn spares(&self) -> &'static [&'static str] {
+        &self.machines[self.servers.len()..]
+    }
+
     /// Returns the time in ms at which all faults have ended.
     pub(crate) fn faults_end_ms(&self) -> u64 {
         self.faults_from_ms + self.faults_ms
@@ -101,7 +110,7 @@ impl SimulationSettings {
     /// Returns the names of all simulated servers except the given one.
     pub(crate) fn others(&self, server: usize) -> impl Iterator<Item = &'static str> {
         let name = self.servers[server];
-        let all = self.servers.iter().copied();
+        let all = self.machines.iter().copied();
         all.filter(move |other| *other != name)
     }
 }
@@ -111,6 +120,7 @@ impl fmt::Display for SimulationSettings {
         let Self {
             seed: _,
             servers,
+            machines: _,
             certificates: _,
             older,
             closed,
@@ -123,11 +133,12 @@ impl fmt::Display for SimulationSettings {
         } = self;
         write!(
             f,
-            "{} servers, {} of them of an older version, {}, faults from {faults_from_ms} ms for {faults_ms} ms, messages up to \
+            "{} servers, {} of them of an older version, {} spare ones, {}, faults from {faults_from_ms} ms for {faults_ms} ms, messages up to \
              {latency_max_ms} ms, checkpoint each {checkpoint_interval_ms} ms, snapshot after \
              {snapshot_after_entries} entries, {log_keep_entries} kept",
             servers.len(),
             older.len(),
+            self.spares().len(),
             if *closed { "closed" } else { "open" }
         )
     }

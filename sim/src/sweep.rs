@@ -19,7 +19,10 @@ use anyhow::{Context as _, anyhow};
 use clap::ValueEnum as _;
 use quorid_history::report::{TestRunReport, shortened};
 
-use crate::{mutant::SimInjectedBug, one_time_codes, plan::KINDS, sso};
+use crate::{
+    member_changes, mutant::SimInjectedBug, one_time_codes, plan::KINDS, run::LARGE_GROUPS_DELETED,
+    sso,
+};
 
 /// Maximum duration of a simulation run in real seconds. A run normally takes a few seconds, so a longer one has
 /// failed.
@@ -230,7 +233,8 @@ pub(crate) fn sweep(
                     .push(format!("no fault of the kind `{kind}` was injected"));
             }
         }
-        for figure in sso::FIGURES.into_iter().chain(one_time_codes::FIGURES) {
+        let of_logins = sso::FIGURES.into_iter().chain(one_time_codes::FIGURES);
+        for figure in of_logins.chain([member_changes::FIGURE, LARGE_GROUPS_DELETED]) {
             if sum.figure(figure) == 0 {
                 sum.violations.push(format!("none of these: {figure}"));
             }
@@ -320,10 +324,13 @@ pub(crate) fn mutants(
     file: Option<&Path>,
 ) -> anyhow::Result<ExitCode> {
     // A simulated cluster does not find the bugs that lose an installed snapshot, because the server fetches it from
-    // another server again. `storage-mutants` finds them.
+    // another server again. Its checkpoints take no time, and its clients do not read the groups of an account.
+    // `storage-mutants` finds these bugs.
     let elsewhere = [
         SimInjectedBug::SnapshotNameNotSynced,
         SimInjectedBug::SnapshotSwapNotSynced,
+        SimInjectedBug::WriteOvertakesCheckpoint,
+        SimInjectedBug::SuspendedMembershipCounts,
     ];
     let found_here = |mutant: &SimInjectedBug| !elsewhere.contains(mutant);
     let mutants: Vec<SimInjectedBug> = SimInjectedBug::value_variants()

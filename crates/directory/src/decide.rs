@@ -11,7 +11,7 @@ use crate::id::RequestIdRevisionOrTime;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::DirectoryObject;
-use crate::planted::{PlantedBug, is_planted};
+use crate::planted::{PlantedBug, has_small_steps, is_planted};
 use crate::redaction::continue_redaction;
 use crate::rejection::Rejection;
 use crate::retention::{
@@ -61,12 +61,14 @@ pub fn decide<V: DirectoryStateReader>(
     revision: Revision,
     command: &Command,
 ) -> Result<CommandOutcomeAndEvents, V::Error> {
-    decide_with(
-        &OutcomeAndHistoryRetention::STANDARD,
-        view,
-        revision,
-        command,
-    )
+    let mut retention = OutcomeAndHistoryRetention::STANDARD;
+    if has_small_steps() {
+        (
+            retention.ended_memberships_max,
+            retention.redacted_bytes_max,
+        ) = (0, 0);
+    }
+    decide_with(&retention, view, revision, command)
 }
 
 /// Like [`decide`], with other limits for the retention of outcomes and history, for tests and simulations.

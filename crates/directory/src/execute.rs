@@ -253,7 +253,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
         let tombstone = tombstone(view, revision, stamp, &object)?;
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
-        events.extend(is_large.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
+        let is_marked = is_large && !is_planted(PlantedBug::SuspensionForgotten);
+        events.extend(is_marked.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
         let left = end_memberships(view, revision, stamp, &object, is_large)?;
         let memberships = left.memberships;
         let former = memberships.iter().filter(|_| tombstone.is_some());

@@ -93,11 +93,11 @@ pub use object::{
     AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey,
 };
 pub use password::{ClearTextPassword, MalformedPasswordReason, WeakPasswordReason};
-#[cfg(feature = "planted-bugs")]
-#[doc(hidden)]
-pub use planted::plant;
 #[doc(hidden)]
 pub use planted::{PlantedBug, is_planted};
+#[cfg(feature = "planted-bugs")]
+#[doc(hidden)]
+pub use planted::{plant, use_small_steps};
 pub use recorded::{
     DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingValueBeforeAndAfter,
 };

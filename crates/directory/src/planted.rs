@@ -60,6 +60,14 @@ pub enum PlantedBug {
     ChangeMissing,
     /// Deliberate bug: a client that resumes the stream of changes gets the last change again.
     ChangeTwice,
+    /// Deliberate bug: no leader completes a change of voters that was interrupted after its first log entry.
+    JointConsensusLeft,
+    /// Deliberate bug: a server keeps running after it was removed from the cluster.
+    RemovedServerContinues,
+    /// Deliberate bug: the deletion of a large group neither ends nor suspends the memberships of its accounts.
+    SuspensionForgotten,
+    /// Deliberate bug: the stored state lists a deleted large group among the groups of its accounts.
+    SuspendedMembershipCounts,
 }
 
 #[cfg(feature = "planted-bugs")]
@@ -83,5 +91,28 @@ pub fn is_planted(bug: PlantedBug) -> bool {
 #[cfg(not(feature = "planted-bugs"))]
 #[doc(hidden)]
 pub const fn is_planted(_: PlantedBug) -> bool {
+    false
+}
+
+#[cfg(feature = "planted-bugs")]
+static HAS_SMALL_STEPS: std::sync::OnceLock<()> = std::sync::OnceLock::new();
+
+/// Makes every group with an account count as large, and every history as long, until the process ends. So a simulation
+/// with a few accounts runs the code for large ones.
+#[cfg(feature = "planted-bugs")]
+#[doc(hidden)]
+pub fn use_small_steps() {
+    HAS_SMALL_STEPS.get_or_init(|| ());
+}
+
+/// Whether a simulation has asked for small steps.
+#[cfg(feature = "planted-bugs")]
+pub(crate) fn has_small_steps() -> bool {
+    HAS_SMALL_STEPS.get().is_some()
+}
+
+/// Always false, because the program was built without deliberate bugs.
+#[cfg(not(feature = "planted-bugs"))]
+pub(crate) const fn has_small_steps() -> bool {
     false
 }

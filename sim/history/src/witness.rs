@@ -34,6 +34,8 @@ pub struct CommittedLogCheckReport {
     pub mutating: u64,
     /// Number of commands in the committed log.
     pub commands: u64,
+    /// Number of times that the memberships of a group were suspended.
+    pub suspensions: u64,
     /// Ids of the sessions whose back-channel logout notices were removed from the directory.
     pub forgotten_notices: Vec<String>,
 }

@@ -284,7 +284,9 @@ impl DurableRaftLog for OpenSimRaftLog {
         done: RaftLogFlushCallback,
     ) -> io::Result<()> {
         let mut last = self.disk.lock().stored.log.current.state.last;
-        for (at, _) in &entries {
+        let observer = self.disk.lock().observer.clone();
+        for (at, payload) in &entries {
+            observer.appended(*at, payload);
             // The real Raft log also refuses to append an entry whose index does not follow the last one.
             if last.is_some_and(|last| at.index != last.index + 1) {
                 let why = format!("entry {at} cannot follow {last:?}");

@@ -6,6 +6,8 @@
 //!
 //! - The log only appends. Its files are pieces of one byte sequence, and each is named after its offset there. So one
 //!   offset tells how much was written, and another one how much was synced.
+//! - The last file has zeros after its records. The log cuts them off before it begins the next file, and when it is
+//!   closed.
 //! - Data that was synced before an acknowledgement survives. Later changes of a file's length and later writes may be
 //!   lost, by sectors of 512 bytes and in any order. A lost sector reads as zeros, because file systems do not reveal
 //!   old content of a block. (With `data=writeback`, ext4 does. Then only the checksums of the records protect the
@@ -49,6 +51,8 @@ pub(super) struct PowerCutSimulatingLogFolder {
     seen: BTreeSet<u64>,
     /// Byte offset up to which the Raft log is synced.
     synced: u64,
+    /// Byte offset in the Raft log at which the last file ended at that sync, with its zeros.
+    allocated: u64,
     /// Byte offset at which the Raft log began at the last acknowledged flush. Files before it were being removed then.
     begins: u64,
     /// Byte offset in the Raft log before which the removal of all files is durable.
@@ -79,6 +83,7 @@ impl PowerCutSimulatingLogFolder {
             image: 0,
             seen: BTreeSet::new(),
             synced: 0,
+            allocated: 0,
             begins: 0,
             gone: 0,
             lost: SimRaftLogDataLossCounts::default(),
@@ -133,12 +138,14 @@ impl PowerCutSimulatingLogFolder {
     pub(super) fn acknowledged(&mut self, log_bytes: u64, really: bool) -> io::Result<()> {
         self.look()?;
         let files = files(&self.log())?;
-        let end = end(&files)?;
+        let (end, allocated) = ends(&files)?;
         if really {
-            self.synced = end;
+            (self.synced, self.allocated) = (end, allocated);
         }
         self.gone = self.begins;
-        self.begins = end - log_bytes;
+        // The last record may end with zeros, which `end` does not count.
+        let first = files.range(end.saturating_sub(log_bytes)..).next();
+        self.begins = first.map_or(0, |(place, _)| *place);
         match files.keys().next() {
             Some(place) if *place < self.gone => Err(io::Error::other(format!(
                 "the log file at offset {place} was not removed, although the log begins at {}",
@@ -153,10 +160,10 @@ impl PowerCutSimulatingLogFolder {
     pub(super) fn cut(&mut self, log_bytes: u64) -> io::Result<()> {
         self.look()?;
         let left = files(&self.log())?;
-        let end = end(&left)?;
+        let (_, end) = ends(&left)?;
         let mut all = files(&self.removed())?;
         all.retain(|place, _| *place >= self.gone);
-        let (synced, written) = match self.remove_some(&mut all, end - log_bytes) {
+        let (synced, written_to) = match self.remove_some(&mut all, end - log_bytes) {
             true => (end, end),
             false => self.choose(&all, end),
         };
@@ -167,24 +174,33 @@ impl PowerCutSimulatingLogFolder {
             let within = |upto: u64| {
                 usize::try_from(upto.saturating_sub(place)).map(|upto| upto.min(bytes.len()))
             };
-            let (Ok(synced), Ok(written)) = (within(synced), within(written)) else {
+            let (Ok(synced), Ok(written)) = (within(synced), within(written_to)) else {
                 return Err(io::Error::other("a file of the log is too long"));
             };
             if written == 0 && self.chance.percent(50) {
                 // The power cut happened before this log file and all later ones were created.
                 break;
             }
+            let is_last = place + bytes.len() as u64 >= written_to;
+            let (is_complete, length) = (synced == bytes.len(), bytes.len());
             torn |= self.tear(&mut bytes, synced..written);
+            if is_last && !(is_complete && self.chance.percent(50)) {
+                if bytes.len() < length {
+                    // Only the length of a file can end within a sector.
+                    bytes.truncate((bytes.len() / SECTOR_BYTES * SECTOR_BYTES).max(synced));
+                }
+                self.add_zeros(&mut bytes, place);
+            }
             image.insert(place, bytes);
         }
         let kept = image
             .iter()
-            .map(|(place, bytes)| place + bytes.len() as u64)
+            .map(|(place, bytes)| place + without_zeros(bytes))
             .max();
         self.lost.bytes += end.saturating_sub(kept.unwrap_or(0));
         self.lost.torn += u64::from(torn);
         self.replace(&image)?;
-        self.synced = 0;
+        (self.synced, self.allocated) = (0, 0);
         Ok(())
     }
 
@@ -250,6 +266,13 @@ impl PowerCutSimulatingLogFolder {
             at = next;
         }
         kept && (lost || length < end)
+    }
+
+    /// Adds the zeros that were synced after the records of the last log file, and sometimes further ones.
+    fn add_zeros(&mut self, bytes: &mut Vec<u8>, place: u64) {
+        let synced = usize::try_from(self.allocated.saturating_sub(place)).unwrap_or(0);
+        let further = *self.chance.choose(&[0, 0, 3, 100, SECTOR_BYTES, 5000]);
+        bytes.resize(bytes.len().max(synced) + further, 0);
     }
 
     /// Replaces all files in the log folder by those in `image`.
@@ -327,13 +350,20 @@ fn name(place: u64) -> String {
     name + ".wal"
 }
 
-/// Returns the log offset at which the written data ends. The last log file may still be empty.
-fn end(files: &RaftLogFilesByOffset) -> io::Result<u64> {
+/// Returns the log offsets at which the written data ends, without and with the zeros at its end. The last log file may
+/// still be empty.
+fn ends(files: &RaftLogFilesByOffset) -> io::Result<(u64, u64)> {
     for (place, path) in files.iter().rev() {
-        let bytes = fs::metadata(path)?.len();
-        if bytes > 0 {
-            return Ok(place + bytes);
+        let bytes = fs::read(path)?;
+        if !bytes.is_empty() {
+            return Ok((place + without_zeros(&bytes), place + bytes.len() as u64));
         }
     }
-    Ok(0)
+    Ok((0, 0))
+}
+
+/// Returns the length of a file's content without the zeros at its end.
+fn without_zeros(bytes: &[u8]) -> u64 {
+    let last = bytes.iter().rposition(|byte| *byte != 0);
+    last.map_or(0, |last| last as u64 + 1)
 }

@@ -5,13 +5,13 @@ mod life;
 mod log_writes;
 mod opening;
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, sync::Arc};
 
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport};
 use quorid_server::state::DirectoryStateStore;
 use quorid_storage::{
-    DataDirectory, DurableRaftLog, Fault, RaftLogEntryPayload, RaftLogPosition,
-    RaftLogStorageOptions, StateStoreOptions,
+    DataDirectory, DurableRaftLog, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions,
+    StateStoreOptions,
 };
 
 use self::log_writes::PendingSimRaftLogFlush;
@@ -73,6 +73,7 @@ pub(super) struct StorageSimulationHarness {
     disk: SimDisk,
     folder: PowerCutSimulatingLogFolder,
     options: RaftLogStorageOptions,
+    state_options: StateStoreOptions,
     log: ExpectedRaftLog,
     /// Log entries that the cluster has committed, by index. The Raft log of the tested server may lack some of them,
     /// and may have uncommitted ones.
@@ -103,10 +104,13 @@ impl StorageSimulationHarness {
         let sender = DirectoryStateStore::open(Arc::new(sender), StateStoreOptions::default())?;
         let options = RaftLogStorageOptions {
             cache_bytes: *chance.choose(&[1, 4 << 10, 1 << 20]),
-            chunk_bytes: *chance.choose(&[600, 2 << 10, 8 << 10, 64 << 10]),
-            // The Raft log must not wait for more writes before a flush, because the simulated clock does not advance
-            // here.
-            group_commit_wait: Duration::ZERO,
+            file_bytes: *chance.choose(&[600, 2 << 10, 8 << 10, 64 << 10]),
+            preallocated_bytes: *chance.choose(&[512, 4 << 10, 16 << 10]),
+        };
+        // With a small cache, pages are written between checkpoints too.
+        let state_options = StateStoreOptions {
+            cache_bytes: *chance.choose(&[16 << 10, 1 << 20]),
+            ..StateStoreOptions::default()
         };
         Ok(Self {
             chance,
@@ -118,6 +122,7 @@ impl StorageSimulationHarness {
                 "log folder",
             ))?,
             options,
+            state_options,
             log: ExpectedRaftLog::default(),
             committed: Vec::new(),
             opened: ExpectedDirectoryState::default(),
@@ -195,7 +200,7 @@ impl StorageSimulationHarness {
         self.committed.get(index).cloned()
     }
 
-    fn failed(&self, fault: &Fault) -> SimStorageStopReason {
+    fn failed(&self, fault: &impl std::fmt::Display) -> SimStorageStopReason {
         match self.disk.is_on() {
             true => SimStorageStopReason::Violation(fault.to_string()),
             false => SimStorageStopReason::NoPower,

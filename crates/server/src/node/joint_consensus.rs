@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use openraft::{ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _};
+use quorid_directory::{PlantedBug, is_planted};
 use tokio::{sync::Mutex, time::timeout};
 use tracing::{debug, info};
 
@@ -29,7 +30,7 @@ pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>)
     let mut metrics = raft.server_metrics();
     loop {
         let leads = metrics.borrow_watched().state == ServerState::Leader;
-        if !leads || !is_joint(&raft) {
+        if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {
             match metrics.changed().await {
                 Ok(()) => continue,
                 Err(_) => return,

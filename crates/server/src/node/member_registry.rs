@@ -12,6 +12,7 @@ use std::{collections::BTreeMap, sync::OnceLock};
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
+use quorid_directory::{PlantedBug, is_planted};
 use quorid_storage::{
     IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent, StartMarks,
 };
@@ -443,7 +444,10 @@ impl ClusterMemberRegistry {
         };
         if facts.committed.servers.contains_key(&own.id) {
             facts.member_as_of = facts.member_as_of.max(facts.committed.index);
-        } else if facts.member_as_of.is_some() && facts.committed.index > facts.member_as_of {
+        } else if facts.member_as_of.is_some()
+            && facts.committed.index > facts.member_as_of
+            && !is_planted(PlantedBug::RemovedServerContinues)
+        {
             self.end(ServerStartRefusalReason::Removed {
                 cluster_id: own.cluster_id.clone(),
                 name: own.server.name.clone(),

@@ -1,7 +1,7 @@
 //! Memberships of groups. Each membership has two rows, so that it can be found both from the group and from the
 //! member.
 
-use quorid_directory::{GroupMembership, ObjectId, ObjectKind};
+use quorid_directory::{GroupMembership, ObjectId, ObjectKind, PlantedBug, is_planted};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
@@ -136,7 +136,7 @@ pub(super) fn groups_of(
     let mut groups = rows_with_prefix(rows, &GROUPS_OF, member.as_bytes(), |key, _| {
         Ok(member_and_group(key)?.1)
     })?;
-    if !groups.is_empty() {
+    if !groups.is_empty() && !is_planted(PlantedBug::SuspendedMembershipCounts) {
         let suspended = suspended_groups(rows)?;
         groups.retain(|group| suspended.binary_search(group).is_err());
     }

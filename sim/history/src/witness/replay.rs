@@ -194,6 +194,8 @@ impl DirectoryModelFromCommittedLog {
             for event in &decision.events {
                 if let StateChangeEvent::LogoutNoticeRemoved { session, .. } = event {
                     checked.forgotten_notices.push(session.to_string());
+                } else if let StateChangeEvent::MembershipsSuspended { .. } = event {
+                    checked.suspensions += 1;
                 }
             }
             let outcomes = replay.outcomes.entry(request).or_default();

@@ -194,7 +194,12 @@ impl DirectoryModelFromCommittedLog {
                     });
                     let left = held.find(|key| holder(key) == Some(&id));
                     let mut memberships = self.memberships.iter();
-                    let joined = memberships.find(|it| it.group == id || it.member == id);
+                    let is_suspended = |it: &GroupMembership| {
+                        let mark = StateChangeEvent::MembershipsSuspended { group: it.group };
+                        it.kind.is_account() && events.contains(&mark)
+                    };
+                    let joined = memberships
+                        .find(|it| it.member == id || it.group == id && !is_suspended(it));
                     left.map(|key| format!("{key:?} still belongs to the deleted object {id}"))
                         .or_else(|| {
                             joined.map(|joined| {

@@ -212,20 +212,34 @@ impl StorageSimulationHarness {
         Ok(())
     }
 
-    fn checkpoint(&mut self, opened: &ServerStorageUnderTest) -> Result<(), SimStorageStopReason> {
-        let durable = opened
-            .store
-            .checkpoint()
-            .map_err(|fault| self.failed(&fault))?;
-        self.is_durable(&durable)
+    /// Writes a checkpoint. Sometimes further entries are applied while it waits for the disk.
+    fn checkpoint(
+        &mut self,
+        opened: &mut ServerStorageUnderTest,
+    ) -> Result<(), SimStorageStopReason> {
+        let applied = self.state.applied;
+        let pending = opened.store.begin_checkpoint();
+        let pending = pending.map_err(|fault| self.failed(&fault))?;
+        if self.chance.percent(30) {
+            self.report.add("checkpoints with writes behind them", 1);
+            for _ in 0..2 {
+                self.append(opened, true)?;
+                self.commit_and_apply(opened)?;
+                opened.store.read().map_err(|fault| self.failed(&fault))?;
+            }
+        }
+        let durable = opened.store.finish_checkpoint(pending);
+        let durable = durable.map_err(|fault| self.failed(&fault))?;
+        self.is_durable(&durable, applied)
     }
 
     fn is_durable(
         &mut self,
         durable: &AppliedPositionAndMembership,
+        applied: Option<RaftLogPosition>,
     ) -> Result<(), SimStorageStopReason> {
-        if durable.applied != self.state.applied {
-            let (said, applied) = (durable.applied, self.state.applied);
+        if durable.applied != applied {
+            let said = durable.applied;
             return Err(format!(
                 "the checkpoint reports position {said:?}, but the state is at {applied:?}"
             )
@@ -261,7 +275,9 @@ impl StorageSimulationHarness {
         &mut self,
         opened: &ServerStorageUnderTest,
     ) -> Result<(), SimStorageStopReason> {
-        self.state.compare(&opened.store)?;
+        // Opening a view commits the last batches, so the power may be cut here.
+        let compared = self.state.compare(&opened.store);
+        compared.map_err(|difference| self.failed(&difference))?;
         self.report.add("snapshots built", 1);
         Ok(())
     }
@@ -297,7 +313,7 @@ impl StorageSimulationHarness {
             .install(loaded)
             .map_err(|fault| self.failed(&fault))?;
         self.state = self.sender.1.clone();
-        self.is_durable(&durable)?;
+        self.is_durable(&durable, self.state.applied)?;
         let last = self
             .state
             .applied
