@@ -13,6 +13,9 @@ use super::{
     text::{TextDecodingReader, next_byte},
 };
 
+/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
+const SKIPPED_BYTES_MAX: usize = 4 << 20;
+
 /// Record of a CSV file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct CsvRecord {
@@ -38,7 +41,7 @@ impl CsvRecord {
 pub(super) enum CsvReadError {
     /// A quoted CSV field that begins in `line` has no closing quote, or is too long.
     OpenQuote { line: u64, too_long: bool },
-    /// The operating system could not read the CSV file.
+    /// The operating system could not read the CSV file, or the file has no line ends.
     Io { line: u64, error: io::Error },
 }
 
@@ -85,6 +88,7 @@ impl<R: BufRead> CsvReader<R> {
     /// Returns the next CSV record, or `None` at the end of the file. Empty lines are skipped.
     pub(super) fn next_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
         let mut record = PartialCsvRecord::new(self.line, self.dialect);
+        let mut skipped = 0;
         loop {
             let Some(byte) = self.next_byte()? else {
                 return match record.state {
@@ -116,6 +120,14 @@ impl<R: BufRead> CsvReader<R> {
                     return Err(CsvReadError::OpenQuote {
                         line: record.quote_line,
                         too_long: true,
+                    });
+                }
+                skipped += record.length;
+                if skipped > SKIPPED_BYTES_MAX {
+                    let error = io::Error::other("this line does not end, so the file is not CSV");
+                    return Err(CsvReadError::Io {
+                        line: record.line,
+                        error,
                     });
                 }
                 record.fail(self.limit.exceeded);
@@ -339,6 +351,13 @@ mod tests {
             };
             assert_eq!((line, too_long), (expected, false), "{text:?}");
         }
+    }
+
+    #[test]
+    fn an_input_without_end_and_line_ends_is_refused() {
+        let input = TextDecodingReader::open(io::BufReader::new(io::repeat(b'x'))).unwrap();
+        let error = CsvReader::open(input, ACCOUNT_LINE).unwrap().next_record();
+        assert!(matches!(error, Err(CsvReadError::Io { line: 1, .. })));
     }
 
     #[test]
