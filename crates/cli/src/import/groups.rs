@@ -11,6 +11,7 @@ use quorid_api::{
 };
 use quorid_directory::Schema;
 use quorid_server::frontend::files::{
+    account::{POSIX_NUMBER_NAME, is_automatic_number},
     columns::ImportColumnRules,
     entries::{LdifGroup, normal_name},
     groups::{GroupFileColumns, GroupImportFileReader, ParsedGroup},
@@ -348,13 +349,19 @@ impl GroupImporter<'_> {
             name: name.clone(),
             values: values.clone(),
         });
+        let (automatic, attributes): (Vec<_>, Vec<_>) = attributes.partition(is_automatic_number);
         let Some(group) = group else {
             let new = NewGroup {
                 group_name: line.group_name.clone(),
-                attributes: attributes.collect(),
+                attributes,
+                assign_posix_number: !automatic.is_empty(),
                 ..NewGroup::default()
             };
-            let fields = new.attributes.iter().map(|it| it.name.clone());
+            let fields = new
+                .attributes
+                .iter()
+                .chain(&automatic)
+                .map(|it| it.name.clone());
             let fields = ["group_name".to_owned()]
                 .into_iter()
                 .chain(fields)
@@ -365,9 +372,16 @@ impl GroupImporter<'_> {
             self.update && !has_values(self.schema, &group.attributes, &group.referenced, it)
         };
         let edits = attributes
+            .into_iter()
             .filter(differs)
             .map(|it| AttributeEdit::replace(&it.name, it.values));
-        let edits: Vec<_> = edits.collect();
+        let has_number = group
+            .attributes
+            .iter()
+            .any(|it| it.name == POSIX_NUMBER_NAME);
+        let assigned = automatic.iter().filter(|_| self.update && !has_number);
+        let assigned = assigned.map(|it| AttributeEdit::assign(&it.name));
+        let edits: Vec<_> = edits.chain(assigned).collect();
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
         let etag = Some(group.etag.clone()).filter(|_| !edits.is_empty());
         let change = change_of(line, etag, edits);

@@ -182,6 +182,22 @@ async fn groups_come_back_from_a_file_with_all_of_their_members() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_import_assigns_numbers_to_groups_once() {
+    let directory = directory(&["old"]).await;
+    let file = directory.write_file(
+        "groups.csv",
+        "group_name,posix_number\nold,auto\nnew,auto\n",
+    );
+    let import = || {
+        directory.succeed(&["group", "import", &file, "--update"]);
+        ["old", "new"].map(|name| directory.succeed(&["group", "show", name]))
+    };
+    let shown = import();
+    assert!(shown.iter().all(|it| it.contains("number")), "{shown:?}");
+    assert_eq!(import(), shown);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn members_that_are_missing_are_rejected_and_the_others_are_imported() {
     let directory = directory(&[]).await;
     let file = directory.file("groups.jsonl");

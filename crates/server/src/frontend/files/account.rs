@@ -10,6 +10,13 @@ use super::{PERSON, SERVICE, columns::ImportColumnAccountField, parse_uuid, valu
 /// number.
 pub const POSIX_NUMBER_NAME: &str = "posix_number";
 
+/// Whether an attribute of an import file is the POSIX number `auto`.
+#[must_use]
+pub fn is_automatic_number(attribute: &Attribute) -> bool {
+    attribute.name == POSIX_NUMBER_NAME
+        && matches!(attribute.values.as_slice(), [value] if value.trim().eq_ignore_ascii_case("auto"))
+}
+
 /// Account that was parsed from a line of an import file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ParsedAccount {
@@ -45,12 +52,9 @@ impl ParsedAccount {
         if self.password.is_some() && self.password_hash.is_some() {
             return Err("password and password_hash are both given; give one of them".to_owned());
         }
-        let is_auto = |it: &Attribute| {
-            it.name == POSIX_NUMBER_NAME
-                && matches!(it.values.as_slice(), [value] if value.trim().eq_ignore_ascii_case("auto"))
-        };
         let before = self.attributes.len();
-        self.attributes.retain(|attribute| !is_auto(attribute));
+        self.attributes
+            .retain(|attribute| !is_automatic_number(attribute));
         self.assign_posix_number = self.attributes.len() < before;
         Ok(self)
     }
