@@ -276,10 +276,15 @@ pub(crate) fn deadline_exceeded(deadline: Duration) -> Status {
 pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
     let text = status.message();
     let code = status.code();
-    let refused = (code == Code::Internal && text.contains("decode Protobuf message"))
-        || (code == Code::OutOfRange && text.contains("message length too large"));
-    (refused && status.details().is_empty())
-        .then(|| InvalidGrpcRequestReason::Message(text.to_owned()).into())
+    let why = if code == Code::Internal && text.contains("decode Protobuf message") {
+        text.to_owned()
+    } else if code == Code::OutOfRange && text.contains("message length too large") {
+        format!("the request is too large; send fewer members or values at once ({text})")
+    } else {
+        return None;
+    };
+    let is_of_library = status.details().is_empty();
+    is_of_library.then(|| InvalidGrpcRequestReason::Message(why).into())
 }
 
 fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
