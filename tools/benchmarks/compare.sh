@@ -15,6 +15,7 @@ usage: compare.sh [options]
 $TURNS_OPTIONS
     --tls           measure PostgreSQL with TLS, too
     --peers LIST    beside which programs (\`postgres,etcd,openldap\`); all that are installed, PostgreSQL at least
+    --bare-log      measure a bare replicated log, too; only with cells of creates, such as --cells create
 Quorid is as \`quorid demo\` starts it: three servers, TLS. PostgreSQL is a primary and two standbys, one of which
 has to sync a commit before it counts; its connections are on loopback, without TLS. etcd has three servers,
 OpenLDAP a provider and two consumers, without TLS, too.
@@ -24,14 +25,16 @@ Needs the release build (\$QUORID is the program) and python3, and of Debian's p
     etcd-server, etcd-client      for etcd
     slapd, ldap-utils             for OpenLDAP
 The load generator for the last two is made by \`cargo build --release -p quorid-lab --example peers\`; \$PEERS is it.
+The bare log is made by \`cargo build --release -p quorid-lab --example bare_log\`; \$BARE_LOG is it.
 END
 }
 
-tls='' wanted=''
+tls='' wanted='' has_bare_log=''
 while (($#)); do
     case $1 in
         --help) usage && exit ;;
         --tls) tls=yes && shift ;;
+        --bare-log) has_bare_log=yes && shift ;;
         --peers)
             wanted=${2-}
             [[ $wanted =~ ^(postgres|etcd|openldap)(,(postgres|etcd|openldap))*$ ]] ||
@@ -82,6 +85,18 @@ for peer in postgres etcd openldap; do
     fi
 done
 titles=([quorid]=Quorid [postgres]=PostgreSQL [postgres_tls]='PostgreSQL with TLS' [etcd]=etcd [openldap]=OpenLDAP)
+if [[ $has_bare_log ]]; then
+    bare_log=$(realpath -m "${BARE_LOG:-$root/target/release/examples/bare_log}")
+    [[ -x $bare_log ]] || refuse "there is no program $bare_log"
+    [[ ! ${cells[*]} =~ lookup|mixed|bind ]] || refuse "a bare log has only creates"
+    systems+=(bare_log)
+    titles[bare_log]='bare log'
+fi
+# The bare log keeps nothing, and runs only during its turn.
+start_bare_log() { mkdir "$1"; }
+fill_bare_log() { :; }
+count_bare_log() { echo 0; }
+load_bare_log() { [[ $2 != create ]] || "$bare_log" "$1" "$3" "$4"; }
 
 dir=$(mktemp -d "${TMPDIR:-/tmp}/quorid-compare.XXXXXX")
 # shellcheck source=postgres.sh
@@ -124,7 +139,7 @@ load() {
     esac
 }
 memory() {
-    local servers
+    local servers=''
     case $1 in
         quorid) servers=$(servers_of_quorid quorid) ;;
         postgres*) servers=$(servers_of_postgres "$1") ;;

@@ -37,6 +37,7 @@ def main():
         "names": list(titles.values()),
         "cells": cells(titles, turns),
         "memory": memory(titles, turns),
+        "costs": costs(titles, turns, arguments.seconds),
     }
     print(table(found))
     if arguments.json:
@@ -69,6 +70,21 @@ def cell(titles, turns, kind, clients):
     }
 
 
+def costs(titles: dict[str, str], turns: list[list[str]], seconds: int) -> dict[str, list[float | None]]:
+    """Bytes written for a create, and the 99th percentile of creates, for each number of clients: the medians of the
+    rounds, in the order of the titles. `None` where a figure is unknown."""
+    creates = {tuple(turn[2:5]): turn[5:] for turn in turns if turn[:2] == ["rate", "create"]}
+    rounds: dict[str, dict[str, list[float]]] = {}
+    for _, clients, round_, system, written in (turn for turn in turns if turn[0] == "bytes"):
+        rate, _, *p99_us = creates[clients, round_, system]
+        by = f"{clients} client" + "s" * (clients != "1")
+        per_create = [int(written) / (int(rate) * seconds)] if int(written) else []
+        rounds.setdefault(f"bytes written for a create, {by}", {}).setdefault(system, []).extend(per_create)
+        p99_ms = [int(us) / 1000 for us in p99_us]
+        rounds.setdefault(f"p99 of creates, ms, {by}", {}).setdefault(system, []).extend(p99_ms)
+    return {name: [median(of[it]) if of[it] else None for it in titles] for name, of in rounds.items()}
+
+
 def memory(titles, turns):
     """Memory of all servers of a system under load and its accounts, before the first turn and after the last."""
     found = {when: {} for when in ("before", "after")}
@@ -88,10 +104,14 @@ def table(found):
         rates = [f"{each['medians'][0]:,.0f}"]
         rates += [f"{rate:,.0f} ({ratio:.2f})" for rate, ratio in zip(each["medians"][1:], each["ratios"])]
         rows.append(f"| {KINDS[each['kind']]}, {clients} | {' | '.join(rates)} |")
+    for name, figures in found.get("costs", {}).items():
+        shown = ["" if it is None else f"{it:,.{int(it < 100)}f}" for it in figures]
+        rows.append(f"| {name} | {' | '.join(shown)} |")
     before, after = found["memory"]["before"], found["memory"]["after"]
     for when, of in [(f"{found['accounts']:,} accounts", before), ("in the end", after)]:
         own = of[first]["mib"]
-        used = [f"{own:,}"] + [f"{of[name]['mib']:,} ({own / max(1, of[name]['mib']):.2f})" for name in others]
+        theirs = [of[name]["mib"] for name in others]
+        used = [f"{own:,}"] + [f"{mib:,} ({own / mib:.2f})" if mib else "" for mib in theirs]
         rows.append(f"| memory of all servers, MiB, {when} | {' | '.join(used)} |")
     counts = [f"{of['accounts']:,}" for of in after.values()]
     rows.append(f"| accounts in the end | {' | '.join(counts)} |")

@@ -51,6 +51,14 @@ class Tables(unittest.TestCase):
             "| failed requests | 2 | 1 |",
         ])
 
+    def test_costs_are_for_one_create_and_missing_where_unknown(self):
+        lines = ["rate create 64 1 quorid 100 0 2500", "bytes 64 1 quorid 8000"]
+        lines += ["rate create 64 1 postgres 50 0", "bytes 64 1 postgres 0"]
+        self.assertEqual(table.costs(TITLES, [line.split() for line in lines], 2), {
+            "bytes written for a create, 64 clients": [40, None],
+            "p99 of creates, ms, 64 clients": [2.5, None],
+        })
+
     def test_runs_of_other_cells_are_joined_and_runs_of_other_systems_are_not(self):
         lookup = {
             "cores": 2, "rounds": 3, "seconds": 4, "accounts": 100, "names": list(TITLES.values()),

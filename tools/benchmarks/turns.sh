@@ -4,7 +4,8 @@
 #     systems    names, the first of which is compared with each of the others
 #     titles     what they are called in the table
 #     fill       SYSTEM: creates $accounts accounts
-#     load       SYSTEM KIND CLIENTS: makes requests for $seconds; prints how many succeed a second, how many failed
+#     load       SYSTEM KIND CLIENTS: makes requests for $seconds; prints how many succeed a second, how many failed,
+#                and, if it knows it, the 99th percentile of their latency in microseconds
 #     memory     SYSTEM: prints the memory of its servers, MiB
 #     count      SYSTEM: prints how many accounts it has
 
@@ -53,7 +54,7 @@ choose_cells() { # list
 # Fills all systems, makes all turns, and prints the table. Every other round begins with the last system, so that
 # none has the better place.
 measure_in_turns() {
-    local system cell kind clients round place order
+    local system cell kind clients round place order written
     : >turns
     for system in "${systems[@]}"; do
         echo "${titles[$system]}: creating accounts" >&2
@@ -73,7 +74,9 @@ measure_in_turns() {
                 fi
             done
             for system in "${order[@]}"; do
+                [[ $kind != create ]] || written=$(bytes_written)
                 echo "rate $kind $clients $round $system $(load "$system" "$kind" "$clients")" >>turns
+                [[ $kind != create ]] || echo "bytes $clients $round $system $(($(bytes_written) - written))" >>turns
             done
             said_of_round "$kind" "$clients" "$round" >&2
         done
@@ -82,6 +85,16 @@ measure_in_turns() {
     for system in "${systems[@]}"; do printf '%s\t%s\n' "$system" "${titles[$system]}"; done >titles
     python3 "$(dirname "${BASH_SOURCE[0]}")/table.py" titles turns \
         --rounds "$rounds" --seconds "$seconds" --accounts "$accounts" ${json:+--json "$json"}
+}
+
+# Bytes that the disk of this folder has written, for all processes; 0 if it is no block device.
+bytes_written() {
+    local counters
+    counters=/sys/dev/block/$(stat -c '%Hd:%Ld' .)/stat
+    # Quorid writes a checkpoint within a second of a change.
+    sleep 1.2
+    sync -f .
+    if [[ -r $counters ]]; then awk '{ printf "%.0f\n", $7 * 512 }' "$counters"; else echo 0; fi
 }
 
 # Memory while 64 clients look up: some servers have a process for each.
@@ -103,12 +116,12 @@ said_of_round() { # kind; clients; round
     echo "$line"
 }
 
-# How many requests succeed a second by the load generator's JSON, and how many failed.
+# How many requests succeed a second by the load generator's JSON, how many failed, and the 99th percentile.
 rate_of() { # file
     python3 -c '
 import json, sys
 found = json.load(open(sys.argv[1]))
-print(round(found["per_second"]), found["failed"])' "$1"
+print(round(found["per_second"]), found["failed"], found["latency_us"]["p99"])' "$1"
 }
 
 # Memory of processes, what several of them share counted once.
