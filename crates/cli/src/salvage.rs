@@ -4,12 +4,15 @@ mod net_effect;
 mod redo;
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     path::{Path, PathBuf},
 };
 
 use clap::Args;
-use quorid_api::{Change, Client, Error, Read, Reason, proto::change::Password};
+use quorid_api::{
+    Change, Client, Error, Read, Reason,
+    proto::change::{Done, Password},
+};
 use quorid_directory::Revision;
 use quorid_server::{
     frontend::grpc::change_message,
@@ -50,11 +53,20 @@ pub(crate) struct SalvageChangesArgs {
 struct HistoryDifference {
     /// Changes that only the copy has, the oldest first.
     lost: Vec<Change>,
-    has_common_change: bool,
-    /// Ids of the accounts whose password has changed in the cluster since the histories parted.
-    new_passwords: HashSet<String>,
-    /// Ids of a group and a member, for each membership that has changed in the cluster since then.
-    changed_memberships: HashSet<(String, String)>,
+    /// Revision of the last change that both have.
+    last_common: Option<u64>,
+    /// What has changed in the cluster since the histories diverged, by the id of the object.
+    later: HashMap<String, LaterChanges>,
+}
+
+/// The parts of an object that have changed in the cluster.
+#[derive(Default)]
+struct LaterChanges {
+    attributes: HashSet<String>,
+    has_new_password: bool,
+    /// For each member by its id, whether its last change added it.
+    members: HashMap<String, bool>,
+    is_purged: bool,
 }
 
 pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) -> CommandResult {
@@ -62,7 +74,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
     let copy = open(&args.path)?;
     let difference = compare(&copy, client).await?;
     let cluster_id = client.cluster().await?.cluster_id;
-    if !difference.has_common_change && copy.cluster_id != Some(cluster_id) {
+    if difference.last_common.is_none() && copy.cluster_id != Some(cluster_id) {
         return Err(CommandFailure::usage(
             "this data has no change in common with the cluster, so it may be that of another one",
         ));
@@ -87,17 +99,20 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
         ));
         return Ok(());
     }
-    let left = redo::redo(client, &copy, &difference).await?;
-    for problem in &left {
-        out.warn(&escape(problem));
+    let warnings = redo::redo(client, &copy, &difference).await?;
+    for warning in &warnings {
+        out.warn(&escape(warning));
     }
-    if left.is_empty() {
+    if warnings.is_empty() {
         out.note(&format!(
             "the cluster has the effect of these changes ({count}) now"
         ));
         return Ok(());
     }
-    let message = format!("everything else was brought back; warnings: {}", left.len());
+    let message = format!(
+        "everything else was brought back; warnings: {}",
+        warnings.len()
+    );
     Err(CommandFailure::partly_done(
         CliFailureReasonCode::NotSalvaged,
         message,
@@ -120,15 +135,19 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         let change = change.or_failure(CommandFailure::input, READING)?;
         CommandResult::Ok(change.as_ref().map(change_message))
     };
-    let Revision(mut since) = copy.floor().or_failure(CommandFailure::input, READING)?;
-    let mut page = match client.list_changes(since, 0, Read::Linearizable).await {
+    let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READING)?;
+    // Revision 1 has no change. After revision 0, the cluster would not report that older changes are gone.
+    let floor = floor.max(1);
+    let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
         Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
             let page = client.list_changes(0, 0, Read::Linearizable).await?;
             let first = page.changes.first();
-            since = first.map_or(page.revision, |change| change.revision - 1);
-            page
+            (
+                first.map_or(page.revision, |change| change.revision - 1),
+                page,
+            )
         }
-        page => page?,
+        page => (floor, page?),
     };
     let mut difference = HistoryDifference::default();
     let mut own = own_after(since)?;
@@ -142,7 +161,9 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
                     difference.lost.push(change);
                 }
             }
-            difference.has_common_change |= is_common;
+            if is_common && difference.lost.is_empty() {
+                difference.last_common = Some(theirs.revision);
+            }
             if !is_common || !difference.lost.is_empty() {
                 difference.note_later(theirs);
             }
@@ -153,6 +174,12 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         page = client
             .list_changes(page.revision, 0, Read::Linearizable)
             .await?;
+    }
+    let has_older_changes = own_after(floor)?.is_some_and(|first| first.revision <= since);
+    if has_older_changes && difference.last_common.is_none() {
+        return Err(CommandFailure::input(format!(
+            "cannot tell which changes the cluster lacks, because its history begins after revision {since}; keep this data"
+        )));
     }
     while let Some(change) = own {
         own = own_after(change.revision)?;
@@ -168,11 +195,16 @@ fn is_same(one: &Change, other: &Change) -> bool {
 
 impl HistoryDifference {
     fn note_later(&mut self, change: &Change) {
-        if matches!(change.password(), Password::Set | Password::Removed) {
-            self.new_passwords.insert(change.id.clone());
-        }
+        let later = self.later.entry(change.id.clone()).or_default();
+        later.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);
+        later.is_purged |= change.done() == Done::Purged;
+        let attributes = change.attributes.iter();
+        later
+            .attributes
+            .extend(attributes.map(|it| it.attribute.clone()));
         let members = change.members.iter();
-        let memberships = members.map(|member| (change.id.clone(), member.id.clone()));
-        self.changed_memberships.extend(memberships);
+        later
+            .members
+            .extend(members.map(|it| (it.id.clone(), it.added)));
     }
 }

@@ -3,9 +3,9 @@
 use std::{path::Path, sync::Arc};
 
 use quorid_storage::{
-    AppliedPositionAndMembership, DataDirectoryBar, DataDirectoryError, Fault,
-    IntoStorageFault as _, RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
-    ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
+    AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
+    RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
+    ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions, StoredStartRefusal,
 };
 use serde::Serialize;
 
@@ -86,13 +86,13 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError
     problems.extend(
         identity
             .as_ref()
-            .and_then(|it| it.barred.clone())
-            .map(|bar| match bar {
-                DataDirectoryBar::Outdated(what) => DataDirectoryProblem {
+            .and_then(|it| it.start_refusal.clone())
+            .map(|stored| match stored {
+                StoredStartRefusal::Outdated(what) => DataDirectoryProblem {
                     what: format!("it has less than its server acknowledged: {what}"),
                     remedy: REPLACE,
                 },
-                DataDirectoryBar::Diverged(what) => DataDirectoryProblem {
+                StoredStartRefusal::Diverged(what) => DataDirectoryProblem {
                     what: format!("it may have changes that the cluster lacks: {what}"),
                     remedy: "keep it, and run: quorid salvage",
                 },

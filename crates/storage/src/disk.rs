@@ -51,10 +51,13 @@ pub struct ServerIdentityFileContent {
     pub marks: StartMarks,
     /// Why the server must never run with this data directory again, although it is still a member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub barred: Option<DataDirectoryBar>,
-    /// The checkpoint from which the last starts began to apply the log, and the number of these starts.
+    pub start_refusal: Option<StoredStartRefusal>,
+    /// Log index of the checkpoint from which the last starts began to apply the log.
     #[serde(default)]
-    pub replays: (u64, u32),
+    pub replay_checkpoint: u64,
+    /// Number of starts that began at `replay_checkpoint`.
+    #[serde(default)]
+    pub replay_attempts: u32,
     /// Log index of the last committed cluster membership that is known to include this server.
     pub member_as_of: Option<u64>,
     /// Whether the cluster has removed this server. If so, the server must not continue under its id.
@@ -72,7 +75,7 @@ pub type StartMarks = [u64; 8];
 /// Reason why a data directory must not be used in its cluster any more, with a description of the evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum DataDirectoryBar {
+pub enum StoredStartRefusal {
     /// It lacks votes or changes that its server has acknowledged.
     Outdated(String),
     /// It has changes that the cluster lacks.

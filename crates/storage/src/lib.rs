@@ -38,9 +38,9 @@ mod write_behind;
 pub use batch::TableWriteBatch;
 pub use cluster_secrets::CLUSTER_SECRETS_MAX;
 pub use disk::{
-    DataDirectory, DataDirectoryBar, DataDirectoryError, FULL_DISK_ADVICE,
-    IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent,
-    ServerStorageBackend, StartMarks, remedy,
+    DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, IdentityFileClusterMember,
+    MinimumExpectedDiskProgress, ServerIdentityFileContent, ServerStorageBackend, StartMarks,
+    StoredStartRefusal, remedy,
 };
 pub use fault::{Fault, IntoStorageFault};
 pub use format::{DIRECTORY_FORMATS, FormatVersionRange, ROW_FORMATS};

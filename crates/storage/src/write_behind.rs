@@ -82,7 +82,11 @@ impl WriteBehindFile {
                 Ok(true) => {}
                 Ok(false) => return Ok(()),
                 Err(error) => {
-                    self.0.queue.write().error.get_or_insert(clone_error(&error));
+                    self.0
+                        .queue
+                        .write()
+                        .error
+                        .get_or_insert(clone_error(&error));
                     return Err(error);
                 }
             }
@@ -155,7 +159,9 @@ impl WriteBehindFile {
 
 impl OperationQueue {
     fn check(&self) -> io::Result<()> {
-        self.error.as_ref().map_or(Ok(()), |error| Err(clone_error(error)))
+        self.error
+            .as_ref()
+            .map_or(Ok(()), |error| Err(clone_error(error)))
     }
 
     fn add_blocks(&mut self, offset: u64, data: &[u8]) {

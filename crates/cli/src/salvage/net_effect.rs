@@ -9,6 +9,7 @@ use quorid_api::{
         change::{Done, Password},
     },
 };
+use quorid_directory::{Schema, SchemaAttribute};
 
 /// The combined effect of changes on one account or group.
 #[derive(Debug, Default)]
@@ -69,6 +70,10 @@ impl NetEffect {
         self.is_created |= change.done() == Done::Created;
         self.has_other_password |= matches!(change.password(), Password::Set | Password::Removed);
         for values in &change.attributes {
+            let row = Schema::builtin().by_name(&values.attribute);
+            if row.is_ok_and(SchemaAttribute::is_read_only) {
+                continue;
+            }
             let known = self.attributes.entry(values.attribute.clone());
             let known = known.or_insert_with(|| values.clone());
             known.after.clone_from(&values.after);

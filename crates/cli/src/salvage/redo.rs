@@ -7,12 +7,12 @@ use quorid_api::{
     DeleteGroup, Error, Group, GroupName, HistoryOf, MemberName, NewAccount, NewGroup, Password,
     PasswordChange, Read, Reason, TokenName, UpdateAccount, UpdateGroup,
 };
-use quorid_directory::ObjectId;
+use quorid_directory::{ObjectId, RequestId, Revision};
 use quorid_server::{frontend::files::account::POSIX_NUMBER_NAME, salvage::DirectoryCopy};
 use uuid::Uuid;
 
 use super::{
-    HistoryDifference, READING,
+    HistoryDifference, LaterChanges, READING,
     net_effect::{self, NetEffect},
 };
 use crate::{
@@ -38,25 +38,25 @@ pub(super) async fn redo(
         copy,
         difference,
         new_ids: created.map(|effect| (effect.id.clone(), None)).collect(),
-        left: of_directory
+        warnings: of_directory
             .map(|change| format!("{}: repeat this by hand", changes::what(change)))
             .collect(),
     };
     // Deletions and renames free names that new objects may need. References and members need the new objects' ids.
     let (new, old): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
     for effect in old {
-        let done = redo.prepare(effect).await;
-        redo.note(effect, done)?;
+        let done = redo.delete_restore_or_rename(effect).await;
+        redo.warn_if_refused(effect, done)?;
     }
     for effect in new {
         let done = redo.create(effect).await;
-        redo.note(effect, done)?;
+        redo.warn_if_refused(effect, done)?;
     }
     for effect in effects.iter().filter(|effect| !effect.is_deleted) {
         let done = redo.change(effect).await;
-        redo.note(effect, done)?;
+        redo.warn_if_refused(effect, done)?;
     }
-    Ok(redo.left)
+    Ok(redo.warnings)
 }
 
 struct LostChangeWriter<'a> {
@@ -65,7 +65,7 @@ struct LostChangeWriter<'a> {
     difference: &'a HistoryDifference,
     /// For each object that the lost changes created, its id in the cluster once it has one.
     new_ids: HashMap<String, Option<Uuid>>,
-    left: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// An account or a group as the cluster has it.
@@ -75,21 +75,21 @@ struct PresentObject {
     values: BTreeMap<String, Vec<String>>,
 }
 
-impl LostChangeWriter<'_> {
+impl<'a> LostChangeWriter<'a> {
     /// Records a refusal that concerns one object. Any other failure ends the command.
-    fn note(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
+    fn warn_if_refused(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
         match result {
             Err(failure) if failure.concerns_one_object() => {
-                self.leave(effect, &failure.message);
+                self.warn(effect, &failure.message);
                 Ok(())
             }
             result => result,
         }
     }
 
-    fn leave(&mut self, effect: &NetEffect, why: &str) {
+    fn warn(&mut self, effect: &NetEffect, why: &str) {
         let kind = if effect.is_group { "group" } else { "account" };
-        self.left.push(format!("{kind} {}: {why}", effect.name));
+        self.warnings.push(format!("{kind} {}: {why}", effect.name));
     }
 
     /// The id that an object of the copy has in the cluster; `None` if it was not created again.
@@ -98,19 +98,36 @@ impl LostChangeWriter<'_> {
         new.unwrap_or_else(|| Uuid::try_parse(id).ok())
     }
 
+    /// What has changed in the cluster since, for an object with this id there.
+    fn later(&self, id: Uuid) -> Option<&'a LaterChanges> {
+        self.difference.later.get(&id.to_string())
+    }
+
     /// Deletes, restores or renames an object that the cluster knows.
-    async fn prepare(&mut self, effect: &NetEffect) -> CommandResult {
+    async fn delete_restore_or_rename(&mut self, effect: &NetEffect) -> CommandResult {
         let Some(id) = self.id_of(&effect.id) else {
             return Ok(());
         };
         let name = object_name(effect, id);
-        match (self.find(&name).await?, effect.is_deleted) {
-            (Some(_), true) => self.delete(&name).await?,
-            (None, false) if effect.is_restored => drop(self.client.restore(&name, None).await?),
-            (Some(_) | None, _) => {}
+        let later = self.later(id);
+        match (self.find(&name).await?, effect.is_deleted, later) {
+            (Some(_), true, None) => self.delete(&name).await?,
+            (Some(_), true, Some(_)) => self.warn(
+                effect,
+                "it is not deleted, because it was changed in the cluster since",
+            ),
+            (None, false, None) if effect.is_restored => {
+                drop(self.client.restore(&name, None).await?)
+            }
+            (Some(_) | None, _, _) => {}
         }
-        if effect.is_purged {
-            absent_is_none(self.client.purge(&name, None).await)?;
+        if effect.is_purged && !later.is_some_and(|it| it.is_purged) {
+            self.warn(
+                effect,
+                &format!(
+                    "it was purged, which cannot be undone; repeat that by hand for the id {id}"
+                ),
+            );
         }
         if !effect.is_deleted
             && let Some(present) = self.find(&name).await?
@@ -141,34 +158,48 @@ impl LostChangeWriter<'_> {
     /// Creates an object again, without its references to other new objects.
     async fn create(&mut self, effect: &NetEffect) -> CommandResult {
         let is_plain = |values: &[String]| !values.iter().any(|it| self.new_ids.contains_key(it));
-        let mut values: BTreeMap<_, _> = (effect.attributes.iter())
+        let values: BTreeMap<_, _> = (effect.attributes.iter())
             .filter(|(_, it)| !it.after.is_empty() && is_plain(&it.after))
             .map(|(attribute, it)| (attribute.clone(), it.after.clone()))
             .collect();
-        let name = match effect.is_group {
-            true => HistoryOf::Group(GroupName::Name(effect.name.clone())),
-            false => HistoryOf::Account(AccountName::Login(effect.name.clone())),
-        };
-        let id = match self.find(&name).await? {
-            // An earlier run of this command, or the client whose change was lost, has created the object.
-            Some(present) if present.has_all(&values) => present.id,
-            Some(_) => {
-                self.leave(effect, "the cluster has another one of this name");
-                return Ok(());
+        // Each run of the command derives the same request ids, so it gets the object that an earlier run has created.
+        let (_, random) = object_id(effect)?.uuid().as_u64_pair();
+        let seen = Revision(self.difference.last_common.unwrap_or(0));
+        let derived = [random, random ^ 1].map(|random| Some(RequestId::new(seen, random).uuid()));
+        let id = match self
+            .create_with_free_number(effect, values.clone(), derived)
+            .await?
+        {
+            // The refusal may be the stored one of an earlier run, or the ids may have expired.
+            Err(Error::Rejected(_)) => {
+                self.create_with_free_number(effect, values, [None, None])
+                    .await??
             }
-            None => match self.send_create(effect, values.clone(), false).await? {
-                // Both sides have assigned the next POSIX number.
-                Err(Error::Rejected(no))
-                    if no.reason == Reason::ValueTaken
-                        && values.remove(POSIX_NUMBER_NAME).is_some() =>
-                {
-                    self.send_create(effect, values, true).await??
-                }
-                created => created?,
-            },
+            created => created?,
         };
         self.new_ids.insert(effect.id.clone(), Some(id));
         Ok(())
+    }
+
+    /// Creates an object. If both sides have assigned its POSIX number, a second request asks for another one.
+    async fn create_with_free_number(
+        &self,
+        effect: &NetEffect,
+        mut values: BTreeMap<String, Vec<String>>,
+        [first_id, second_id]: [Option<Uuid>; 2],
+    ) -> CommandResult<Result<Uuid, Error>> {
+        match self
+            .send_create(effect, values.clone(), false, first_id)
+            .await?
+        {
+            Err(Error::Rejected(no))
+                if no.reason == Reason::ValueTaken
+                    && values.remove(POSIX_NUMBER_NAME).is_some() =>
+            {
+                self.send_create(effect, values, true, second_id).await
+            }
+            created => Ok(created),
+        }
     }
 
     /// The outer error is one of the copy, the inner one the cluster's answer.
@@ -177,6 +208,7 @@ impl LostChangeWriter<'_> {
         effect: &NetEffect,
         mut values: BTreeMap<String, Vec<String>>,
         assign_posix_number: bool,
+        request_id: Option<Uuid>,
     ) -> CommandResult<Result<Uuid, Error>> {
         let [_, _, real_name] = [LOGIN_NAME, GROUP_NAME, REAL_NAME].map(|name| values.remove(name));
         let attributes = values
@@ -188,7 +220,7 @@ impl LostChangeWriter<'_> {
                 group_name: effect.name.clone(),
                 attributes,
                 assign_posix_number,
-                request_id: None,
+                request_id,
             };
             let created = self.client.create_group(new).await;
             return Ok(created.map(|group| PresentObject::of_group(group).id));
@@ -201,6 +233,7 @@ impl LostChangeWriter<'_> {
             attributes,
             assign_posix_number,
             password_hash: self.password_hash(effect)?,
+            request_id,
             ..NewAccount::default()
         };
         let created = self.client.create_account(new).await;
@@ -219,22 +252,22 @@ impl LostChangeWriter<'_> {
             return Ok(());
         };
         let Some(present) = self.find(&object_name(effect, id)).await? else {
-            self.leave(effect, "it was deleted in the cluster");
+            self.warn(effect, "it was deleted in the cluster");
             return Ok(());
         };
         let (edits, conflicts) = self.edits(effect, &present);
         for attribute in conflicts {
-            self.leave(
+            self.warn(
                 effect,
                 &format!("{attribute} keeps its value in the cluster"),
             );
         }
         let mut password = PasswordChange::Keep;
         if effect.has_other_password && !effect.is_created {
-            if self.difference.new_passwords.contains(&effect.id) {
-                self.leave(
+            if self.later(id).is_some_and(|it| it.has_new_password) {
+                self.warn(
                     effect,
-                    "the password that was set in the cluster since stays",
+                    "its password stays, because somebody or an earlier run has set it in the cluster since",
                 );
             } else {
                 let hash = self.password_hash(effect)?;
@@ -242,12 +275,12 @@ impl LostChangeWriter<'_> {
             }
         }
         let updated = self.update(effect, &present, edits, password).await;
-        self.note(effect, updated.map_err(CommandFailure::from))?;
+        self.warn_if_refused(effect, updated.map_err(CommandFailure::from))?;
         self.change_tokens(effect).await?;
         self.change_members(effect, id).await
     }
 
-    /// The new values of attributes that still have their old ones in the cluster, and the names of the attributes that
+    /// The new values of attributes that nobody has changed in the cluster since, and the names of the attributes that
     /// cannot get theirs.
     fn edits(
         &self,
@@ -259,6 +292,8 @@ impl LostChangeWriter<'_> {
             None => Some(value.clone()),
         };
         let (mut edits, mut conflicts) = (Vec::new(), Vec::new());
+        let later = self.later(present.id);
+        let is_untouched = |attribute| !later.is_some_and(|it| it.attributes.contains(attribute));
         for (attribute, values) in &effect.attributes {
             let now = present.values.get(attribute).cloned().unwrap_or_default();
             match values
@@ -268,7 +303,9 @@ impl LostChangeWriter<'_> {
                 .collect::<Option<Vec<_>>>()
             {
                 Some(after) if after == now || after == values.before => {}
-                Some(after) if now == values.before => edits.push((attribute.clone(), after)),
+                Some(after) if now == values.before && is_untouched(attribute) => {
+                    edits.push((attribute.clone(), after))
+                }
                 Some(_) | None => conflicts.push(attribute.clone()),
             }
         }
@@ -318,16 +355,18 @@ impl LostChangeWriter<'_> {
 
     async fn change_tokens(&mut self, effect: &NetEffect) -> CommandResult {
         for token in effect.tokens.values() {
-            if token.created {
-                self.leave(
+            let is_factor = ["passkey", "totp", "recovery_code", "remembered_device"]
+                .contains(&token.purpose.as_str());
+            if token.created || is_factor {
+                self.warn(
                     effect,
-                    &format!("{}: create it again", changes::token_detail(token)),
+                    &format!("{}: repeat this by hand", changes::token_detail(token)),
                 );
                 continue;
             }
             let name = TokenName::Id(token.id.clone());
             let revoked = absent_is_none(self.client.revoke_tokens(&name, None).await);
-            self.note(effect, revoked.map(drop).map_err(CommandFailure::from))?;
+            self.warn_if_refused(effect, revoked.map(drop).map_err(CommandFailure::from))?;
         }
         Ok(())
     }
@@ -335,20 +374,30 @@ impl LostChangeWriter<'_> {
     /// Changes members one by one, so that a member that is gone does not keep the others out.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
         for member in effect.members.values() {
-            let membership = (effect.id.clone(), member.id.clone());
             // A member without a name is deleted in the copy.
-            if member.display_name.is_empty()
-                || self.difference.changed_memberships.contains(&membership)
-            {
+            if member.display_name.is_empty() {
                 continue;
             }
             let Some(id) = self.id_of(&member.id) else {
-                self.leave(
+                self.warn(
                     effect,
                     &format!("its member {} is missing", member.display_name),
                 );
                 continue;
             };
+            if let Some(&is_member) = self
+                .later(group)
+                .and_then(|it| it.members.get(&id.to_string()))
+            {
+                if is_member != member.added {
+                    let name = &member.display_name;
+                    self.warn(
+                        effect,
+                        &format!("the membership of {name} stays as it is in the cluster"),
+                    );
+                }
+                continue;
+            }
             let name = vec![match member.name.starts_with("groups/") {
                 true => MemberName::Group(GroupName::Id(id)),
                 false => MemberName::Account(AccountName::Id(id)),
@@ -365,7 +414,7 @@ impl LostChangeWriter<'_> {
                 request_id: None,
             };
             let changed = self.client.change_members(change).await;
-            self.note(effect, changed.map(drop).map_err(CommandFailure::from))?;
+            self.warn_if_refused(effect, changed.map(drop).map_err(CommandFailure::from))?;
         }
         Ok(())
     }
@@ -419,12 +468,6 @@ impl PresentObject {
             etag,
             values: names.chain(others).collect(),
         }
-    }
-
-    /// Whether the object has these values. Its POSIX number may differ.
-    fn has_all(&self, values: &BTreeMap<String, Vec<String>>) -> bool {
-        let mut compared = values.iter().filter(|(name, _)| *name != POSIX_NUMBER_NAME);
-        compared.all(|(name, values)| self.values.get(name) == Some(values))
     }
 }
 

@@ -97,6 +97,7 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
             "create ana Ana",
             "create bo Bo",
             "create gone Gone",
+            "create edited Edited",
             "group create staff",
             "group add staff bo",
         ],
@@ -108,6 +109,9 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
         &format!("modify bo bob --new-password-file {password}"),
         "create twin Lost",
         "delete gone",
+        "delete edited",
+        "group create ops",
+        "group add ops ana",
         "group create team",
         "group add team cleo ana",
         "group remove staff bob",
@@ -118,6 +122,8 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
         &[
             "modify ana --set phone=222",
             "create twin Other",
+            "modify edited --set title=Busy",
+            "group create ops",
             "create eva Eva --posix",
         ],
     );
@@ -137,7 +143,9 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
         assert_eq!(applied.status.code(), Some(7), "{warnings}");
         for part in [
             "account ana: phone keeps its value",
-            "account twin: the cluster has another one",
+            "account twin: ",
+            "account edited: it is not deleted",
+            "group ops: ",
             "account cleo: posix_number keeps its value",
         ] {
             assert!(warnings.contains(part), "{warnings}");
@@ -159,6 +167,27 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
                 .contains("bob")
         );
     }
+    assert_eq!(directory.lookup("edited")["real_name"], "Edited");
+    assert!(!directory.succeed(&["group", "show", "ops"]).contains("ana"));
+
+    // Another run does not undo what was changed after the first one.
+    run_all(
+        &directory,
+        &[
+            "group remove team cleo",
+            "modify ana --clear title",
+            "delete dan",
+        ],
+    );
+    directory.run(&["salvage", &data, "--apply"]);
+    assert!(
+        !directory
+            .succeed(&["group", "show", "team"])
+            .contains("cleo")
+    );
+    assert!(!directory.succeed(&["lookup", "ana"]).contains("Head"));
+    assert_eq!(directory.refuse(&["lookup", "dan"]).0, Some(3));
+
     let checked = directory.run(&["check", &data]);
     assert!(String::from_utf8_lossy(&checked.stderr).contains("quorid salvage"));
 }

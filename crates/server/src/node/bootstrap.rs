@@ -61,8 +61,8 @@ pub(super) async fn find_cluster(
                 found: identity.name,
             });
         }
-        if let Some(bar) = identity.barred.clone() {
-            return Err(ServerStartRefusalReason::of_bar(bar, identity));
+        if let Some(stored) = identity.start_refusal.clone() {
+            return Err(ServerStartRefusalReason::from_stored(stored, identity));
         }
         if identity.removed {
             return Err(ServerStartRefusalReason::Removed {

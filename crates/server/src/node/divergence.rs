@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use quorid_storage::{DurableRaftLog, RaftLogPosition};
+use quorid_storage::{DurableRaftLog, RaftLogPosition, StoredRaftVote};
 use tonic::Status;
 
 use super::{
@@ -44,6 +44,16 @@ impl DivergenceDetector {
         {
             return Ok(());
         }
+        // Two leaders of one term give the same positions to different entries.
+        let leader = wire::log_vote(&request.vote);
+        if log.vote.is_some_and(|own| are_rival_leaders(own, leader))
+            && committed.term == leader.term
+        {
+            return Err(self.stop(format!(
+                "entry {} of term {} is committed here, and that term has got a second leader",
+                committed.index, committed.term
+            )));
+        }
         let entries = request.entries.iter().map(|entry| &entry.log_id);
         let mut theirs = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
         match theirs.find(|theirs| !fit_in_one_log(*theirs, committed)) {
@@ -77,6 +87,11 @@ impl DivergenceDetector {
     }
 }
 
+/// Whether a majority has elected each of two servers in the same term.
+fn are_rival_leaders(one: StoredRaftVote, other: StoredRaftVote) -> bool {
+    one.committed && other.committed && one.term == other.term && one.candidate != other.candidate
+}
+
 /// Whether one log can have entries at both positions. Terms never decrease in a log.
 fn fit_in_one_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
     let (earlier, later) = (one.min(other), one.max(other));
@@ -86,6 +101,19 @@ fn fit_in_one_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_two_elected_servers_of_one_term_are_rivals() {
+        let vote = |term, candidate, committed| StoredRaftVote {
+            term,
+            candidate,
+            committed,
+        };
+        assert!(are_rival_leaders(vote(3, 1, true), vote(3, 2, true)));
+        for own in [vote(3, 1, false), vote(3, 2, true), vote(2, 1, true)] {
+            assert!(!are_rival_leaders(own, vote(3, 2, true)), "{own:?}");
+        }
+    }
 
     #[test]
     fn a_later_term_fits_only_at_a_later_index() {

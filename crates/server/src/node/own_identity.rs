@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_storage::{
-    DIRECTORY_FORMATS, DataDirectoryBar, Fault, IdentityFileClusterMember, IntoStorageFault as _,
-    ServerIdentityFileContent, ServerStorageBackend,
+    DIRECTORY_FORMATS, Fault, IdentityFileClusterMember, IntoStorageFault as _,
+    ServerIdentityFileContent, ServerStorageBackend, StoredStartRefusal,
 };
 use tokio::sync::watch;
 use tracing::info;
@@ -117,10 +117,11 @@ impl OwnServerIdentityStore {
     pub(super) fn note_replay(&self, checkpoint: u64) -> Result<u32, Fault> {
         let mut earlier = 0;
         self.change(|identity| {
-            if identity.replays.0 == checkpoint {
-                earlier = identity.replays.1;
+            if identity.replay_checkpoint == checkpoint {
+                earlier = identity.replay_attempts;
             }
-            identity.replays = (checkpoint, earlier.saturating_add(1));
+            identity.replay_checkpoint = checkpoint;
+            identity.replay_attempts = earlier.saturating_add(1);
         })?;
         Ok(earlier)
     }
@@ -129,9 +130,9 @@ impl OwnServerIdentityStore {
     pub(super) fn note_end(&self, why: &ServerStartRefusalReason) -> Result<(), Fault> {
         self.change(|identity| {
             if let ServerStartRefusalReason::Forgot { what, .. } = why {
-                identity.barred = Some(DataDirectoryBar::Outdated(what.clone()));
+                identity.start_refusal = Some(StoredStartRefusal::Outdated(what.clone()));
             } else if let ServerStartRefusalReason::Diverged { what } = why {
-                identity.barred = Some(DataDirectoryBar::Diverged(what.clone()));
+                identity.start_refusal = Some(StoredStartRefusal::Diverged(what.clone()));
             } else if let ServerStartRefusalReason::Removed { .. } = why {
                 identity.removed = true;
             }

@@ -289,9 +289,9 @@ fn warn_of_repeated_replay(
         warn!(
             event = "replay_repeated",
             checkpoint,
-            "the last {earlier} starts ended before they had applied the log beyond revision {checkpoint}; if they \
-             were killed for lack of memory, allow more for one start; if that is impossible, copy the data directory to \
-             a larger machine, and run there: quorid recover"
+            "the last {earlier} starts ended before they had applied the log beyond revision {checkpoint}; this \
+             is normal while no majority is up; if they were killed for lack of memory, allow more for one start, or \
+             copy the data directory to a larger machine, and run there: quorid recover"
         );
     }
     Ok(())

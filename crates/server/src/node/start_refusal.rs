@@ -1,6 +1,6 @@
 //! Reasons why a server refuses to start, with hints for its operator.
 
-use quorid_storage::{DataDirectoryBar, FormatVersionRange, ServerIdentityFileContent};
+use quorid_storage::{FormatVersionRange, ServerIdentityFileContent, StoredStartRefusal};
 
 /// Reason why a server refuses to start, or to continue as a member of its cluster.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -181,15 +181,18 @@ pub enum ServerStartRefusalReason {
 
 impl ServerStartRefusalReason {
     /// The refusal that an earlier run of this server has stored in its identity.
-    pub(crate) fn of_bar(bar: DataDirectoryBar, identity: ServerIdentityFileContent) -> Self {
-        match bar {
-            DataDirectoryBar::Outdated(what) => Self::Forgot {
+    pub(crate) fn from_stored(
+        stored: StoredStartRefusal,
+        identity: ServerIdentityFileContent,
+    ) -> Self {
+        match stored {
+            StoredStartRefusal::Outdated(what) => Self::Forgot {
                 cluster_id: identity.cluster_id,
                 name: identity.name,
                 server_id: identity.server_id,
                 what,
             },
-            DataDirectoryBar::Diverged(what) => Self::Diverged { what },
+            StoredStartRefusal::Diverged(what) => Self::Diverged { what },
         }
     }
 

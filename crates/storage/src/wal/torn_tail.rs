@@ -178,7 +178,8 @@ impl LogFileContent {
         let passes_end = error.kind() == io::ErrorKind::UnexpectedEof
             || *read_to > written_end
             || *read_to >= self.zeros_from + size_of::<u32>();
-        let is_short = passes_end && self.records_after(at).next().is_none() && !self.has_flipped_type(at);
+        let is_short =
+            passes_end && self.records_after(at).next().is_none() && !self.has_flipped_type(at);
         if is_short || self.lost_a_sector(at..written_end.min(*read_to)) {
             return Ok(());
         }

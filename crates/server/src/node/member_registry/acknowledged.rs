@@ -59,7 +59,7 @@ pub(super) fn is_behind(
     said.term < known.term || said.index < known.index
 }
 
-/// Whether the start of a server that is known had another random number in the data directory with which it runs now.
+/// Whether `said` has another random number than `known` for the same count of starts.
 pub(super) fn has_other_start(
     said: &MinimumExpectedDiskProgress,
     known: &MinimumExpectedDiskProgress,

@@ -119,7 +119,9 @@ impl From<EncodedAccount> for ParsedAccount {
         let attributes = it.attributes.into_iter();
         Self {
             id: it.id.map(uuid::Uuid::from_bytes),
-            attributes: attributes.map(|(name, values)| Attribute { name, values }).collect(),
+            attributes: attributes
+                .map(|(name, values)| Attribute { name, values })
+                .collect(),
             login_name: it.login_name,
             real_name: it.real_name,
             service: it.service,
