@@ -55,7 +55,7 @@ struct HistoryDifference {
     lost: Vec<Change>,
     /// Revision of the last change that both have.
     last_common: Option<u64>,
-    /// What has changed in the cluster since the histories diverged, by the id of the object.
+    /// The cluster's changes since the histories diverged, by the id of the changed object.
     later: HashMap<String, LaterChanges>,
 }
 

@@ -18,7 +18,7 @@ use crate::{
     state::{DirectoryReadView, DirectoryStateStore},
 };
 
-/// The directory as one server has it.
+/// The directory of accounts and groups, as read from the files of one stopped server.
 pub struct DirectoryCopy {
     /// Id of the cluster to which the server belonged, if its identity file says so.
     pub cluster_id: Option<String>,

@@ -92,7 +92,7 @@ pub struct StateStore {
     /// Total size of the commands that were applied since the last checkpoint, in bytes.
     bytes: AtomicU64,
     checkpoint_due: Notify,
-    /// Notified when no blocks of a checkpoint wait for the disk any more.
+    /// Signal that no blocks of a checkpoint wait for the disk any more.
     queue_drained: Notify,
 }
 

@@ -192,7 +192,7 @@ impl OpenLog {
         Ok(entries)
     }
 
-    /// The file that contains this offset.
+    /// The log file that contains this byte offset of the whole log.
     fn file_at(&self, offset: u64) -> &LogFile {
         if offset >= self.last_file.start {
             return &self.last_file;

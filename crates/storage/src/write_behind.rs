@@ -31,7 +31,7 @@ pub(crate) struct WriteBehindFile(Arc<SharedFile>);
 struct SharedFile {
     file: Box<dyn RandomAccessStateFile>,
     queue: RwLock<OperationQueue>,
-    /// Held by the thread that does the queued operations.
+    /// Lock for the one thread that does the queued operations.
     draining: Mutex<()>,
 }
 

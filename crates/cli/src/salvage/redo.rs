@@ -98,7 +98,7 @@ impl<'a> LostChangeWriter<'a> {
         new.unwrap_or_else(|| Uuid::try_parse(id).ok())
     }
 
-    /// What has changed in the cluster since, for an object with this id there.
+    /// The cluster's changes of an object since the histories diverged. `id` is the object's id in the cluster.
     fn later(&self, id: Uuid) -> Option<&'a LaterChanges> {
         self.difference.later.get(&id.to_string())
     }
@@ -170,7 +170,7 @@ impl<'a> LostChangeWriter<'a> {
             .create_with_free_number(effect, values.clone(), derived)
             .await?
         {
-            // The refusal may be the stored one of an earlier run, or the ids may have expired.
+            // The derived request ids may have expired, or lead to a refusal of an earlier run. So try new ones.
             Err(Error::Rejected(_)) => {
                 self.create_with_free_number(effect, values, [None, None])
                     .await??

@@ -71,7 +71,7 @@ pub(super) struct ClusterMemberRegistry {
     lapse: watch::Sender<Option<ServerStartRefusalReason>>,
     /// Notified when a server that is no known member sends a message.
     stranger: Notify,
-    /// Notified when a start of another member becomes known.
+    /// Signal that a start of another member has become known.
     new_start: Notify,
 }
 

@@ -12,7 +12,7 @@ use super::proto;
 pub struct MembershipServerIds {
     /// The voters. There are two sets while a change of voters is half made.
     pub voters: Vec<BTreeSet<u64>>,
-    /// All voters and learners.
+    /// Server ids of all members of the cluster, voters and learners.
     pub members: BTreeSet<u64>,
 }
 
