@@ -10,7 +10,7 @@ use quorid_api::{
     proto::TokenChange,
     proto::change::{Done, Password},
 };
-use quorid_directory::{DirectorySetting, SettingValueUnit};
+use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
 use serde::Serialize;
 
 use super::{
@@ -401,10 +401,11 @@ pub(crate) fn token_detail(token: &TokenChange) -> String {
 /// Formats the values of a changed directory setting as `quorid cluster settings` does: `30d` instead of 2592000000 ms.
 fn in_its_unit(change: &AttributeChange) -> AttributeChange {
     let setting = DirectorySetting::parse(&change.attribute);
-    let is_time = setting.is_ok_and(|setting| setting.unit() == SettingValueUnit::Milliseconds);
-    let shown = |value: &String| match value.parse() {
-        Ok(ms) if is_time => span(ms),
-        Ok(_) | Err(_) => value.clone(),
+    let unit = setting.map(DirectorySetting::unit);
+    let shown = |value: &String| match (value.parse(), &unit) {
+        (Ok(ms), Ok(SettingValueUnit::Milliseconds)) => span(ms),
+        (Ok(bits), Ok(SettingValueUnit::Categories)) => VisibleAttributes(bits).to_string(),
+        _ => value.clone(),
     };
     AttributeChange {
         attribute: change.attribute.clone(),

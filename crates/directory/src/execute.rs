@@ -351,7 +351,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let (before, after) = (is, to);
         let change = DirectoryWideChange::LevelRaised { before, after };
         let change = raised.is_some().then_some(change);
-        Ok(self.directory_result(change, raised.into_iter().collect()))
+        let kept =
+            SettingChange::for_existing_directory(is, to).map(StateChangeEvent::SettingChanged);
+        Ok(self.directory_result(change, raised.into_iter().chain(kept).collect()))
     }
 
     /// Rejects the operation unless the client has the right to do `action`.

@@ -77,6 +77,8 @@ pub enum SearchFilter {
     },
     /// Matches objects that are a member of at least one group.
     InAnyGroup,
+    /// Matches objects that are a member of one of these groups, directly or through other groups.
+    InAnyOf(BTreeSet<ObjectId>),
     /// Matches groups that have a given member.
     HasMember {
         /// Id of the member that the matching groups have.
@@ -236,6 +238,9 @@ impl SearchFilter {
                 at_any_depth,
             } => groups(objects, &object.id, *at_any_depth)?.contains(group),
             Self::InAnyGroup => !objects.groups_of(&object.id)?.is_empty(),
+            Self::InAnyOf(wanted) => groups(objects, &object.id, true)?
+                .iter()
+                .any(|it| wanted.contains(it)),
             Self::HasMember {
                 member,
                 at_any_depth,
@@ -291,6 +296,7 @@ impl SearchFilter {
             | Self::Ids(_)
             | Self::MemberOf { .. }
             | Self::InAnyGroup
+            | Self::InAnyOf(_)
             | Self::Undefined => self,
         })
     }

@@ -18,6 +18,7 @@
 //! | 9 | lifetime and algorithm of the tokens of each app; second factors, requirements for logins, continued sessions |
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
+//! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -88,8 +89,10 @@ impl FeatureLevel {
     pub(crate) const DEFERRED_REDACTION: Self = Self(11);
     /// Feature level from which a group with very many groups as direct members cannot be deleted.
     pub(crate) const BOUNDED_GROUP_DELETION: Self = Self(11);
+    /// Feature level from which the directory has the settings `visible_attributes` and `confirmations`.
+    pub(crate) const PRIVACY: Self = Self(12);
     /// The highest feature level that this program version supports.
-    pub const SUPPORTED: Self = Self(11);
+    pub const SUPPORTED: Self = Self(12);
 
     /// Feature level from which single sign-on can have keys of this algorithm. Servers of level 8 sign all tokens with
     /// the newest key, whatever its algorithm.

@@ -29,6 +29,7 @@ mod numbers;
 mod object;
 mod password;
 mod planted;
+mod privacy;
 mod profile;
 mod recorded;
 mod redaction;
@@ -98,6 +99,7 @@ pub use planted::{PlantedBug, is_planted};
 #[cfg(feature = "planted-bugs")]
 #[doc(hidden)]
 pub use planted::{plant, use_small_steps};
+pub use privacy::{UnknownAttributeCategory, VisibleAttributes};
 pub use recorded::{
     DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingValueBeforeAndAfter,
 };

@@ -5,6 +5,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use crate::level::FeatureLevel;
+use crate::privacy::VisibleAttributes;
 
 /// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the description that users see,
 /// its values, and the feature level from which it can be changed.
@@ -73,6 +74,12 @@ settings! {
     /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
     RolesNeedFreshLogin: "roles_need_fresh_login", "1: persons with a role need a fresh login for each app",
         unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
+    /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
+    VisibleAttributes: "visible_attributes", "what persons without a role see of others, besides names",
+        unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
+    /// 1 if the command line needs a confirmation for every command that cannot be undone, otherwise 0.
+    Confirmations: "confirmations", "1: commands that cannot be undone ask, or need --yes",
+        unit: Count, default: 1, range: 0..=1, level: PRIVACY;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].
@@ -95,6 +102,8 @@ pub enum SettingValueUnit {
     Bytes,
     /// The value of the setting is a number without a unit.
     Count,
+    /// The value of the setting is a [`VisibleAttributes`], with a bit for each category.
+    Categories,
 }
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
@@ -134,6 +143,14 @@ impl DirectorySetting {
     /// Value of the setting until an operator changes it.
     pub const fn default_value(self) -> u64 {
         DEFINITIONS[self as usize].default
+    }
+
+    /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
+    pub fn value_at(self, level: FeatureLevel, stored: u64) -> u64 {
+        let mut kept = SettingChange::for_existing_directory(level, FeatureLevel::SUPPORTED);
+        kept.find(|it| it.setting == self)
+            .and_then(|it| it.value)
+            .unwrap_or(stored)
     }
 
     /// Lowest value that the setting can have.
@@ -182,6 +199,28 @@ impl SettingChange {
             }
             Some(_) | None => Ok(Self { setting, value }),
         }
+    }
+
+    /// The values with which an existing directory keeps its behaviour when its feature level rises, because the defaults
+    /// of these settings are stricter than the behaviour without them.
+    pub fn for_existing_directory(
+        from: FeatureLevel,
+        to: FeatureLevel,
+    ) -> impl Iterator<Item = Self> {
+        let kept = [
+            (
+                DirectorySetting::VisibleAttributes,
+                VisibleAttributes::ALL.0,
+            ),
+            (DirectorySetting::Confirmations, 0),
+        ];
+        let kept = kept
+            .into_iter()
+            .filter(move |(it, _)| from < it.level() && it.level() <= to);
+        kept.map(|(setting, value)| Self {
+            setting,
+            value: Some(value),
+        })
     }
 
     /// The setting that this change concerns.
@@ -233,7 +272,7 @@ fn shown(setting: DirectorySetting, value: u64) -> String {
     match setting.unit() {
         SettingValueUnit::Milliseconds => format!("{value} ms"),
         SettingValueUnit::Bytes => format!("{value} bytes"),
-        SettingValueUnit::Count => value.to_string(),
+        SettingValueUnit::Count | SettingValueUnit::Categories => value.to_string(),
     }
 }
 

@@ -32,6 +32,7 @@ mod schema;
 mod sessions;
 mod sso;
 mod tokens;
+mod visibility;
 
 use std::sync::{Arc, atomic::AtomicUsize};
 
@@ -48,7 +49,6 @@ use quorid_directory::{
 use self::{
     account_authorization::AccountChangeToAuthorize,
     audit::RefusalAuditRateLimiter,
-    authorization::AttributeVisibility,
     by_token::TokenLastUseTimes,
     forgotten_passwords::PasswordResetRateLimiter,
     guard::{LoginAttempt, PasswordGuessThrottle},
@@ -56,6 +56,7 @@ use self::{
     logins::VerifiedLoginCache,
     reading::RecentListPositions,
     sso::{DeviceLoginPollTimes, SsoIssuerCache},
+    visibility::Visibility,
 };
 pub use self::{
     changes::{
@@ -333,11 +334,12 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<ObjectWithParentGroups>, ServiceError> {
         let (view, sight) = self.authorize_reader(caller, consistency).await?;
-        let object = existing(&view, named)?;
+        let object = existing(&view, &sight, named)?;
         let groups = match with_groups {
-            true => view.all_group_names_of(&object.id)?,
+            true => sight.groups_of(&view, &object.id)?,
             false => Vec::new(),
         };
+        let groups = groups.into_iter().map(|(_, name)| name).collect();
         let shown = sight.show(object).named(&view)?;
         ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
     }
@@ -368,7 +370,7 @@ impl DirectoryService {
             Ok(account) if self.may_log_in(account) => view.verifier(&account.id)?,
             Ok(_) | Err(_) => None,
         };
-        let sight = AttributeVisibility::all(view.schema());
+        let sight = Visibility::all(view.schema());
         drop(view);
         let attempt = LoginAttempt {
             caller,
@@ -425,7 +427,7 @@ impl DirectoryService {
         &self,
         caller: &RequestingClient,
         consistency: ReadConsistency,
-    ) -> Result<(DirectoryReadView, AttributeVisibility), ServiceError> {
+    ) -> Result<(DirectoryReadView, Visibility), ServiceError> {
         let login_needed = !self.access.anonymous_can_read() && caller.operator.is_none();
         if login_needed && caller.login.is_none() {
             return Err(AccessDenied::LoginNeeded.into());
@@ -433,7 +435,7 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         if !login_needed {
             let view = self.node.read()?;
-            let sight = AttributeVisibility::all(view.schema());
+            let sight = Visibility::all(view.schema());
             return Ok((view, sight));
         }
         let principal = self.authenticate(caller).await?;
@@ -563,7 +565,7 @@ impl DirectoryService {
             }
         };
         let sight = match self.sees_all(&principal) {
-            true => AttributeVisibility::all(&self.schema()),
+            true => Visibility::all(&self.schema()),
             false => self.sight(&self.node.read()?, &principal)?,
         };
         Ok(ResultWithRevision {
@@ -688,9 +690,10 @@ impl DirectoryService {
 /// Finds the account or group that a request names, or returns the error for the client.
 fn existing(
     view: &DirectoryReadView,
+    sight: &Visibility,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, ServiceError> {
-    match view.find(named)? {
+    match sight.find(view, named)? {
         Ok(object) => Ok(object),
         Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
     }

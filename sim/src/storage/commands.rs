@@ -272,6 +272,8 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::SessionLifetime
             | DirectorySetting::RememberedDevices
             | DirectorySetting::FreshLogin
+            | DirectorySetting::VisibleAttributes
+            | DirectorySetting::Confirmations
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

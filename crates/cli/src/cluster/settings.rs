@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use quorid_api::{Setting, SettingChange};
+use quorid_directory::VisibleAttributes;
 use serde_json::json;
 
 use crate::{
     context::CliClientAndOutput,
-    errors::{CommandFailure, CommandResult},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     factor::LoginRequirementWarnings,
     table::{TextColumn, TextTable},
     terminal::escape,
@@ -20,13 +21,14 @@ Examples:
   quorid cluster settings --set history=90d
   quorid cluster settings --set history_bytes=268435456
   quorid cluster settings --set lockout_failures=5 --set lockout=30min
+  quorid cluster settings --set visible_attributes=mail,title,groups
   quorid cluster settings --reset history            back to the default
 
 Changes need an operator's certificate. They apply to all servers at once.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ClusterSettingsCommandArgs {
-    /// Change a setting of the directory: to a duration such as 30d, 12h or 0s, or to a number
+    /// Change a setting of the directory: to a duration such as 30d, 12h or 0s, a number, or a list
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, String)>,
     /// Reset a setting of the directory to its default
@@ -79,6 +81,10 @@ fn changes(
         let (value, example) = match setting.unit.as_str() {
             "ms" => (milliseconds(&text), "a time such as 30d, 12h or 0s"),
             "bytes" => (text.parse().ok(), "a whole number of bytes"),
+            "categories" => {
+                let parsed = text.parse::<VisibleAttributes>();
+                (Some(parsed.or_failure(CommandFailure::usage, &name)?.0), "")
+            }
             _ => (text.parse().ok(), "a whole number"),
         };
         let value = value.ok_or_else(|| {
@@ -112,9 +118,10 @@ fn milliseconds(text: &str) -> Option<u64> {
 }
 
 fn shown(setting: &Setting, value: u64) -> String {
-    match setting.unit == "ms" {
-        true => span(value),
-        false => value.to_string(),
+    match setting.unit.as_str() {
+        "ms" => span(value),
+        "categories" => VisibleAttributes(value).to_string(),
+        _ => value.to_string(),
     }
 }
 
@@ -146,6 +153,7 @@ mod tests {
             setting("time", "ms"),
             setting("space", "bytes"),
             setting("tries", "count"),
+            setting("visible", "categories"),
         ];
         let args = |name: &str, value: &str| ClusterSettingsCommandArgs {
             set: vec![(name.to_owned(), value.to_owned())],
@@ -157,6 +165,7 @@ mod tests {
             ("time", "0s", 0, "0s"),
             ("space", "1048576", 1_048_576, "1048576"),
             ("tries", "5", 5, "5"),
+            ("visible", "title,mail", 5, "mail,title"),
         ] {
             let changes = changes(args(name, text), &known).expect("read");
             assert_eq!(changes[0].value, Some(value), "{text}");
@@ -168,6 +177,7 @@ mod tests {
             ("time", ""),
             ("space", "1 GiB"),
             ("space", "-1"),
+            ("visible", "salary"),
         ] {
             assert!(changes(args(name, text), &known).is_err(), "{name}={text}");
         }

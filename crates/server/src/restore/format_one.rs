@@ -14,7 +14,7 @@ use prost::Message as _;
 use quorid_directory::{
     AttributeValue, ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, FeatureLevel,
     InvalidClientAddress, LOGIN_NAME, LoginName, ObjectId, ObjectKind, REAL_NAME, Revision, Schema,
-    StateChangeEvent, StoredPasswordHash, Time,
+    SettingChange, StateChangeEvent, StoredPasswordHash, Time,
 };
 use quorid_storage::{
     DataDirectoryReplacement, Fault, FormatV1DataDirectory, IntoStorageFault as _, RaftLogPosition,
@@ -207,6 +207,9 @@ fn copy(
     changes.record(&StateChangeEvent::ClockSet { now })?;
     changes.record(&StateChangeEvent::TimedRequestsFloorRaised { floor: now })?;
     changes.begin_history(Revision(last.index));
+    for kept in SettingChange::for_existing_directory(FeatureLevel::BASE, FeatureLevel::SUPPORTED) {
+        changes.record(&StateChangeEvent::SettingChanged(kept))?;
+    }
     let membership = rows.value(MEMBERSHIP, |bytes| Ok(bytes.to_vec()))?;
     let server_id_max = rows.number(SERVER_ID_MAX)?;
     changes.membership(

@@ -1,14 +1,10 @@
-//! Determines the principal of a requesting client, and the attributes that the client may see. No
-//! other module does this.
+//! Determines the principal of a requesting client, and checks its rights. No other module does this.
 
-use std::borrow::Cow;
+use quorid_directory::{AuthorizationAction, ObjectId, Principal, Role, authorize, roles_of};
 
-use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, AuthorizationAction, DirectoryObject,
-    DirectoryObjectReader as _, ObjectId, Principal, Role, Schema, authorize, roles_of,
+use super::{
+    DirectoryService, RequestingClient, ServiceError, audit::refused, visibility::Visibility,
 };
-
-use super::{ClientViewOfObject, DirectoryService, RequestingClient, ServiceError, audit::refused};
 use crate::{access::AccessDenied, state::DirectoryReadView};
 
 impl DirectoryService {
@@ -106,96 +102,15 @@ impl DirectoryService {
         self.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
     }
 
-    /// Returns the attributes that the principal may see.
+    /// Returns the attributes and groups that the principal may see.
     pub(super) fn sight(
         &self,
         view: &DirectoryReadView,
         principal: &Principal,
-    ) -> Result<AttributeVisibility, ServiceError> {
-        Ok(match principal {
-            _ if self.sees_all(principal) => AttributeVisibility::all(view.schema()),
-            Principal::Unauthenticated | Principal::Operator(_) => {
-                AttributeVisibility::basic(view.schema())
-            }
-            Principal::Account { id, .. } | Principal::Token { account: id, .. } => {
-                let roles = roles_of(view, id)?;
-                AttributeVisibility {
-                    schema: view.schema().clone(),
-                    attributes: !roles.is_empty(),
-                    addresses: roles.contains(&Role::Operator),
-                    own: Some(*id),
-                }
-            }
+    ) -> Result<Visibility, ServiceError> {
+        Ok(match self.sees_all(principal) {
+            true => Visibility::all(view.schema()),
+            false => Visibility::of_account(view, principal.account())?,
         })
-    }
-}
-
-/// Attributes that a client may see. A client always sees all attributes of its own account.
-#[derive(Debug, Clone)]
-pub(super) struct AttributeVisibility {
-    schema: Schema,
-    /// Whether the client may see attributes that are visible only to accounts with a role.
-    attributes: bool,
-    /// Whether the client may see the network addresses from which objects were changed.
-    addresses: bool,
-    own: Option<ObjectId>,
-}
-
-impl AttributeVisibility {
-    pub(super) fn all(schema: &Schema) -> Self {
-        Self {
-            attributes: true,
-            addresses: true,
-            ..Self::basic(schema)
-        }
-    }
-
-    /// Returns the visibility of a client that may see only the attributes that are visible to all
-    /// readers of the directory.
-    fn basic(schema: &Schema) -> Self {
-        Self {
-            schema: schema.clone(),
-            attributes: false,
-            addresses: false,
-            own: None,
-        }
-    }
-
-    /// Returns the id of the client's account, if the client has one.
-    pub(super) fn own(&self) -> Option<ObjectId> {
-        self.own
-    }
-
-    /// Whether the client may see this attribute in all objects.
-    pub(super) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
-        let read_by = || self.schema.by_number(attribute).map(|row| row.read_by);
-        self.attributes || read_by() == Some(AttributeReadAccessLevel::Everyone)
-    }
-
-    /// Returns the object without the attributes that the client may not see. Searches also compare
-    /// only this reduced object, so that a filter cannot reveal hidden values.
-    pub(super) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
-        let shows_all = object.attributes.keys().all(|it| self.shows_of_all(*it));
-        if shows_all || self.own == Some(object.id) {
-            return Cow::Borrowed(object);
-        }
-        let mut seen = object.clone();
-        seen.attributes
-            .retain(|number, _| self.shows_of_all(*number));
-        Cow::Owned(seen)
-    }
-
-    pub(super) fn show(&self, object: DirectoryObject) -> ClientViewOfObject {
-        let addresses = self.addresses || self.own == Some(object.id);
-        let object = match self.of(&object) {
-            Cow::Borrowed(_) => object,
-            Cow::Owned(seen) => seen,
-        };
-        ClientViewOfObject {
-            object,
-            addresses,
-            schema: self.schema.clone(),
-            referenced: Vec::new(),
-        }
     }
 }

@@ -4,9 +4,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder,
-    DirectoryObjectReader as _, DirectorySetting, FeatureLevel, Operation, Principal, RequestId,
-    Revision, SettingChange, Time,
+    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, DirectorySetting,
+    FeatureLevel, Operation, Principal, RequestId, Revision, SettingChange, Time,
 };
 use quorid_storage::Fault;
 use tokio::sync::watch;
@@ -391,6 +390,7 @@ fn revoked_in(
 fn settings_in(
     view: &DirectoryReadView,
 ) -> Result<ResultWithRevision<Vec<(DirectorySetting, u64)>>, ServiceError> {
-    let values = DirectorySetting::ALL.map(|setting| Ok((setting, view.setting(setting)?)));
+    let values =
+        DirectorySetting::ALL.map(|setting| Ok((setting, view.setting_in_effect(setting)?)));
     ResultWithRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
 }

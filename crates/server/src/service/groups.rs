@@ -1,5 +1,4 @@
-//! Groups: every client with read access to the directory can read them; operators and user managers
-//! can change them.
+//! Groups: clients read those that are visible to them; operators and user managers change them.
 
 use quorid_directory::{
     AttributeSyntax, AttributeValue, AuthorizationAction, DirectoryObject,
@@ -82,7 +81,7 @@ impl DirectoryService {
         self.read_barrier(caller).await?;
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
-        let found = view.find(target)?;
+        let found = self.sight(&view, &principal)?.find(&view, target)?;
         let actions = match &found {
             Ok(group) => group_actions(group, operation),
             Err(_) => vec![AuthorizationAction::Create(ObjectKind::Group, &[])],
@@ -115,8 +114,9 @@ impl DirectoryService {
         // the members is rarely refused for another reason.
         self.read_barrier(caller).await?;
         let view = self.node.read()?;
+        let sight = self.sight(&view, &principal)?;
         for member in members.add.iter().chain(&members.remove) {
-            existing(&view, member)?;
+            existing(&view, &sight, member)?;
         }
         drop(view);
         let is_new = matches!(operation, Operation::Create { .. });
@@ -163,7 +163,9 @@ impl DirectoryService {
     {
         let (view, sight) = self.authorize_reader(caller, consistency).await?;
         turn(&SEARCHES, caller.source()).await;
-        let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX)?;
+        let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX, |id| {
+            sight.shows_object(ObjectKind::Group, id)
+        })?;
         let groups = groups.into_iter();
         let groups = groups.map(|group| sight.show(group).named(&view));
         let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
@@ -187,14 +189,14 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError>
     {
-        let (view, _) = self.authorize_reader(caller, consistency).await?;
-        let group = existing(&view, group)?;
+        let (view, sight) = self.authorize_reader(caller, consistency).await?;
+        let group = existing(&view, &sight, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
             member,
         });
-        let (memberships, more) = view.members(&group.id, after.as_ref(), limit)?;
+        let (memberships, more) = sight.members(&view, &group.id, after.as_ref(), limit)?;
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;

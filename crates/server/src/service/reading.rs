@@ -3,24 +3,20 @@
 
 mod list_positions;
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
 
 use quorid_directory::{
     AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _,
-    GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Role,
-    Schema, SearchFilter, Time, referenced_account, roles_of,
+    GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision,
+    Schema, SearchFilter, Time, referenced_account,
 };
+use quorid_storage::Fault;
 use tokio::time::Instant;
 
 pub(super) use self::list_positions::RecentListPositions;
 use super::{
     ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency,
-    RequestingClient, ResultWithRevision, ServiceError, authorization::AttributeVisibility,
+    RequestingClient, ResultWithRevision, ServiceError, visibility::Visibility,
 };
 use crate::{
     source,
@@ -59,7 +55,7 @@ const IDS_MAX: usize = 1_000;
 #[derive(Clone)]
 pub struct AccessCheckedDirectoryReader {
     view: DirectoryReadView,
-    sight: AttributeVisibility,
+    sight: Visibility,
     revision: Revision,
     now: Time,
     from: Option<source::RateLimitedClientAddress>,
@@ -213,9 +209,27 @@ impl AccessCheckedDirectoryReader {
         account.may_log_in(self.now)
     }
 
+    /// Whether the client may see this attribute of an object. If not, a missing value means nothing.
+    #[must_use]
+    pub fn shows(&self, object: &DirectoryObject, attribute: AttributeNumber) -> bool {
+        self.sight.shows_attribute(object, attribute)
+    }
+
+    /// Whether the client may see this attribute of all persons.
+    #[must_use]
+    pub fn shows_of_persons(&self, attribute: AttributeNumber) -> bool {
+        self.sight.shows_of_kind(ObjectKind::Person, attribute)
+    }
+
+    /// Whether the client may see groups that it is not in.
+    #[must_use]
+    pub fn shows_all_groups(&self) -> bool {
+        self.sight.groups().is_none()
+    }
+
     /// Returns an account or group by its id or name, if it exists.
     pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
-        let found = self.view.find(named)?.ok();
+        let found = self.sight.find(&self.view, named)?.ok();
         Ok(found.map(|object| self.sight.of(&object).into_owned()))
     }
 
@@ -230,7 +244,10 @@ impl AccessCheckedDirectoryReader {
 
     /// Returns the account or group with this id, if it exists.
     pub fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, ServiceError> {
-        let found = self.view.object(id)?;
+        let found = self
+            .view
+            .object(id)?
+            .filter(|it| self.sight.shows_object(it.kind, id));
         Ok(found.map(|object| self.sight.of(&object).into_owned()))
     }
 
@@ -245,7 +262,10 @@ impl AccessCheckedDirectoryReader {
         if asks_for_members(&filter) {
             self.turn().await;
         }
-        let filter = filter.resolved(&self.view)?;
+        let filter = self
+            .sight
+            .restrict(&self.view, filter)?
+            .resolved(&self.view)?;
         Ok(RunningDirectorySearch {
             source: self
                 .view
@@ -278,8 +298,7 @@ impl AccessCheckedDirectoryReader {
             objects_read: search.pace,
             bytes_read: LOOKED_AT_BYTES_MAX,
         };
-        let fits =
-            |object: &DirectoryObject| search.filter.matches(&self.view, &self.sight.of(object));
+        let fits = |object: &DirectoryObject| self.matches(&search.filter, object);
         let found = self
             .view
             .objects(&search.source, search.after, stretch, fits);
@@ -296,6 +315,12 @@ impl AccessCheckedDirectoryReader {
             }
         }
         Ok(found)
+    }
+
+    /// Whether an object is visible, and its visible attributes match a resolved filter.
+    fn matches(&self, filter: &SearchFilter, object: &DirectoryObject) -> Result<bool, Fault> {
+        Ok(self.sight.shows_object(object.kind, &object.id)
+            && filter.matches(&self.view, &self.sight.of(object))?)
     }
 
     /// Lets other tasks run if processing search results has taken long. `since` is the time at
@@ -317,7 +342,8 @@ impl AccessCheckedDirectoryReader {
     }
 
     /// Returns up to `limit` search results whose value of a unique or indexed attribute starts with a prefix. Uses the
-    /// index, so the duration does not depend on the size of the directory.
+    /// index, so the duration does not depend on the size of the directory. Finds nothing by an attribute that has hidden
+    /// values.
     pub fn find_by_prefix(
         &self,
         search: &RunningDirectorySearch,
@@ -326,6 +352,9 @@ impl AccessCheckedDirectoryReader {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         let mut found = Vec::new();
+        if !self.sight.shows_of_all(attribute) {
+            return Ok(found);
+        }
         for id in self
             .view
             .holders_with_prefix(attribute, begins, PREFIX_CANDIDATES_MAX)?
@@ -375,12 +404,8 @@ impl AccessCheckedDirectoryReader {
     /// Returns the names of all groups that contain an account or group, directly or through other
     /// groups.
     pub fn groups_of(&self, member: &ObjectId) -> Result<Vec<String>, ServiceError> {
-        Ok(self.view.all_group_names_of(member)?)
-    }
-
-    /// Returns the roles that an account or group has through its groups.
-    pub fn roles_of(&self, id: &ObjectId) -> Result<BTreeSet<Role>, ServiceError> {
-        Ok(roles_of(&self.view, id)?)
+        let groups = self.sight.groups_of(&self.view, member)?;
+        Ok(groups.into_iter().map(|(_, name)| name).collect())
     }
 
     /// Returns all groups that contain an account or group, directly or through other groups.
@@ -389,17 +414,13 @@ impl AccessCheckedDirectoryReader {
         member: &ObjectId,
     ) -> Result<Vec<DirectOrIndirectParentGroup>, ServiceError> {
         let direct = self.view.groups_of(member)?;
-        let mut groups = Vec::new();
-        for id in self.view.all_groups_of(member)? {
-            if let Some(name) = self.name_of(ObjectKind::Group, &id)? {
-                groups.push(DirectOrIndirectParentGroup {
-                    id,
-                    name,
-                    is_direct: direct.contains(&id),
-                });
-            }
-        }
-        Ok(groups)
+        let groups = self.sight.groups_of(&self.view, member)?.into_iter();
+        let groups = groups.map(|(id, name)| DirectOrIndirectParentGroup {
+            id,
+            name,
+            is_direct: direct.contains(&id),
+        });
+        Ok(groups.collect())
     }
 
     /// Returns the kinds and ids of up to `limit` direct members of a group.
@@ -408,7 +429,7 @@ impl AccessCheckedDirectoryReader {
         group: &ObjectId,
         limit: usize,
     ) -> Result<Vec<(ObjectKind, ObjectId)>, ServiceError> {
-        let (members, _) = self.view.members(group, None, limit)?;
+        let (members, _) = self.memberships_after(group, None, limit)?;
         let members = members.into_iter();
         Ok(members.map(|it| (it.kind, it.member)).collect())
     }
@@ -420,7 +441,7 @@ impl AccessCheckedDirectoryReader {
         after: Option<&GroupMembership>,
         limit: usize,
     ) -> Result<(Vec<GroupMembership>, bool), ServiceError> {
-        Ok(self.view.members(group, after, limit)?)
+        Ok(self.sight.members(&self.view, group, after, limit)?)
     }
 
     /// Returns the login name of the account with which the client reads the directory. Returns
@@ -474,7 +495,7 @@ impl AccessCheckedDirectoryReader {
         let Some(group) = members.groups.get(members.at) else {
             return Ok(Vec::new());
         };
-        let (found, more) = self.view.members(group, members.after.as_ref(), limit)?;
+        let (found, more) = self.memberships_after(group, members.after.as_ref(), limit)?;
         let mut named = Vec::with_capacity(found.len());
         for GroupMembership { kind, member, .. } in &found {
             if members.accounts.is_some() && !kind.is_account()

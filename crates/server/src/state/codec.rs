@@ -204,7 +204,8 @@ stored_enum! {
         Tokens MailedLinks Passkeys SubgroupsOfDeleted;
     DirectorySetting as proto::Setting, "setting":
         History HistoryBytes Tombstones ReservedNames Lockout LockoutFailures SessionIdle
-        SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin;
+        SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
+        VisibleAttributes Confirmations;
     IrreversibleChangeReason as proto::not_reversible::Why, "reason why a change stays":
         Password Deletion Erased Directory Token;
 }

@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use quorid_directory::{
     AccountToken, AttributeNumber, AttributeSearchIndexKey, BackChannelLogoutNotice,
     CertificateHolderName, DirectoryHistoryReader as _, DirectoryObject,
-    DirectoryObjectReader as _, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord,
-    LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary, ObjectId, ObjectKind,
-    ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
-    all_groups_of, last_record_of_deleted, object_in_first_answer,
+    DirectoryObjectReader as _, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership,
+    HistoryRecord, LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary, ObjectId,
+    ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone,
+    UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
 };
 use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
 
@@ -258,17 +258,20 @@ impl DirectoryReadView {
         &self.rows
     }
 
-    /// One page of the groups in the order of their names, after the name `after`, and whether
-    /// there are more groups. The page ends after `limit` groups, or once their stored size exceeds
-    /// `bytes_max`.
+    /// One page of the groups for which `is_wanted` returns true, in the order of their names, after the name `after`,
+    /// and whether there are more. The page ends after `limit` groups, or once their stored size exceeds `bytes_max`.
     pub fn groups(
         &self,
         after: Option<&UniqueValueKey>,
         limit: usize,
         bytes_max: usize,
+        is_wanted: impl Fn(&ObjectId) -> bool,
     ) -> Result<(Vec<DirectoryObject>, bool), Fault> {
         let (mut groups, mut bytes, mut more) = (Vec::new(), 0, false);
         unique::scan(&*self.rows, GROUP_NAME, after, |id| {
+            if !is_wanted(&id) {
+                return Ok(true);
+            }
             more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
             if !more && let Some(group) = self.object(&id)? {
                 bytes += object::encode(&group).len();
@@ -372,6 +375,11 @@ impl DirectoryReadView {
     /// The feature level of the directory, which determines the commands that its servers accept.
     pub fn level(&self) -> Result<FeatureLevel, Fault> {
         single_values::level(&*self.rows)
+    }
+
+    /// The value of a setting that applies now. Below the setting's feature level, that need not be its default.
+    pub fn setting_in_effect(&self, setting: DirectorySetting) -> Result<u64, Fault> {
+        Ok(setting.value_at(self.level()?, self.setting(setting)?))
     }
 
     /// The highest server id that any cluster member has or had. A new server gets a higher id.

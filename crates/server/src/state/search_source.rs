@@ -132,6 +132,7 @@ impl DirectoryReadView {
             | SearchFilter::Ids(_)
             | SearchFilter::MemberOf { .. }
             | SearchFilter::InAnyGroup
+            | SearchFilter::InAnyOf(_)
             | SearchFilter::HasMember { .. } => SearchCandidateSource::All,
         })
     }

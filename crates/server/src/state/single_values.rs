@@ -58,6 +58,8 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::FreshLogin.stored_name(),
             DirectorySetting::RolesNeedSecondFactor.stored_name(),
             DirectorySetting::RolesNeedFreshLogin.stored_name(),
+            DirectorySetting::VisibleAttributes.stored_name(),
+            DirectorySetting::Confirmations.stored_name(),
             TIMED_REQUESTS_FLOOR,
         ],
     },

@@ -3,7 +3,8 @@
 
 use quorid_directory::{
     DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectSelector,
-    PasswordChangeInHistory, Revision, Schema, SecondFactorKind, TokenPurpose,
+    PasswordChangeInHistory, Revision, Schema, SecondFactorKind, SettingValueUnit, TokenPurpose,
+    VisibleAttributes,
 };
 
 use super::{
@@ -251,10 +252,13 @@ fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
     match change {
         DirectoryWideChange::Settings(records) => {
             let line = |it: &quorid_directory::SettingValueBeforeAndAfter| {
-                format!(
-                    "Setting {}: {}, before: {}",
-                    it.setting, it.after, it.before
-                )
+                let [after, before] = [it.after, it.before].map(|value| {
+                    match it.setting.unit() == SettingValueUnit::Categories {
+                        true => VisibleAttributes(value).to_string(),
+                        false => value.to_string(),
+                    }
+                });
+                format!("Setting {}: {after}, before: {before}", it.setting)
             };
             records.iter().map(line).collect()
         }

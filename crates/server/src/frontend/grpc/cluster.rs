@@ -388,6 +388,7 @@ fn settings(values: &[(DirectorySetting, u64)]) -> Settings {
             SettingValueUnit::Milliseconds => "ms",
             SettingValueUnit::Bytes => "bytes",
             SettingValueUnit::Count => "count",
+            SettingValueUnit::Categories => "categories",
         }
         .to_owned(),
         default_value: setting.default_value(),

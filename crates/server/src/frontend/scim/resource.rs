@@ -83,7 +83,10 @@ impl ScimResourceBuilder<'_> {
             let values = object.values(row.number);
             let place = ScimAttributePath::of(row, self.of);
             let value = match row.scim {
-                "active" => Some(Json::from(object.text(row.number) != "true")),
+                "active" => self
+                    .reading
+                    .shows(object, row.number)
+                    .then(|| Json::from(object.text(row.number) != "true")),
                 "externalId" => {
                     let own = |value: &quorid_directory::AttributeValue| {
                         let id = value.to_string();

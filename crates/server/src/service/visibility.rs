@@ -1,0 +1,236 @@
+//! The attributes and groups that a client may see. Every interface reads through these rules.
+
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
+
+use quorid_directory::{
+    AttributeNumber, AttributeReadAccessLevel, DirectoryObject, DirectoryObjectReader as _,
+    DirectorySetting, GROUP_NAME, GroupMembership, ObjectId, ObjectKind, ObjectSelector, Rejection,
+    Role, Schema, SearchFilter, VisibleAttributes, roles_of,
+};
+use quorid_storage::Fault;
+
+use super::ClientViewOfObject;
+use crate::state::DirectoryReadView;
+
+/// The part of the directory that a client may see. A client always sees all of its own account.
+#[derive(Debug, Clone)]
+pub(super) struct Visibility {
+    schema: Schema,
+    /// Whether the client may see the attributes that are visible only to accounts with a role.
+    is_staff: bool,
+    /// Whether the client may see the network addresses from which objects were changed.
+    addresses: bool,
+    /// Attributes of other persons that the client may see.
+    of_persons: VisibleAttributes,
+    /// The only groups that the client may see; `None` if it sees all.
+    groups: Option<Arc<BTreeSet<ObjectId>>>,
+    own: Option<ObjectId>,
+}
+
+impl Visibility {
+    pub(super) fn all(schema: &Schema) -> Self {
+        Self {
+            schema: schema.clone(),
+            is_staff: true,
+            addresses: true,
+            of_persons: VisibleAttributes::ALL,
+            groups: None,
+            own: None,
+        }
+    }
+
+    /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only persons
+    /// without a role: a service reads the directory in order to log others in.
+    pub(super) fn of_account(
+        view: &DirectoryReadView,
+        own: Option<ObjectId>,
+    ) -> Result<Self, Fault> {
+        let roles = own
+            .map(|id| roles_of(view, &id))
+            .transpose()?
+            .unwrap_or_default();
+        let mut visibility = Self {
+            is_staff: !roles.is_empty(),
+            addresses: roles.contains(&Role::Operator),
+            own,
+            ..Self::all(view.schema())
+        };
+        if visibility.is_staff {
+            return Ok(visibility);
+        }
+        let account = own.map(|id| view.object(&id)).transpose()?.flatten();
+        if account.is_some_and(|it| it.kind == ObjectKind::Service) {
+            return Ok(visibility);
+        }
+        visibility.of_persons =
+            VisibleAttributes(view.setting_in_effect(DirectorySetting::VisibleAttributes)?);
+        if !visibility.of_persons.includes_all_groups() {
+            let groups = own.map(|id| view.all_groups_of(&id)).transpose()?;
+            visibility.groups = Some(Arc::new(groups.into_iter().flatten().collect()));
+        }
+        Ok(visibility)
+    }
+
+    /// Returns the id of the client's account, if the client has one.
+    pub(super) fn own(&self) -> Option<ObjectId> {
+        self.own
+    }
+
+    /// The only groups that the client may see; `None` if it sees all.
+    pub(super) fn groups(&self) -> Option<&BTreeSet<ObjectId>> {
+        self.groups.as_deref()
+    }
+
+    /// Whether the client may know that this object exists.
+    pub(super) fn shows_object(&self, kind: ObjectKind, id: &ObjectId) -> bool {
+        kind.is_account() || self.groups().is_none_or(|groups| groups.contains(id))
+    }
+
+    /// Whether the client may see this attribute of a visible object.
+    pub(super) fn shows_attribute(
+        &self,
+        object: &DirectoryObject,
+        attribute: AttributeNumber,
+    ) -> bool {
+        self.own == Some(object.id) || self.shows_of_kind(object.kind, attribute)
+    }
+
+    pub(super) fn shows_of_kind(&self, kind: ObjectKind, attribute: AttributeNumber) -> bool {
+        self.is_staff
+            || self.schema.by_number(attribute).is_some_and(|row| {
+                row.read_by == AttributeReadAccessLevel::Everyone
+                    && (kind != ObjectKind::Person || self.of_persons.includes(row))
+            })
+    }
+
+    /// Whether the client may see every value of this attribute in the directory, so that a search may use its index.
+    pub(super) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
+        let kinds = self
+            .schema
+            .by_number(attribute)
+            .map_or(ObjectKind::ALL, |row| row.kinds);
+        kinds.iter().all(|kind| {
+            self.shows_of_kind(*kind, attribute) && (kind.is_account() || self.groups.is_none())
+        })
+    }
+
+    /// Returns the object without the attributes that the client may not see. Searches also compare
+    /// only this reduced object, so that a filter cannot reveal hidden values.
+    pub(super) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
+        let is_shown = |number: &AttributeNumber| self.shows_attribute(object, *number);
+        if object.attributes.keys().all(is_shown) {
+            return Cow::Borrowed(object);
+        }
+        let mut seen = object.clone();
+        seen.attributes.retain(|number, _| is_shown(number));
+        Cow::Owned(seen)
+    }
+
+    pub(super) fn show(&self, object: DirectoryObject) -> ClientViewOfObject {
+        let addresses = self.addresses || self.own == Some(object.id);
+        let object = match self.of(&object) {
+            Cow::Borrowed(_) => object,
+            Cow::Owned(seen) => seen,
+        };
+        ClientViewOfObject {
+            object,
+            addresses,
+            schema: self.schema.clone(),
+            referenced: Vec::new(),
+        }
+    }
+
+    /// Finds an object with all its attributes. A hidden group is not found, like one that does not exist.
+    pub(super) fn find(
+        &self,
+        view: &DirectoryReadView,
+        named: &ObjectSelector,
+    ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
+        let visible =
+            |id: &ObjectId| Ok(view.object(id)?.filter(|it| self.shows_object(it.kind, id)));
+        named.find(|key| view.unique_value_owner(key), visible)
+    }
+
+    /// The visible groups that contain an object, directly or through other groups, with their names. The nearest
+    /// groups are first.
+    pub(super) fn groups_of(
+        &self,
+        view: &DirectoryReadView,
+        member: &ObjectId,
+    ) -> Result<Vec<(ObjectId, String)>, Fault> {
+        let mut groups = Vec::new();
+        for id in view.all_groups_of(member)? {
+            if self.shows_object(ObjectKind::Group, &id) {
+                groups.extend(view.text_of(&id, GROUP_NAME)?.map(|name| (id, name)));
+            }
+        }
+        Ok(groups)
+    }
+
+    /// Up to `limit` visible direct memberships of a group that follow `after`, and whether there are more.
+    pub(super) fn members(
+        &self,
+        view: &DirectoryReadView,
+        group: &ObjectId,
+        after: Option<&GroupMembership>,
+        limit: usize,
+    ) -> Result<(Vec<GroupMembership>, bool), Fault> {
+        if self.groups.is_none() {
+            return view.members(group, after, limit);
+        }
+        // One member more than the limit is read, so that hidden members do not decide whether a page follows.
+        let (mut visible, mut after, mut has_more) = (Vec::new(), after.copied(), true);
+        while has_more && visible.len() <= limit {
+            let members;
+            (members, has_more) = view.members(group, after.as_ref(), limit.saturating_add(1))?;
+            after = members.last().copied();
+            visible.extend(
+                members
+                    .into_iter()
+                    .filter(|it| self.shows_object(it.kind, &it.member)),
+            );
+        }
+        let has_more = visible.len() > limit;
+        visible.truncate(limit);
+        Ok((visible, has_more))
+    }
+
+    /// Rewrites a search filter so that it decides as if the hidden groups did not exist.
+    pub(super) fn restrict(
+        &self,
+        view: &DirectoryReadView,
+        filter: SearchFilter,
+    ) -> Result<SearchFilter, Fault> {
+        let all = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {
+            filters
+                .into_iter()
+                .map(|it| self.restrict(view, it))
+                .collect()
+        };
+        let nothing = SearchFilter::Or(Vec::new());
+        Ok(match (filter, self.groups()) {
+            (SearchFilter::And(filters), _) => SearchFilter::And(all(filters)?),
+            (SearchFilter::Or(filters), _) => SearchFilter::Or(all(filters)?),
+            (SearchFilter::Not(filter), _) => {
+                SearchFilter::Not(Box::new(self.restrict(view, *filter)?))
+            }
+            (SearchFilter::Kinds(kinds), Some(groups)) if kinds == ObjectKind::GROUPS => {
+                SearchFilter::Ids(groups.clone())
+            }
+            (SearchFilter::MemberOf { group, .. }, Some(groups)) if !groups.contains(&group) => {
+                nothing
+            }
+            (SearchFilter::InAnyGroup, Some(groups)) => SearchFilter::InAnyOf(groups.clone()),
+            (filter @ SearchFilter::HasMember { member, .. }, Some(_)) => {
+                match view
+                    .object(&member)?
+                    .is_some_and(|it| self.shows_object(it.kind, &member))
+                {
+                    true => filter,
+                    false => nothing,
+                }
+            }
+            (filter, _) => filter,
+        })
+    }
+}
