@@ -42,6 +42,9 @@ pub(crate) struct AccountCliOutput {
     /// Names of the account's groups. None if they were not requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     groups: Option<Vec<String>>,
+    /// Day of the last login. Empty if none is recorded, or the groups were not requested.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    last_login_day: String,
 }
 
 impl From<Account> for AccountCliOutput {
@@ -65,6 +68,7 @@ impl From<Account> for AccountCliOutput {
             has_password: account.has_password,
             etag: account.etag,
             groups: None,
+            last_login_day: time(account.last_login_day),
         }
     }
 }
@@ -136,6 +140,7 @@ impl AccountCliOutput {
             [&self.create_time, &self.create_actor, &self.create_address],
             [&self.update_time, &self.update_actor, &self.update_address],
         ]);
+        rows.push("last login", day(&self.last_login_day));
         rows.push("password", yes_or_no(self.has_password));
         rows.push("etag", &self.etag);
         rows.to_text()

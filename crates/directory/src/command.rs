@@ -130,6 +130,11 @@ pub enum Operation {
         /// Id of the token whose use is recorded.
         token: TokenId,
     },
+    /// Records the day of a login with a password. Only servers propose this operation; clients cannot.
+    NoteLogin {
+        /// Id of the account that has logged in.
+        account: ObjectId,
+    },
     /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
     /// cannot.
     ReplaceRefreshToken {

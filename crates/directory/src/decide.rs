@@ -268,6 +268,7 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
         | Operation::Revoke(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
+        | Operation::NoteLogin { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::ConfigureSso(_)
         | Operation::ForgetLogoutNotices(_)

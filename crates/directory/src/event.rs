@@ -187,6 +187,18 @@ pub enum StateChangeEvent {
         /// Id of the token to remove.
         id: TokenId,
     },
+    /// Stores the day of an account's last login.
+    LastLoginStored {
+        /// Id of the account that has logged in.
+        account: ObjectId,
+        /// Beginning of the day, in UTC.
+        day: Time,
+    },
+    /// Removes the last login of an account that is deleted.
+    LastLoginRemoved {
+        /// Id of the deleted account.
+        account: ObjectId,
+    },
     /// Adds a member to a group.
     MemberAdded(GroupMembership),
     /// Removes a member from a group.

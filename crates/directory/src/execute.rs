@@ -225,6 +225,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             }
             // Storing the use of a token needs no rights: they were checked for the request that used the token.
             Operation::NoteTokenUse { token } => self.store_token_use(token),
+            // Storing a login needs no rights: the server has verified the password.
+            Operation::NoteLogin { account } => self.store_login(*account),
             // Rotating a refresh token needs no check of rights: presenting the token is the
             // authorization.
             Operation::ReplaceRefreshToken {
@@ -276,6 +278,10 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         }
         let has_password = object.password_version.is_some();
         events.extend(has_password.then_some(StateChangeEvent::VerifierRemoved { id }));
+        events.extend(
+            view.last_login(&id)?
+                .map(|_| StateChangeEvent::LastLoginRemoved { account: id }),
+        );
         let tokens = view.tokens_of(&id)?;
         events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();

@@ -64,6 +64,8 @@ pub enum SearchFilter {
     Created(RangeInclusive<Time>),
     /// Matches objects whose last change was within this time range.
     Changed(RangeInclusive<Time>),
+    /// Matches accounts whose last login was on the day that begins at this time, or later.
+    LoggedInSince(Time),
     /// Matches objects whose version is within this range of revisions.
     Version(RangeInclusive<Revision>),
     /// Matches objects whose id is in this set.
@@ -231,6 +233,7 @@ impl SearchFilter {
             Self::Kinds(kinds) => kinds.contains(&object.kind),
             Self::Created(times) => times.contains(&object.created.time),
             Self::Changed(times) => times.contains(&object.changed.time),
+            Self::LoggedInSince(day) => objects.last_login(&object.id)? >= Some(*day),
             Self::Version(revisions) => revisions.contains(&object.version),
             Self::Ids(ids) => ids.contains(&object.id),
             Self::MemberOf {
@@ -292,6 +295,7 @@ impl SearchFilter {
             | Self::Kinds(_)
             | Self::Created(_)
             | Self::Changed(_)
+            | Self::LoggedInSince(_)
             | Self::Version(_)
             | Self::Ids(_)
             | Self::MemberOf { .. }

@@ -91,6 +91,8 @@ impl FeatureLevel {
     pub(crate) const BOUNDED_GROUP_DELETION: Self = Self(11);
     /// Feature level from which the directory has the settings `visible_attributes` and `confirmations`.
     pub(crate) const PRIVACY: Self = Self(12);
+    /// Feature level from which the directory stores the day of each account's last login.
+    pub const LAST_LOGINS: Self = Self(12);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(12);
 
@@ -205,6 +207,7 @@ impl Operation {
                 let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
+            Operation::NoteLogin { account: _ } => FeatureLevel::LAST_LOGINS,
             Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {
                 FeatureLevel::TOKENS
             }

@@ -20,6 +20,7 @@ mod filter;
 mod history;
 mod id;
 mod invalid_name;
+mod last_login;
 mod level;
 mod members;
 mod memory;
@@ -81,6 +82,7 @@ pub use history::{
 };
 pub use id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestId, RequestIdRevisionOrTime};
 pub use invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
+pub use last_login::should_store_login;
 pub use level::FeatureLevel;
 pub use members::{DirectoryLimit, GroupMembership, all_groups_of};
 pub use memory::InMemoryDirectoryState;

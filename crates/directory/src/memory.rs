@@ -34,6 +34,7 @@ pub struct InMemoryDirectoryState {
     unique: BTreeMap<UniqueValueKey, ObjectId>,
     verifiers: BTreeMap<ObjectId, StoredPasswordHash>,
     tokens: BTreeMap<TokenId, AccountToken>,
+    last_logins: BTreeMap<ObjectId, Time>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
@@ -68,6 +69,11 @@ impl InMemoryDirectoryState {
             level,
             ..Self::default()
         }
+    }
+
+    /// The day of each account's last login.
+    pub fn last_logins(&self) -> &BTreeMap<ObjectId, Time> {
+        &self.last_logins
     }
 
     /// Executes a command, applies its events to the state and returns the answer for the client.
@@ -113,6 +119,13 @@ impl InMemoryDirectoryState {
             StateChangeEvent::TokenRemoved { id } => {
                 let before = self.tokens.remove(id);
                 assert!(before.is_some(), "no token {id} to remove");
+            }
+            StateChangeEvent::LastLoginStored { account, day } => {
+                self.last_logins.insert(*account, *day);
+            }
+            StateChangeEvent::LastLoginRemoved { account } => {
+                let before = self.last_logins.remove(account);
+                assert!(before.is_some(), "no login of {account} to remove");
             }
             StateChangeEvent::MemberAdded(membership) => {
                 let new = self.memberships.insert(*membership);
@@ -379,6 +392,10 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
     fn setting(&self, setting: DirectorySetting) -> Result<u64, Infallible> {
         let value = self.settings.get(&setting).copied();
         Ok(value.unwrap_or(setting.default_value()))
+    }
+
+    fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Infallible> {
+        Ok(self.last_logins.get(account).copied())
     }
 
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Infallible> {

@@ -50,6 +50,9 @@ pub trait DirectoryObjectReader {
     /// The token with this id; `None` if it does not exist.
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Self::Error>;
 
+    /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
+    fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
+
     /// Value of a directory setting, or its default if the setting was never changed.
     fn setting(&self, setting: DirectorySetting) -> Result<u64, Self::Error>;
 }

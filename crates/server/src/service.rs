@@ -22,6 +22,7 @@ mod guard;
 mod importing;
 mod invitations;
 mod keyed_lock;
+mod last_login;
 mod lock;
 mod logins;
 mod password_links;
@@ -324,8 +325,8 @@ impl DirectoryService {
         .await
     }
 
-    /// Returns an account or group. With `with_groups`, also returns the names of all groups that
-    /// contain the object, directly or through other groups, the nearest group first.
+    /// Returns an account or group. With `with_groups`, also returns its last login, and the names of all groups
+    /// that contain it, directly or through other groups, the nearest group first.
     pub async fn get(
         &self,
         caller: &RequestingClient,
@@ -340,8 +341,19 @@ impl DirectoryService {
             false => Vec::new(),
         };
         let groups = groups.into_iter().map(|(_, name)| name).collect();
+        let last_login = match with_groups {
+            true => sight.last_login(&view, &object.id)?,
+            false => None,
+        };
         let shown = sight.show(object).named(&view)?;
-        ResultWithRevision::read_from(&view, ObjectWithParentGroups { shown, groups })
+        ResultWithRevision::read_from(
+            &view,
+            ObjectWithParentGroups {
+                shown,
+                groups,
+                last_login,
+            },
+        )
     }
 
     /// Verifies the password of an account. Returns the account if the password is correct and the
@@ -391,6 +403,7 @@ impl DirectoryService {
                         password: version,
                     },
                 )?;
+                self.record_login(caller, id).await?;
                 match self.hash_anew(caller, &account, password, verifier).await {
                     Some(anew) => Ok(anew),
                     None => Ok(ResultWithRevision {

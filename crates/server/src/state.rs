@@ -11,6 +11,7 @@ mod expirations;
 mod factor;
 mod field;
 mod index;
+mod last_login;
 mod level;
 mod lookups;
 mod member;
@@ -89,6 +90,7 @@ const TABLES: StateTableDefinitions = &[
     &sso::NOTICES,
     &member::SUSPENDED,
     &redaction::TABLE,
+    &last_login::TABLE,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

@@ -134,7 +134,10 @@ impl RandomRaftLogEntryGenerator {
             ];
             return Operation::Configure(settings.map(|it| self.change_of(it)).to_vec());
         }
-        match self.chance.in_range(0..=28) {
+        match self.chance.in_range(0..=29) {
+            29 => Operation::NoteLogin {
+                account: self.made_lately(),
+            },
             28 => Operation::NoteTokenUse {
                 token: self.token_lately(),
             },

@@ -110,6 +110,7 @@ impl Command {
                 TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
             },
             Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
+            Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,

@@ -1,6 +1,8 @@
 //! Parser for search filters that users write, such as `department=Sales and not title=*`.
 
 use super::{SearchFilter, WildcardTextPattern};
+use crate::model::Time;
+use crate::object::unix_ms;
 use crate::schema::{Schema, SchemaAttribute, UnknownAttributeError};
 use crate::syntax::InvalidAttributeValue;
 use crate::value::AttributeValue;
@@ -18,7 +20,7 @@ impl SearchFilter {
     /// `attribute=value` matches objects that have the value, `attribute=begin*` those with a value that begins with
     /// the text, and `attribute=*` those with any value. A value needs double quotes if it has spaces, parentheses or a
     /// literal `*`. Inside quotes, `\"` stands for `"` and `\\` for `\`. `not` binds more tightly than `and`, and `and`
-    /// more tightly than `or`.
+    /// more tightly than `or`. `last_login>=2026-10-01` matches accounts that have logged in since that day.
     pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
@@ -157,6 +159,9 @@ impl<'t> SearchFilterParser<'t> {
             return Err(self.unexpected("the name of an attribute"));
         }
         self.at += length;
+        if name == "last_login" && self.peek() == Some('>') {
+            return self.logged_in_since();
+        }
         if self.peek() != Some('=') {
             return Err(self.unexpected("`=` and a value"));
         }
@@ -175,6 +180,19 @@ impl<'t> SearchFilterParser<'t> {
                 SearchFilter::equal(number, value)
             }
         })
+    }
+
+    fn logged_in_since(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
+        const DAY_BYTES: usize = "2026-10-01".len();
+        let rest = self.rest().strip_prefix(">=").map(str::trim_start);
+        let parsed = rest.and_then(|rest| {
+            let (day, rest) = rest.split_at_checked(DAY_BYTES)?;
+            Some((unix_ms(&format!("{day}T00:00:00Z"))?, rest))
+        });
+        let (day, rest) =
+            parsed.ok_or_else(|| self.unexpected("`>=` and a day such as 2026-10-01"))?;
+        self.at = self.text.len() - rest.len();
+        Ok(SearchFilter::LoggedInSince(Time(day)))
     }
 
     fn pattern(&mut self) -> Result<SearchFilterOperand, InvalidSearchFilter> {

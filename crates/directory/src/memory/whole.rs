@@ -77,6 +77,11 @@ impl InMemoryDirectoryState {
                 .keys()
                 .all(|id| self.objects.contains_key(id))
         );
+        assert!(
+            self.last_logins
+                .keys()
+                .all(|id| self.objects.contains_key(id))
+        );
         for token in self.tokens.values() {
             let account = self.objects.get(&token.account);
             assert!(account.is_some_and(|it| it.kind.is_account()), "{token:?}");

@@ -8,6 +8,7 @@ use crate::execute::{
 };
 use crate::factor::{LoginMethod, LoginRequirement, has_second_factor};
 use crate::id::ObjectId;
+use crate::last_login::login_event;
 use crate::level::FeatureLevel;
 use crate::members::{DirectoryLimit, check_limit, set_version};
 use crate::model::{ChangeAuthor, ChangeMetadata, Time};
@@ -105,13 +106,25 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
         let token = self.view.token(id)?.filter(|it| it.should_store_use(now));
-        let used = token.map(|token| {
-            StateChangeEvent::TokenStored(Box::new(AccountToken {
-                used: Some(token.rounded_use_time(now)),
-                ..token
-            }))
-        });
-        Ok(self.directory_result(None, used.into_iter().collect()))
+        let Some(token) = token else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let (account, purpose) = (token.account, token.purpose);
+        let mut events = vec![StateChangeEvent::TokenStored(Box::new(AccountToken {
+            used: Some(token.rounded_use_time(now)),
+            ..token
+        }))];
+        if [
+            TokenPurpose::Program,
+            TokenPurpose::Session,
+            TokenPurpose::Grant,
+            TokenPurpose::ClientSecret,
+        ]
+        .contains(&purpose)
+        {
+            events.extend(login_event(self.view, account, now)?);
+        }
+        Ok(self.directory_result(None, events))
     }
 
     fn recorded(
@@ -227,6 +240,9 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
     };
     let mut events: Vec<_> = ended.into_iter().map(removed).collect();
     events.push(StateChangeEvent::TokenStored(Box::new(token)));
+    if new.purpose == TokenPurpose::Session {
+        events.extend(login_event(view, account.id, now)?);
+    }
     Ok(events)
 }
 

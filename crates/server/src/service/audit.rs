@@ -365,6 +365,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             ("revoke_tokens", line)
         }
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
+        Operation::NoteLogin { account } => (
+            "note_login",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
         }

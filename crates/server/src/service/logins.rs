@@ -144,6 +144,13 @@ impl DirectoryService {
             }
         }?;
         self.check_password_is_enough(caller, &principal)?;
+        // A login in a browser counts when its session begins, because a second factor may still fail.
+        if let Principal::Account { id, .. } = principal
+            && !remembered
+            && !caller.checks_second_factor
+        {
+            self.record_login(caller, id).await?;
+        }
         Ok((principal, remembered))
     }
 

@@ -221,6 +221,11 @@ impl AccessCheckedDirectoryReader {
         self.sight.shows_of_kind(ObjectKind::Person, attribute)
     }
 
+    /// Returns the day of an account's last login, if one is recorded and the client may see it.
+    pub fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, ServiceError> {
+        Ok(self.sight.last_login(&self.view, account)?)
+    }
+
     /// Whether the client may see groups that it is not in.
     #[must_use]
     pub fn shows_all_groups(&self) -> bool {

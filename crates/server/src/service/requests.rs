@@ -4,7 +4,7 @@ use quorid_directory::{
     AttributeEditAction, AttributeNumber, AttributeValuesEdit, ClearTextPassword, ClientAddress,
     CommonName, DirectoryObject, DirectoryObjectReader as _, GroupMemberEdits, LOGIN_NAME,
     LoginName, ObjectId, ObjectKind, ObjectSelector, PasswordChangeToAuthorize, PresentedToken,
-    Principal, RequestId, Revision, Schema, StoredPasswordHash, TokenPurpose,
+    Principal, RequestId, Revision, Schema, StoredPasswordHash, Time, TokenPurpose,
 };
 use quorid_storage::Fault;
 
@@ -353,6 +353,8 @@ pub struct ObjectWithParentGroups {
     pub shown: ClientViewOfObject,
     /// Names of the groups that contain the object, if the client requested them.
     pub groups: Vec<String>,
+    /// Day of the account's last login, if the client requested the groups and may see it.
+    pub last_login: Option<Time>,
 }
 
 /// Page of a list. `Cursor` is a position in the list.

@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, DirectoryObject, DirectoryObjectReader as _,
     DirectorySetting, GROUP_NAME, GroupMembership, ObjectId, ObjectKind, ObjectSelector, Rejection,
-    Role, Schema, SearchFilter, VisibleAttributes, roles_of,
+    Role, Schema, SearchFilter, Time, VisibleAttributes, roles_of,
 };
 use quorid_storage::Fault;
 
@@ -167,6 +167,18 @@ impl Visibility {
         Ok(groups)
     }
 
+    /// The day of an account's last login. Only staff and the account itself see it.
+    pub(super) fn last_login(
+        &self,
+        view: &DirectoryReadView,
+        account: &ObjectId,
+    ) -> Result<Option<Time>, Fault> {
+        match self.is_staff || self.own == Some(*account) {
+            true => view.last_login(account),
+            false => Ok(None),
+        }
+    }
+
     /// Up to `limit` visible direct memberships of a group that follow `after`, and whether there are more.
     pub(super) fn members(
         &self,
@@ -195,7 +207,7 @@ impl Visibility {
         Ok((visible, has_more))
     }
 
-    /// Rewrites a search filter so that it decides as if the hidden groups did not exist.
+    /// Rewrites a search filter so that it decides as if hidden groups and last logins did not exist.
     pub(super) fn restrict(
         &self,
         view: &DirectoryReadView,
@@ -214,6 +226,7 @@ impl Visibility {
             (SearchFilter::Not(filter), _) => {
                 SearchFilter::Not(Box::new(self.restrict(view, *filter)?))
             }
+            (SearchFilter::LoggedInSince(_), _) if !self.is_staff => SearchFilter::Undefined,
             (SearchFilter::Kinds(kinds), Some(groups)) if kinds == ObjectKind::GROUPS => {
                 SearchFilter::Ids(groups.clone())
             }

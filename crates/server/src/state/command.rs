@@ -89,6 +89,7 @@ stored_oneof! {
         DefineAttribute { definition } => DefineAttribute(definition),
         Revoke(revocation) => Revoke(revocation),
         NoteTokenUse { token } => NoteTokenUse(token),
+        NoteLogin { account } => NoteLogin(account),
         ReplaceRefreshToken { grant, presented, next } =>
             ReplaceRefreshToken(proto::ReplaceRefreshToken { grant, presented, next }),
         ConfigureSso(sso) => ConfigureSso(sso),

@@ -6,7 +6,9 @@ use quorid_directory::{
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
-use super::{DirectoryReadView, change, expirations, index, member, redaction, token, tombstone};
+use super::{
+    DirectoryReadView, change, expirations, index, last_login, member, redaction, token, tombstone,
+};
 
 impl DirectoryReadView {
     /// Describes the first difference between the stored state and the in-memory model; `None` if
@@ -30,6 +32,7 @@ impl DirectoryReadView {
             (&expirations::TABLE, model.all_due().len()),
             (&change::MENTIONS, model.all_mentions().len()),
             (&redaction::TABLE, model.deferred_redactions().len()),
+            (&last_login::TABLE, model.last_logins().len()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {
@@ -55,6 +58,11 @@ impl DirectoryReadView {
         for (id, token) in model.tokens() {
             if self.token(id)?.as_ref() != Some(token) {
                 return Ok(Some("a token differs"));
+            }
+        }
+        for (account, day) in model.last_logins() {
+            if self.last_login(account)? != Some(*day) {
+                return Ok(Some("a last login differs"));
             }
         }
         let Ok(sso) = model.sso_configuration();

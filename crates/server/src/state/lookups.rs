@@ -3,13 +3,13 @@
 use quorid_directory::{
     AccountToken, AttributeSearchIndexKey, DirectoryHistoryReader, DirectoryObject,
     DirectoryObjectReader, DirectorySetting, GroupMembership, HistoryRecord, ObjectId, ObjectKind,
-    Revision, Schema, TokenId, Tombstone, UniqueValueKey,
+    Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
 };
 use quorid_storage::Fault;
 
 use super::{
-    DirectoryReadView, StateWriteBatch, change, index, member, object, single_values, token,
-    tombstone, unique,
+    DirectoryReadView, StateWriteBatch, change, index, last_login, member, object, single_values,
+    token, tombstone, unique,
 };
 
 /// Implements the readers for a type that has a field `schema` and a method `rows`.
@@ -52,6 +52,10 @@ macro_rules! implement_readers {
 
             fn setting(&self, setting: DirectorySetting) -> Result<u64, Fault> {
                 single_values::setting(self.rows(), setting)
+            }
+
+            fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Fault> {
+                last_login::find(self.rows(), account)
             }
 
             fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Fault> {

@@ -128,6 +128,7 @@ impl DirectoryReadView {
             | SearchFilter::Kinds(_)
             | SearchFilter::Created(_)
             | SearchFilter::Changed(_)
+            | SearchFilter::LoggedInSince(_)
             | SearchFilter::Version(_)
             | SearchFilter::Ids(_)
             | SearchFilter::MemberOf { .. }

@@ -17,7 +17,7 @@ use quorid_storage::{
 use super::{
     change,
     command::PartlyDecodedLogCommand,
-    expirations,
+    expirations, last_login,
     lookups::uncached_lookups,
     member, object, outcome, redaction, revocation, schema,
     single_values::{
@@ -201,6 +201,13 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::VerifierRemoved { id } => verifier::remove(self.batch, id),
             StateChangeEvent::TokenStored(it) => token::put(self.batch, it),
             StateChangeEvent::TokenRemoved { id } => token::remove(self.batch, id),
+            StateChangeEvent::LastLoginStored { account, day } => {
+                self.batch
+                    .insert(&last_login::TABLE, account.as_bytes(), &day.0.to_be_bytes())
+            }
+            StateChangeEvent::LastLoginRemoved { account } => {
+                self.batch.remove(&last_login::TABLE, account.as_bytes())
+            }
             StateChangeEvent::MemberAdded(membership) => member::put(self.batch, membership),
             StateChangeEvent::MemberRemoved(membership) => member::remove(self.batch, membership),
             StateChangeEvent::MembershipsSuspended { group } => {

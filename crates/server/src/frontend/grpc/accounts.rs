@@ -34,6 +34,7 @@ impl GrpcCall<'_> {
             .await?;
         Ok(found.map(|found| proto::Account {
             groups: found.groups,
+            last_login_day: found.last_login.map(convert::timestamp),
             ..convert::account(&found.shown)
         }))
     }

@@ -1,0 +1,33 @@
+//! Records the day of a login with a password. The rules record sessions and tokens without a command of their own.
+
+use std::time::Duration;
+
+use quorid_directory::{ObjectId, Operation, Principal, should_store_login};
+use tokio::time::timeout;
+
+use super::{DirectoryService, ForwardOrRefusePolicy, RequestingClient, ServiceError};
+
+/// Maximum time by which a login is delayed so that its day is stored.
+const STORED_WITHIN: Duration = Duration::from_secs(1);
+
+impl DirectoryService {
+    /// Stores the day of an account's first login on that day. The login succeeds even if the cluster cannot store it;
+    /// then the next login tries again.
+    pub(super) async fn record_login(
+        &self,
+        caller: &RequestingClient,
+        account: ObjectId,
+    ) -> Result<(), ServiceError> {
+        if !caller.dry_run
+            && should_store_login(&self.node.read()?, &account, self.clock.now())?
+            && self.node.knows_leader(ForwardOrRefusePolicy::Forward)
+        {
+            let operation = Operation::NoteLogin { account };
+            let command =
+                self.command(&caller.address, Principal::Unauthenticated, None, operation);
+            // The future is boxed, because it rarely runs but would enlarge that of every authenticated request.
+            drop(Box::pin(timeout(STORED_WITHIN, self.node.propose_anywhere(command))).await);
+        }
+        Ok(())
+    }
+}
