@@ -62,7 +62,8 @@ impl Client {
     }
 
     /// Creates the account of a new operator, and a link to a page on which that person enters a
-    /// login name, real name and password. Only for operators.
+    /// login name, real name and password. Only for operators. The servers delete the account if the
+    /// link expires unused.
     pub async fn create_operator_link(
         &self,
         lifetime: Option<Duration>,
@@ -70,6 +71,7 @@ impl Client {
         let operators = self.operators().await?;
         let [name, password] =
             [rand::random::<u64>(), rand::random()].map(|it| format!("{it:016x}"));
+        // The servers recognise an unused invitation by these two names.
         let account = NewAccount {
             login_name: format!("operator-{}", &name[..8]),
             real_name: "New operator".to_owned(),

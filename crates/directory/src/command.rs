@@ -135,6 +135,12 @@ pub enum Operation {
         /// Id of the account that has logged in.
         account: ObjectId,
     },
+    /// Deletes the account that was created for a new operator, if nobody has used its link. Only servers propose this
+    /// operation; clients cannot.
+    DeleteUnusedInvitation {
+        /// Id of the account.
+        account: ObjectId,
+    },
     /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
     /// cannot.
     ReplaceRefreshToken {

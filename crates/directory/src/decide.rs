@@ -269,6 +269,7 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }
+        | Operation::DeleteUnusedInvitation { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::ConfigureSso(_)
         | Operation::ForgetLogoutNotices(_)

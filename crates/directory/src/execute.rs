@@ -227,6 +227,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             Operation::NoteTokenUse { token } => self.store_token_use(token),
             // Storing a login needs no rights: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
+            Operation::DeleteUnusedInvitation { account } => {
+                self.delete_unused_invitation(*account)
+            }
             // Rotating a refresh token needs no check of rights: presenting the token is the
             // authorization.
             Operation::ReplaceRefreshToken {

@@ -93,6 +93,8 @@ impl FeatureLevel {
     pub(crate) const PRIVACY: Self = Self(12);
     /// Feature level from which the directory stores the day of each account's last login.
     pub const LAST_LOGINS: Self = Self(12);
+    /// Feature level from which the account of an unused link for a new operator is deleted.
+    pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(12);
 
@@ -207,6 +209,7 @@ impl Operation {
                 let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
+            Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,
             Operation::NoteLogin { account: _ } => FeatureLevel::LAST_LOGINS,
             Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {
                 FeatureLevel::TOKENS

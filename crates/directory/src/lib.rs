@@ -20,6 +20,7 @@ mod filter;
 mod history;
 mod id;
 mod invalid_name;
+mod invitation;
 mod last_login;
 mod level;
 mod members;
@@ -82,6 +83,7 @@ pub use history::{
 };
 pub use id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestId, RequestIdRevisionOrTime};
 pub use invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
+pub use invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation};
 pub use last_login::should_store_login;
 pub use level::FeatureLevel;
 pub use members::{DirectoryLimit, GroupMembership, all_groups_of};

@@ -33,6 +33,7 @@ mod schema;
 mod sessions;
 mod sso;
 mod tokens;
+mod unused_invitations;
 mod visibility;
 
 use std::sync::{Arc, atomic::AtomicUsize};
@@ -46,6 +47,8 @@ use quorid_directory::{
     Principal, REAL_NAME, Rejection, RequestId, RequestIdRevisionOrTime, Revision,
     StoredPasswordHash, is_planted,
 };
+
+use quorid_storage::IntoStorageFault as _;
 
 use self::{
     account_authorization::AccountChangeToAuthorize,
@@ -643,6 +646,20 @@ impl DirectoryService {
         });
         self.execute_audited(line, propose, audit::tell_proposed)
             .await
+    }
+
+    /// Proposes a command on behalf of this server, not of a client. Fails unless this server is
+    /// the Raft leader.
+    async fn propose_own(&self, operation: Operation) -> Result<(), ServiceError> {
+        self.node.propose(self.own_command(operation)?).await?;
+        Ok(())
+    }
+
+    /// Creates a command on behalf of this server, not of a client.
+    fn own_command(&self, operation: Operation) -> Result<Command, Fault> {
+        let own =
+            ClientAddress::parse("127.0.0.1").or_fault("proposing a command of the server")?;
+        Ok(self.command(&own, Principal::Unauthenticated, None, operation))
     }
 
     /// Creates a command with this server's time. Without `request`, the command gets a new request id.

@@ -111,6 +111,7 @@ impl Command {
             },
             Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
+            Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,

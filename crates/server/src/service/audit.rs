@@ -369,6 +369,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             "note_login",
             selector_line(&ObjectSelector::AccountId(*account)),
         ),
+        Operation::DeleteUnusedInvitation { account } => (
+            "delete",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
         }

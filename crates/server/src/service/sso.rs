@@ -503,16 +503,6 @@ impl DirectoryService {
             .await
     }
 
-    /// Proposes a command on behalf of this server, not of a client. Fails unless this server is
-    /// the Raft leader.
-    async fn propose_own(&self, operation: Operation) -> Result<(), ServiceError> {
-        let own =
-            ClientAddress::parse("127.0.0.1").or_fault("proposing a command of the server")?;
-        let command = self.command(&own, Principal::Unauthenticated, None, operation);
-        self.node.propose(command).await?;
-        Ok(())
-    }
-
     /// Returns the data of a person for the claims in tokens.
     fn user_claims(
         &self,

@@ -90,6 +90,7 @@ stored_oneof! {
         Revoke(revocation) => Revoke(revocation),
         NoteTokenUse { token } => NoteTokenUse(token),
         NoteLogin { account } => NoteLogin(account),
+        DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),
         ReplaceRefreshToken { grant, presented, next } =>
             ReplaceRefreshToken(proto::ReplaceRefreshToken { grant, presented, next }),
         ConfigureSso(sso) => ConfigureSso(sso),

@@ -1,0 +1,59 @@
+//! Accounts that wait for a new operator. The client library creates one with each link for a new operator, with a random
+//! password and names that the invited person replaces. If nobody uses the link, the account is deleted.
+
+use crate::command::ObjectSelector;
+use crate::event::ObjectChangeKind;
+use crate::execute::{OperationExecution, RuleResult, find};
+use crate::id::ObjectId;
+use crate::level::FeatureLevel;
+use crate::model::Time;
+use crate::object::DirectoryObject;
+use crate::schema::REAL_NAME;
+use crate::token::TokenPurpose;
+use crate::view::DirectoryStateReader;
+
+/// Beginning of the login name of an account that waits for a new operator. Eight hexadecimal digits follow.
+pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";
+const INVITED_REAL_NAME: &str = "New operator";
+/// Time that a client has to create the link after it has created the account, in ms.
+const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
+
+/// Whether an account was created for a new operator, and nobody can use it any more: it has its first names and
+/// password, has never logged in, and its link has expired or was revoked.
+pub fn is_unused_invitation<V: DirectoryStateReader>(
+    view: &V,
+    account: &DirectoryObject,
+    now: Time,
+) -> Result<bool, V::Error> {
+    let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
+    let has_first_names = account.text(REAL_NAME) == INVITED_REAL_NAME
+        && digits
+            .is_some_and(|it| it.len() == 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let Some(password_version) = account.password_version.filter(|_| has_first_names) else {
+        return Ok(false);
+    };
+    let tokens = view.tokens_of(&account.id)?;
+    let has_ended = match tokens.is_empty() {
+        true => account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now,
+        false => tokens
+            .iter()
+            .all(|it| it.purpose == TokenPurpose::PasswordLink && it.is_expired(now)),
+    };
+    Ok(has_ended
+        && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
+        && view.last_login(&account.id)?.is_none()
+        && view
+            .change(password_version)?
+            .is_some_and(|it| it.done == ObjectChangeKind::Created))
+}
+
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Deletes the account of an unused invitation. Changes nothing if the account was used meanwhile.
+    pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
+        let account = find(self.view, &ObjectSelector::AccountId(account))?;
+        match is_unused_invitation(self.view, &account, self.stamp.time)? {
+            true => self.delete(account),
+            false => Ok(self.directory_result(None, Vec::new())),
+        }
+    }
+}
