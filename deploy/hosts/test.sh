@@ -204,7 +204,7 @@ holds 'replace s3 on the same host' hosts replace s3
 soon 'the servers are equal' all_equal
 holds 'its key was made there' not is "$(inside s3 cat /etc/quorid/tls/s3.key)" \
     "$(<"$inventory.d/certs/s3.key")"
-"$QUORID" cluster remove s3 >/dev/null
+"$QUORID" cluster remove s3 --yes >/dev/null
 soon 'a removed server stops' state_is s3 stopped
 hosts wipe s3
 holds 'add s3 anew' hosts add s3

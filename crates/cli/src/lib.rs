@@ -14,6 +14,7 @@ mod check_password;
 mod cluster;
 mod cluster_cache;
 mod completions;
+mod confirmation;
 mod consistency;
 mod context;
 mod create;

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::{
     ClusterClientCommandArgs, NoArgs, client,
+    confirmation::ConfirmationOption,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ClusterConnectionCliOptions,
@@ -53,7 +54,7 @@ pub(crate) enum SsoCliCommand {
     Set(ClusterClientCommandArgs<LoginPageAppearanceOptions>),
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
-    Rekey(ClusterClientCommandArgs<NoArgs>),
+    Rekey(ClusterClientCommandArgs<ConfirmationOption>),
 }
 
 #[derive(Args, Debug)]
@@ -122,7 +123,10 @@ async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> 
     show(&context.client.change_sso(change).await?, context)
 }
 
-async fn rekey(_: NoArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn rekey(confirmation: ConfirmationOption, context: &CliClientAndOutput) -> CommandResult {
+    confirmation
+        .require("everybody must log in to their apps again", context)
+        .await?;
     let change = ChangeSsoRequest {
         renew_keys: true,
         ..ChangeSsoRequest::default()

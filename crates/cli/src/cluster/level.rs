@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::{context::CliClientAndOutput, errors::CommandResult};
+use crate::{confirmation::ConfirmationOption, context::CliClientAndOutput, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -18,13 +18,33 @@ pub(crate) struct RaiseFeatureLevelArgs {
     /// New feature level of the directory [default: the highest one that every server supports]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     level: Option<u32>,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
 }
 
 pub(super) async fn run(
     args: RaiseFeatureLevelArgs,
     context: &CliClientAndOutput,
 ) -> CommandResult {
+    if !args.confirmation.yes && would_rise(args.level, context).await? {
+        let consequence = "servers of older versions can no longer be members";
+        args.confirmation.require(consequence, context).await?;
+    }
     let level = context.client.raise_level(args.level).await?;
     let line = format!("the directory is at feature level {level}");
     context.out.result(&json!({ "level": level }), line)
+}
+
+/// Whether the level of the directory is below the wanted one, and the leader supports that.
+async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> CommandResult<bool> {
+    let view = context.client.cluster().await?;
+    let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
+        return Ok(true);
+    };
+    let status = context
+        .client
+        .server_status(&leader.client_address, false, 0)
+        .await?;
+    Ok((status.level + 1..=status.supported_level)
+        .contains(&wanted.unwrap_or(status.supported_level)))
 }

@@ -1,20 +1,27 @@
 //! `quorid cluster add`, `remove`, `replace`, `move` and `transfer`: change the members of the cluster, their addresses
 //! and the leader.
 
+use std::time::Duration;
+
 use clap::Args;
 use quorid_api::{
     AddServerRequest, ClusterView, Endpoint, MoveServerRequest, ReplaceServerRequest,
 };
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use super::catch_up;
 use crate::{
+    confirmation::ConfirmationOption,
     context::CliClientAndOutput,
     errors::{CommandResult, hints},
     password::can_ask,
     table::TextTable,
     terminal::{ask_interruptibly, require_confirmation},
 };
+
+/// Time after which a server that is to be replaced counts as lost.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 
 pub(crate) const ADD_EXAMPLES: &str = "\
 Examples:
@@ -25,7 +32,7 @@ Start the new server with `quorid serve --join` first. The command waits until a
 --timeout says. Needs an operator's certificate.";
 pub(crate) const REMOVE_EXAMPLES: &str = "\
 Examples:
-  quorid cluster remove s3                   warns if fewer servers may fail then, and asks
+  quorid cluster remove s3                   asks first, and warns if fewer servers may fail then
   quorid cluster remove s3 --yes
 
 The server's id is never used again. Needs an operator's certificate.";
@@ -34,7 +41,7 @@ Examples:
   quorid cluster replace s3                  the same machine with an empty data directory
   quorid cluster replace s3 --name s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
 
-Needs an operator's certificate.";
+Asks first if the server is still running. Needs an operator's certificate.";
 pub(crate) const MOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster move s3 --client-address 10.0.1.3:7400 --peer-address 10.0.1.3:7401
@@ -67,9 +74,8 @@ pub(crate) struct AddServerArgs {
 pub(crate) struct RemoveServerArgs {
     /// Name of the server to remove
     name: String,
-    /// Do not ask for a confirmation if the cluster would survive fewer server failures than before
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
 }
 
 #[derive(Args, Debug)]
@@ -85,6 +91,8 @@ pub(crate) struct ReplaceServerArgs {
     /// Address of the new server for the other servers [default: that of the lost one]
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     peer_address: Option<String>,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
 }
 
 #[derive(Args, Debug)]
@@ -121,15 +129,22 @@ pub(super) async fn add(args: AddServerArgs, context: &CliClientAndOutput) -> Co
 
 pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;
-    if let Some(cost) = view.cost_of_removal(&args.name) {
+    let cost = view.cost_of_removal(&args.name);
+    if let Some(cost) = &cost {
         context.out.warn(&format!(
             "{cost}. To put another server in its place: quorid cluster replace {}",
             args.name
         ));
-        if !args.yes && can_ask() {
-            let question = format!("Remove {} all the same?", args.name);
-            require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
-        }
+    }
+    if cost.is_some() && !args.confirmation.yes && can_ask() {
+        let question = format!("Remove {} all the same?", args.name);
+        require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
+    } else if view.servers.iter().any(|it| it.name == args.name) {
+        let consequence = format!(
+            "{} stops, and its data directory cannot be used again",
+            args.name
+        );
+        args.confirmation.require(&consequence, context).await?;
     }
     show(&context.client.remove_server(&args.name).await?, context)
 }
@@ -138,6 +153,10 @@ pub(super) async fn replace(
     args: ReplaceServerArgs,
     context: &CliClientAndOutput,
 ) -> CommandResult {
+    if !args.confirmation.yes && is_working(&args.lost, context).await? {
+        let consequence = format!("{} is not lost but running, and stops for good", args.lost);
+        args.confirmation.require(&consequence, context).await?;
+    }
     let request = ReplaceServerRequest {
         server_name: args.lost,
         new_server_name: args.name.unwrap_or_default(),
@@ -148,6 +167,22 @@ pub(super) async fn replace(
         &catch_up::replace(request, context.timeout, context).await?,
         context,
     )
+}
+
+/// Whether a voter of this name answers under its server id. An empty server that waits at the same address does not.
+async fn is_working(name: &str, context: &CliClientAndOutput) -> CommandResult<bool> {
+    let view = context.client.cluster().await?;
+    let Some(server) = view.servers.iter().find(|it| it.name == name && it.voter) else {
+        return Ok(false);
+    };
+    let status = timeout(
+        ANSWERS_WITHIN,
+        context
+            .client
+            .server_status(&server.client_address, false, 0),
+    )
+    .await;
+    Ok(matches!(status, Ok(Ok(status)) if status.id == server.id))
 }
 
 pub(super) async fn move_server(

@@ -11,6 +11,7 @@ use quorid_server::tls;
 use serde_json::json;
 
 use crate::{
+    confirmation::ConfirmationOption,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     options::value_name,
@@ -26,7 +27,8 @@ Examples:
   quorid cluster revoke server s2 --except certs/s2.crt  once s2 runs with that one
 
 Every server refuses the certificates of this name that were made until now, or before the one of --except. Later
-ones are valid. A server whose own certificate is revoked stops. Needs an operator's certificate.";
+ones are valid. A server whose own certificate is revoked stops, so the command asks first without --except. Needs an
+operator's certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RevokeCertificatesArgs {
@@ -38,6 +40,8 @@ pub(crate) struct RevokeCertificatesArgs {
     /// Do not revoke this certificate, nor those issued after it
     #[arg(long, value_name = "FILE", requires = "name")]
     except: Option<PathBuf>,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -61,6 +65,10 @@ pub(super) async fn run(
 ) -> CommandResult {
     let revoked = match (args.role, args.name) {
         (Some(role), Some(name)) => {
+            if role == RevokedHolderRoleOption::Server && args.except.is_none() {
+                let consequence = format!("{name} stops until it has a new certificate");
+                args.confirmation.require(&consequence, context).await?;
+            }
             let issued_until_ms = match &args.except {
                 Some(file) => issued_before(file, &format!("{} {name}", value_name(&role)))?,
                 None => now_ms(),

@@ -161,7 +161,7 @@ async fn an_unencrypted_backup_restores_apps_and_needs_new_keys_for_them() {
 
     let shown = directory.succeed(&["sso", "show"]);
     assert!(shown.contains("`quorid sso rekey`"), "{shown}");
-    let renewed = json(&directory.succeed(&["sso", "rekey", "--output", "json"]));
+    let renewed = json(&directory.succeed(&["sso", "rekey", "--yes", "--output", "json"]));
     assert_eq!(renewed["ready"], true);
     assert_eq!(directory.succeed(&["app", "show", "minio"]), app);
 }

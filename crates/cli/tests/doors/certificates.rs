@@ -122,7 +122,7 @@ async fn a_server_whose_certificate_is_revoked_stops_until_it_has_another_one() 
     let leader = directory.cluster.leader(PATIENCE).await.expect("a leader");
     let name = directory.cluster.name(leader).to_owned();
     let began = SystemTime::now();
-    directory.succeed(&["cluster", "revoke", "server", &name]);
+    directory.succeed(&["cluster", "revoke", "server", &name, "--yes"]);
     let told = directory
         .cluster
         .wait_event(began, PATIENCE, |event| event.is("certificate_revoked"));

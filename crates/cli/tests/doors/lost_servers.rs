@@ -30,7 +30,7 @@ async fn with_a_server_down_a_mistyped_name_is_refused_and_a_removal_warns_about
     assert_eq!(refused, (Some(3), "SERVER_NOT_FOUND".to_owned()));
 
     let name = directory.cluster.name(lost).to_owned();
-    let removed = directory.run(&["cluster", "remove", &name]);
+    let removed = directory.run(&["cluster", "remove", &name, "--yes"]);
     let warning = errors(&removed);
     assert!(removed.status.success(), "{warning}");
     assert!(

@@ -76,7 +76,7 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
         [&json!(0), &sso["keys"]]
     );
 
-    let rekeyed = one(&directory, &["sso", "rekey"]);
+    let rekeyed = one(&directory, &["sso", "rekey", "--yes"]);
     assert_eq!(rekeyed["keys"].as_array().map(Vec::len), Some(2));
     for (at, algorithm) in ["RS256", "ES256"].into_iter().enumerate() {
         assert_eq!(rekeyed["keys"][at]["algorithm"], algorithm);

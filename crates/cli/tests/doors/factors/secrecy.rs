@@ -178,7 +178,7 @@ async fn an_authenticator_app_survives_only_an_encrypted_backup_and_recovery_cod
     }
 
     restore(&mut directory, &[&plain]).await;
-    directory.succeed(&["sso", "rekey"]);
+    directory.succeed(&["sso", "rekey", "--yes"]);
     let refused = directory.log_in_with_code("ana", &app.next_code()).await;
     let page = refused.expect_err("the seed is lost").to_lowercase();
     assert!(

@@ -493,6 +493,7 @@ pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
         etag: account.version.etag(),
         attributes: other_attributes(shown),
         groups: Vec::new(),
+        last_login_day: None,
         kind: match account.kind {
             ObjectKind::Service => SERVICE,
             ObjectKind::Person | ObjectKind::Group => PERSON,
@@ -540,7 +541,7 @@ fn address(shown: &ClientViewOfObject, stamp: &ChangeMetadata) -> String {
     address.unwrap_or_default()
 }
 
-fn timestamp(time: Time) -> Timestamp {
+pub(super) fn timestamp(time: Time) -> Timestamp {
     let nanos = u32::try_from(time.0 % 1000).expect("less than 1000") * 1_000_000;
     Timestamp {
         seconds: i64::try_from(time.0 / 1000).unwrap_or(i64::MAX),

@@ -1,0 +1,54 @@
+//! Confirmation of commands that cannot be undone: they stop a server for good, log everybody out, or prevent a
+//! downgrade.
+
+use clap::Args;
+use quorid_api::Error;
+use quorid_directory::DirectorySetting;
+
+use crate::{
+    context::CliClientAndOutput,
+    errors::CommandResult,
+    password::can_ask,
+    terminal::{ask_interruptibly, require_confirmation},
+};
+
+/// The option `--yes` of a command that cannot be undone.
+#[derive(Args, Debug)]
+pub(crate) struct ConfirmationOption {
+    /// Do not ask for a confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+}
+
+impl ConfirmationOption {
+    /// Fails unless the user confirms a command, at the terminal or by `--yes`. `consequence` is a clause that says what
+    /// the command does.
+    ///
+    /// Scripts for a cluster that is older than the setting `confirmations` have no `--yes`. There the setting is 0, and
+    /// the command only warns.
+    pub(crate) async fn require(
+        &self,
+        consequence: &str,
+        context: &CliClientAndOutput,
+    ) -> CommandResult {
+        if self.yes {
+            return Ok(());
+        }
+        let settings = match context.client.settings().await {
+            Ok(settings) => settings,
+            // The servers refuse this client the command too, with a reason that fits the command.
+            Err(Error::Rejected(_)) => return Ok(()),
+            Err(error) => return Err(error.into()),
+        };
+        let name = DirectorySetting::Confirmations.as_str();
+        if !settings.iter().any(|it| it.name == name && it.value == 1) {
+            context.out.warn(&format!(
+                "{consequence}; with the setting {name}=1, this command asks first"
+            ));
+            return Ok(());
+        }
+        let question = format!("This cannot be undone: {consequence}. Continue?");
+        let refusal = format!("nothing was changed: {consequence}, so this needs a confirmation");
+        require_confirmation(can_ask() && ask_interruptibly(question).await?, &refusal)
+    }
+}
