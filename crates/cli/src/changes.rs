@@ -18,7 +18,7 @@ use super::{
     consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
-    record::{if_empty, time, with_remark},
+    record::{author, if_empty, time, with_remark},
     terminal::{STRONG, escape},
 };
 
@@ -327,10 +327,7 @@ fn block(change: &Change) -> String {
 }
 
 fn by(change: &Change) -> String {
-    let actor = match change.actor_login_name.as_str() {
-        "" => change.actor.clone(),
-        name => format!("account {name}"),
-    };
+    let actor = author(&change.actor, &change.actor_login_name);
     match change.address.as_str() {
         "" => actor,
         address => format!("{actor} from {address}"),
@@ -482,7 +479,7 @@ mod tests {
         let text = anstream::adapter::strip_str(&block(&change())).to_string();
         assert_eq!(
             text,
-            "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by operator olga from \
+            "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by operator certificate \"olga\" from \
              127.0.0.1:50000\n\
              \x20 revision 17\n\
              \x20 phone: +351 21 -> +351 22, +351 23\n\

@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorid_api::{
-    Client, ClientConfig, Credentials, OnDelay,
+    Client, ClientConfig, Credentials, Obstacle, OnDelay,
     tls::{self, ClientTls, ClientTlsFiles},
 };
 use serde::Serialize;
@@ -161,7 +161,22 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
     Arc::new(move |unavailable| {
         if !told.swap(true, Ordering::Relaxed) {
             let seconds = deadline.as_secs_f64();
-            out.note(&format!("{unavailable}; trying for {seconds:.0} s in all"));
+            let cause = match unavailable.obstacle {
+                Obstacle::Unreachable => "No server can be reached",
+                Obstacle::Silent => "The servers are slow",
+                Obstacle::LeaderSilent => "The leader is slow",
+                Obstacle::NoLeader => "The servers are electing a leader",
+                Obstacle::NoMajority => "No majority of the servers answers",
+                Obstacle::Busy => "The servers are overloaded",
+                Obstacle::Behind => "The servers are catching up",
+            };
+            let assurance = match unavailable.outcome_unknown {
+                true => "; no change is made twice",
+                false => "",
+            };
+            out.note(&format!(
+                "{cause}. Retrying for up to {seconds:.0} s{assurance}."
+            ));
         }
     })
 }

@@ -16,7 +16,7 @@ use super::{
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     group::{self, GroupCliOutput},
-    record::{AccountCliOutput, time},
+    record::{AccountCliOutput, author, time},
     restore::RestoreTargetServerOptions,
     terminal::{ask_yes_no, escape, require_confirmation},
 };
@@ -173,6 +173,8 @@ struct DeletedObjectJson {
     revision: u64,
     #[serde(skip)]
     name: String,
+    #[serde(skip)]
+    author: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -208,6 +210,7 @@ impl From<DeletedObject> for DeletedObjectJson {
             object_kind,
             object,
             delete_time: time(deleted.delete_time),
+            author: author(&deleted.delete_actor, &deleted.delete_actor_login_name),
             delete_actor: deleted.delete_actor,
             delete_address: deleted.delete_address,
             restorable_until: time(deleted.restorable_until),
@@ -224,7 +227,7 @@ impl DeletedObjectJson {
             self.object_kind,
             escape(&self.name),
             self.delete_time,
-            escape(&self.delete_actor),
+            escape(&self.author),
             self.restorable_until,
         )
     }

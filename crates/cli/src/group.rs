@@ -345,6 +345,9 @@ pub(crate) struct GroupCliOutput {
     /// Names of the groups that this group is a member of, if they were requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     groups: Vec<String>,
+    /// Accounts that created the group and last changed it.
+    #[serde(skip)]
+    actors: Vec<quorid_api::ReferencedAccount>,
     id: String,
     create_time: String,
     create_address: String,
@@ -398,6 +401,7 @@ impl From<Group> for GroupCliOutput {
             update_time: record::time(group.update_time),
             update_address: group.update_address,
             update_actor: group.update_actor,
+            actors: group.actors,
             etag: group.etag,
         }
     }
@@ -411,10 +415,13 @@ impl GroupCliOutput {
         rows.push("group name", &self.group_name);
         rows.attributes(&self.attributes, &self.referenced);
         rows.all("member of", &self.groups);
-        rows.stamps([
-            [&self.create_time, &self.create_actor, &self.create_address],
-            [&self.update_time, &self.update_actor, &self.update_address],
-        ]);
+        rows.stamps(
+            [
+                [&self.create_time, &self.create_actor, &self.create_address],
+                [&self.update_time, &self.update_actor, &self.update_address],
+            ],
+            &self.actors,
+        );
         rows.push("etag", &self.etag);
         for member in members.into_iter().flatten() {
             if member.group_name.is_empty() {

@@ -27,6 +27,9 @@ pub(crate) struct AccountCliOutput {
     /// Login names of the accounts to which this account's attributes refer. Text output has them in place of ids.
     #[serde(skip)]
     referenced: Vec<ReferencedAccount>,
+    /// Accounts that created the account and last changed it.
+    #[serde(skip)]
+    actors: Vec<ReferencedAccount>,
     /// Kind of the account, such as `service`. Empty for a person.
     #[serde(skip_serializing_if = "String::is_empty")]
     kind: String,
@@ -54,6 +57,7 @@ impl From<Account> for AccountCliOutput {
             real_name: account.real_name,
             attributes: by_name(account.attributes),
             referenced: account.referenced,
+            actors: account.actors,
             kind: match account.kind.as_str() {
                 PERSON => String::new(),
                 _ => account.kind,
@@ -136,10 +140,13 @@ impl AccountCliOutput {
         }
         rows.attributes(&self.attributes, &self.referenced);
         rows.all("member of", self.groups.iter().flatten());
-        rows.stamps([
-            [&self.create_time, &self.create_actor, &self.create_address],
-            [&self.update_time, &self.update_actor, &self.update_address],
-        ]);
+        rows.stamps(
+            [
+                [&self.create_time, &self.create_actor, &self.create_address],
+                [&self.update_time, &self.update_actor, &self.update_address],
+            ],
+            &self.actors,
+        );
         rows.push("last login", day(&self.last_login_day));
         rows.push("password", yes_or_no(self.has_password));
         rows.push("etag", &self.etag);
@@ -157,6 +164,16 @@ pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String
 pub(crate) fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
     let found = attributes.iter().find(|it| it.name == name);
     found.map_or(&[], |it| &it.values)
+}
+
+/// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
+/// account that still exists.
+pub(crate) fn author(actor: &str, login_name: &str) -> String {
+    match (actor.strip_prefix("operator "), login_name) {
+        (Some(name), _) => format!("operator certificate \"{name}\""),
+        (None, "") => actor.to_owned(),
+        (None, name) => name.to_owned(),
+    }
 }
 
 /// Formats a timestamp of the API. Empty if there is no timestamp.
@@ -227,9 +244,11 @@ impl NameValueTextTable {
 
     /// Adds the creation and the last change of an account or group to the printed record: when, by whom and from which
     /// address. Servers leave out details that the client has no right to see.
-    pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2]) {
+    pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2], actors: &[ReferencedAccount]) {
         for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
-            let told = [("by", actor), ("from", address)];
+            let account = actors.iter().find(|it| actor.ends_with(&it.id));
+            let actor = author(actor, account.map_or("", |it| &it.login_name));
+            let told = [("by", &actor), ("from", address)];
             let told = told.iter().filter(|(_, text)| !text.is_empty());
             let rest: String = told.map(|(word, text)| format!(" {word} {text}")).collect();
             self.push(name, &format!("{time}{rest}"));
@@ -371,7 +390,7 @@ pub(crate) mod tests {
             "id          0199\n\
              login name  ana\n\
              real name   A\\u{1b}[2Jna\n\
-             created     2026-11-18T11:06:40.123Z by operator olga from 127.0.0.1:50000\n\
+             created     2026-11-18T11:06:40.123Z by operator certificate \"olga\" from 127.0.0.1:50000\n\
              changed     2026-11-18T11:06:41Z by account 0199 from [::1]:50001\n\
              password    yes\n\
              etag        7"

@@ -593,7 +593,7 @@ impl DirectoryService {
     /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
     /// refer to no account.
     fn named(&self, shown: ClientViewOfObject) -> Result<ClientViewOfObject, ServiceError> {
-        if shown.object.references(&shown.schema).next().is_none() {
+        if !shown.has_references() {
             return Ok(shown);
         }
         Ok(shown.named(&self.node.read()?)?)

@@ -182,7 +182,9 @@ async fn is_working(name: &str, context: &CliClientAndOutput) -> CommandResult<b
             .server_status(&server.client_address, false, 0),
     )
     .await;
-    Ok(matches!(status, Ok(Ok(status)) if status.id == server.id))
+    Ok(
+        matches!(status, Ok(Ok(status)) if status.server.as_ref().is_some_and(|it| it.id == server.id)),
+    )
 }
 
 pub(super) async fn move_server(

@@ -70,7 +70,7 @@ async fn without_a_majority_the_cause_is_reported_and_stale_reads_are_suggested(
     for part in [
         "no majority of the servers",
         "--consistency stale",
-        "trying for",
+        "Retrying for up to",
     ] {
         assert!(told.contains(part), "{told}");
     }

@@ -22,6 +22,8 @@ pub struct ClientViewOfDeletedObject {
     pub shown: ClientViewOfObject,
     /// Time and author of the object's deletion.
     pub deleted: ChangeMetadata,
+    /// Login name of the account that deleted the object, if it exists.
+    pub actor: Option<String>,
     /// Revision at which the object was deleted.
     pub revision: Revision,
     /// Time until which the deleted object can be restored.
@@ -54,15 +56,17 @@ impl DirectoryService {
         let view = self.node.read()?;
         let sight = self.sight(&view, &principal)?;
         let (tombstones, more) = view.deleted(after.as_ref(), limit, PAGE_BYTES_MAX)?;
-        let objects = tombstones
-            .into_iter()
-            .map(|tombstone| ClientViewOfDeletedObject {
-                shown: sight.show(tombstone.object),
+        let mut objects = Vec::with_capacity(tombstones.len());
+        for tombstone in tombstones {
+            let shown = sight.show(tombstone.object);
+            objects.push(ClientViewOfDeletedObject {
+                actor: shown.actor_name(&view, &tombstone.deleted)?,
+                shown,
                 deleted: tombstone.deleted,
                 revision: tombstone.revision,
                 until: tombstone.until,
             });
-        let objects: Vec<_> = objects.collect();
+        }
         let page = ListPage::new(objects, more, |last| last.shown.object.id);
         ResultWithRevision::read_from(&view, page)
     }

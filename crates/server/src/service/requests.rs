@@ -1,10 +1,11 @@
 //! Parameters and results of the service's operations.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeValuesEdit, ClearTextPassword, ClientAddress,
-    CommonName, DirectoryObject, DirectoryObjectReader as _, GroupMemberEdits, LOGIN_NAME,
-    LoginName, ObjectId, ObjectKind, ObjectSelector, PasswordChangeToAuthorize, PresentedToken,
-    Principal, RequestId, Revision, Schema, StoredPasswordHash, Time, TokenPurpose,
+    AttributeEditAction, AttributeNumber, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
+    ClearTextPassword, ClientAddress, CommonName, DirectoryObject, DirectoryObjectReader as _,
+    GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector,
+    PasswordChangeToAuthorize, PresentedToken, Principal, RequestId, Revision, Schema,
+    StoredPasswordHash, Time, TokenPurpose,
 };
 use quorid_storage::Fault;
 
@@ -312,6 +313,9 @@ pub struct ClientViewOfObject {
     pub schema: Schema,
     /// Accounts to which attributes of the object refer, at most 16. Deleted accounts are missing.
     pub referenced: Vec<AccountReferencedByAttribute>,
+    /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
+    /// accounts.
+    pub actors: [Option<String>; 2],
 }
 
 /// Account to which an attribute of an object refers, for example the manager of a person.
@@ -330,8 +334,35 @@ pub struct AccountReferencedByAttribute {
 const REFERENCED_MAX: usize = 16;
 
 impl ClientViewOfObject {
+    /// Whether the object refers to accounts, by its attributes or as its authors.
+    pub(super) fn has_references(&self) -> bool {
+        let is_account = |stamp: &ChangeMetadata| matches!(stamp.actor, ChangeAuthor::Account(_));
+        is_account(&self.object.created)
+            || is_account(&self.object.changed)
+            || self.object.references(&self.schema).next().is_some()
+    }
+
+    /// Login name of the account that made a change of this object, if it exists.
+    pub(super) fn actor_name(
+        &self,
+        view: &DirectoryReadView,
+        stamp: &ChangeMetadata,
+    ) -> Result<Option<String>, Fault> {
+        match stamp.actor {
+            ChangeAuthor::Account(id) if id == self.object.id => {
+                Ok(Some(self.object.login_name().to_owned()))
+            }
+            ChangeAuthor::Account(id) => view.text_of(&id, LOGIN_NAME),
+            ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => Ok(None),
+        }
+    }
+
     /// Adds the login names of the accounts to which the object refers.
     pub(super) fn named(mut self, view: &DirectoryReadView) -> Result<Self, Fault> {
+        self.actors = [
+            self.actor_name(view, &self.object.created)?,
+            self.actor_name(view, &self.object.changed)?,
+        ];
         let references = self.object.references(&self.schema);
         for (attribute, id) in references.take(REFERENCED_MAX) {
             if let Some(account) = view.object(&id)? {

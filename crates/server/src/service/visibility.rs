@@ -137,6 +137,7 @@ impl Visibility {
             addresses,
             schema: self.schema.clone(),
             referenced: Vec::new(),
+            actors: [None, None],
         }
     }
 

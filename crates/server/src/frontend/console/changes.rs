@@ -2,9 +2,9 @@
 //! can undo changes there.
 
 use quorid_directory::{
-    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectSelector,
-    PasswordChangeInHistory, Revision, Schema, SecondFactorKind, SettingValueUnit, TokenPurpose,
-    VisibleAttributes,
+    ChangeAuthor, DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord,
+    ObjectSelector, PasswordChangeInHistory, Revision, Schema, SecondFactorKind, SettingValueUnit,
+    TokenPurpose, VisibleAttributes,
 };
 
 use super::{
@@ -94,9 +94,10 @@ pub(super) async fn revert(
 fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
-        let who = match change.actor.as_str() {
-            "" => stamp.actor.to_string(),
-            name => name.to_owned(),
+        let who = match (&stamp.actor, change.actor.as_str()) {
+            (ChangeAuthor::Operator(name), _) => format!("operator certificate \"{name}\""),
+            (actor, "") => actor.to_string(),
+            (_, name) => name.to_owned(),
         };
         let mut when = vec![time(stamp.time)];
         if change.address {

@@ -142,15 +142,15 @@ fn role(
     status: &ServerStatus,
 ) -> &'static str {
     match status.role() {
-        ServerRole::Leader if status.leader_id == 0 => "leader without a majority",
+        ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
         // A server that has lost its connection to the other servers may still consider itself the Raft leader.
-        ServerRole::Leader if all.cluster.leader == Some(it.member.id) => "leader",
-        ServerRole::Leader => "considers itself the leader",
-        ServerRole::Candidate => "candidate",
-        ServerRole::Learner => "learner, not a voter",
+        ServerRole::Leader if all.cluster.leader == Some(it.member.id) => "Leader",
+        ServerRole::Leader => "Former leader (not yet aware)",
+        ServerRole::Candidate => "Candidate",
+        ServerRole::Learner => "Learner (non-voter)",
         ServerRole::Follower | ServerRole::Unspecified => match it.member.voter {
-            true => "follower, voter",
-            false => "learner, not a voter",
+            true => "Follower (voter)",
+            false => "Learner (non-voter)",
         },
     }
 }

@@ -442,24 +442,24 @@ const OTHERS_LISTED_MAX: usize = 100;
 
 /// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let people in.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
-    let names = quoted(what, unknown);
+    let names = not_recognised(what, unknown);
     match unknown.iter().find(|it| may_limit_logins(it)) {
         Some(name) => format!(
-            "unknown {names}; `{name}` may say who must not log in: read it by --map '{name}=active', \
-             '{name}=disabled' or '{name}=expires', and --ignore it only if it says none of these"
+            "{names}; `{name}` may say who must not log in: read it by --map '{name}=active', '{name}=disabled' or \
+             '{name}=expires', and --ignore it only if it says none of these"
         ),
         None => format!(
-            "unknown {names}; --map '{}=FIELD' reads one as login_name, real_name or another attribute of `quorid \
-             schema list`; --ignore leaves one out, and --ignore-others all",
+            "{names}; map them (--map '{}=FIELD', with a field of `quorid schema list`) or ignore them (--ignore, \
+             --ignore-others)",
             unknown[0]
         ),
     }
 }
 
-/// Formats names for an error message, for example ``columns `one`, `two` ``.
-pub fn quoted(what: &str, names: &[&str]) -> String {
+/// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two` ``.
+pub(super) fn not_recognised(what: &str, names: &[&str]) -> String {
     let plural = if names.len() == 1 { "" } else { "s" };
-    format!("{what}{plural} `{}`", names.join("`, `"))
+    format!("{what}{plural} not recognised: `{}`", names.join("`, `"))
 }
 
 fn missing_column(name: &str) -> String {
@@ -585,7 +585,7 @@ mod tests {
             (
                 &["username=login_name"],
                 "username,nick name,real_name,city",
-                "unknown columns `nick name`, `city`;",
+                "columns not recognised: `nick name`, `city`;",
             ),
         ] {
             let error = header(maps, text).expect_err(text);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     column_names::loosely,
-    columns::{ImportColumnRules, quoted},
+    columns::{ImportColumnRules, not_recognised},
     lines::{
         CsvHeader, ImportFileReader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
         split_cell,
@@ -135,9 +135,9 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
                 .into_iter()
                 .map(ImportColumnGroupField::name)
                 .collect();
-            let unknown = quoted("column", &unknown);
+            let unknown = not_recognised("column", &unknown);
             return Err(format!(
-                "unknown {unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
+                "{unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
                 known.join(", ")
             ));
         }

@@ -14,10 +14,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use prost_types::{FieldMask, Timestamp};
 use quorid_api::proto;
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, ChangeMetadata, ClearTextPassword,
-    GROUP_NAME, InvalidAttributeValue, LOGIN_NAME, LoginName, ObjectKind, ObjectSelector,
-    PresentedToken, REAL_NAME, RequestId, Revision, Schema, SchemaAttribute, SearchFilter,
-    StoredPasswordHash, Time, TokenPurpose,
+    AttributeEditAction, AttributeValue, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
+    ClearTextPassword, GROUP_NAME, InvalidAttributeValue, LOGIN_NAME, LoginName, ObjectKind,
+    ObjectSelector, PresentedToken, REAL_NAME, RequestId, Revision, Schema, SchemaAttribute,
+    SearchFilter, StoredPasswordHash, Time, TokenPurpose,
 };
 use zeroize::Zeroizing;
 
@@ -489,6 +489,7 @@ pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
         update_time: Some(timestamp(account.changed.time)),
         update_address: address(shown, &account.changed),
         update_actor: account.changed.actor.to_string(),
+        actors: actors(shown),
         has_password: account.password_version.is_some(),
         etag: account.version.etag(),
         attributes: other_attributes(shown),
@@ -501,6 +502,28 @@ pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
         .to_owned(),
         referenced: referenced(shown),
     }
+}
+
+/// Returns the accounts that created an object and last changed it.
+fn actors(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
+    let stamps = [
+        ("create_actor", &shown.object.created),
+        ("update_actor", &shown.object.changed),
+    ];
+    let named = stamps
+        .into_iter()
+        .zip(&shown.actors)
+        .filter_map(|((field, stamp), name)| {
+            let ChangeAuthor::Account(id) = stamp.actor else {
+                return None;
+            };
+            Some(proto::ReferencedAccount {
+                attribute: field.to_owned(),
+                id: id.to_string(),
+                login_name: name.clone()?,
+            })
+        });
+    named.collect()
 }
 
 /// Returns the accounts to which attributes of an object refer, with their login names. Accounts that no longer exist

@@ -178,8 +178,11 @@ fn empty_password_is_none() {
 fn invalid_csv_header_is_refused() {
     for (text, part) in [
         ("", "the file ends"),
-        ("ana,Ana\n", "unknown columns `ana`, `Ana`;"),
-        ("login_name,floor,real_name\n", "unknown column `floor`"),
+        ("ana,Ana\n", "columns not recognised: `ana`, `Ana`;"),
+        (
+            "login_name,floor,real_name\n",
+            "column not recognised: `floor`",
+        ),
         ("login_name\n", "`real_name` is missing"),
         ("real_name,password\n", "`login_name` is missing"),
         ("login_name,real_name,login_name\n", "twice"),
@@ -276,7 +279,7 @@ fn invalid_json_lines_are_reported_and_skipped() {
     assert_eq!(messages[0].login_name, "ana");
     assert!(messages[2].message.contains("EOF"));
     assert!(messages[3].message.contains("expected an object"));
-    assert!(messages[1].message.contains("unknown key `floor`"));
+    assert!(messages[1].message.contains("key not recognised: `floor`"));
     assert!(messages[5].message.contains("65,536"));
     let last = lines[6].as_ref().unwrap();
     assert_eq!(last.number, 7);
@@ -302,7 +305,7 @@ fn json_array_may_have_objects_on_several_lines() {
         "{}",
         message(&lines[1])
     );
-    assert!(message(&lines[2]).contains("unknown keys `floor`, `room`"));
+    assert!(message(&lines[2]).contains("keys not recognised: `floor`, `room`"));
 
     let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
     let error = lines[3].as_ref().unwrap_err();

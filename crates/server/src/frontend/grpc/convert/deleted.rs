@@ -19,6 +19,7 @@ pub(crate) fn deleted_object(deleted: &ClientViewOfDeletedObject) -> proto::Dele
         }),
         delete_time: Some(timestamp(stamp.time)),
         delete_actor: stamp.actor.to_string(),
+        delete_actor_login_name: deleted.actor.clone().unwrap_or_default(),
         delete_address: super::address(shown, stamp),
         restorable_until: Some(timestamp(deleted.until)),
         revision: deleted.revision.0,

@@ -119,6 +119,7 @@ pub(crate) fn group(shown: &ClientViewOfObject) -> proto::Group {
         update_time: Some(timestamp(group.changed.time)),
         update_address: address(shown, &group.changed),
         update_actor: group.changed.actor.to_string(),
+        actors: super::actors(shown),
         etag: group.version.etag(),
         attributes: other_attributes(shown),
         groups: Vec::new(),
