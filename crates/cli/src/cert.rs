@@ -1,16 +1,24 @@
 //! `quorid cert`: creates and shows the TLS certificates of a cluster.
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use clap::{Args, Subcommand};
 use quorid_server::certs::{
     self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, CertificateDetails,
-    DAYS_MAX, LEAF_DAYS,
+    CertificateFileError, DAYS_MAX, LEAF_DAYS,
 };
 use serde_json::{Value, json};
 
 use super::{
-    OfflineCommandArgs, errors::CommandResult, offline, options::ClusterConnectionCliOptions,
+    OfflineCommandArgs,
+    errors::{CommandFailure, CommandResult},
+    offline,
+    options::ClusterConnectionCliOptions,
+    settings,
     terminal::CliOutputWriter,
 };
 use crate::record::{NameValueTextTable, now_ms, time_of_seconds};
@@ -62,9 +70,10 @@ pub(crate) struct CreateCaCertificateArgs {
 /// Arguments that `quorid cert server` and `quorid cert operator` share.
 #[derive(Args, Debug)]
 pub(crate) struct SharedLeafCertificateArgs {
-    /// Directory with the certificate authority's ca.crt and ca.key
-    #[arg(long, value_name = "DIR", default_value = ".")]
-    ca: PathBuf,
+    /// Directory with the certificate authority's ca.crt and ca.key [default: the current one if it has ca.crt, else that
+    /// of QUORID_CA, else ~/.config/quorid]
+    #[arg(long, value_name = "DIR")]
+    ca: Option<PathBuf>,
     /// Directory for the new certificate and its private key [default: that of --ca]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -110,14 +119,13 @@ impl CertCliCommand {
                 made(&certs::make_ca(&args.out, args.days)?, out)
             }),
             Self::Server(c) => offline(outer, c, |args, out| {
-                let files = certs::make_server(&args.name, &args.hosts, &args.leaf.options())?;
-                made(&files, out)
+                args.leaf.create(out, |options| {
+                    certs::make_server(&args.name, &args.hosts, options)
+                })
             }),
             Self::Operator(c) => offline(outer, c, |args, out| {
-                made(
-                    &certs::make_operator(&args.name, &args.leaf.options())?,
-                    out,
-                )
+                args.leaf
+                    .create(out, |options| certs::make_operator(&args.name, options))
             }),
             Self::Show(c) => offline(outer, c, |args, out| {
                 show(&certs::inspect(&args.file)?, out)
@@ -127,14 +135,64 @@ impl CertCliCommand {
 }
 
 impl SharedLeafCertificateArgs {
-    fn options(&self) -> CertificateCreationOptions {
-        CertificateCreationOptions {
-            out_dir: self.out.as_ref().unwrap_or(&self.ca).clone(),
-            ca_dir: self.ca.clone(),
+    /// Creates a certificate by `sign`, with the authority that `--ca` names or that this user has.
+    fn create(
+        &self,
+        out: CliOutputWriter,
+        sign: impl FnOnce(
+            &CertificateCreationOptions,
+        ) -> Result<CertificateAndKeyPaths, CertificateFileError>,
+    ) -> CommandResult {
+        let own = own_authority_dir();
+        let ca_dir = match &self.ca {
+            // All other commands take the authority's certificate for --ca.
+            Some(file) if file.is_file() => dir_of(file).to_owned(),
+            Some(dir) => dir.clone(),
+            None => own.clone().unwrap_or_else(|| ".".into()),
+        };
+        let options = CertificateCreationOptions {
+            out_dir: self.out.as_ref().unwrap_or(&ca_dir).clone(),
+            ca_dir,
             days: self.days,
             force: self.force,
+        };
+        match sign(&options) {
+            Ok(files) => made(&files, out),
+            Err(error @ CertificateFileError::Authority { .. }) => {
+                Err(CommandFailure::from(error)
+                    .hint(authority_hint(&options.ca_dir, own.as_deref())))
+            }
+            Err(error) => Err(error.into()),
         }
     }
+}
+
+/// The directory in which this user has the certificate of an authority.
+fn own_authority_dir() -> Option<PathBuf> {
+    let of_client = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
+    let usual = settings::usual_dir(&|name| env::var_os(name));
+    let mut dirs = [Some(".".into()), of_client, usual].into_iter().flatten();
+    dirs.find(|dir| has_authority(dir))
+}
+
+fn has_authority(dir: &Path) -> bool {
+    CertificateAndKeyPaths::authority(dir).certificate.exists()
+}
+
+/// The directory that contains a file.
+pub(crate) fn dir_of(file: &Path) -> &Path {
+    let parent = file.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+/// Hint for an authority that cannot sign. It advises a new authority only to a user who has none, because the cluster
+/// would refuse its certificates.
+fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
+    match own {
+_ if has_authority(tried) => "run this where the authority's ca.key is, or name its directory with --ca".to_owned(),
+Some(own) => format!("the same without --ca: your authority is in {}", own.display()),
+None => "--ca DIR, with the directory of your cluster's ca.crt and ca.key; only for a new cluster, quorid cert ca".to_owned(),
+}
 }
 
 fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {

@@ -18,6 +18,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
+    cert::dir_of,
     cluster_cache::{self, ClientClusterCacheFile},
     errors::{CommandFailure, CommandResult, hints},
     password,
@@ -127,11 +128,7 @@ impl CliClientAndOutput {
 
     /// Directory in which the private key of the cluster's authority is expected: the directory of its certificate.
     pub(crate) fn authority_dir(&self) -> &Path {
-        let beside = self.ca.parent().unwrap_or(Path::new(""));
-        match beside.as_os_str().is_empty() {
-            true => Path::new("."),
-            false => beside,
-        }
+        dir_of(&self.ca)
     }
 
     /// Maximum duration of a client request with all its retries.

@@ -111,7 +111,9 @@ pub(crate) fn of_address(given: &str) -> String {
 
 pub(crate) fn of_tls(error: &TlsError) -> &'static str {
     match error {
-        TlsError::File(_) => "`quorid cert` makes the files",
+        TlsError::File(_) => {
+            "check --ca, --cert and --key; `quorid init` and `quorid join` put these files into ~/.config/quorid"
+        }
         TlsError::Incomplete { .. } => "give both --cert and --key, or neither",
         TlsError::Handshake { remedy, .. } => match remedy {
             Remedy::Authority => "give the certificate of the cluster's own authority with --ca",

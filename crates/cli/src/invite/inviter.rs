@@ -336,14 +336,7 @@ pub(crate) fn host_of(address: &str) -> String {
 }
 
 fn unable_to_sign(error: CertificateFileError) -> CommandFailure {
-    // The message of `CertificateFileError::Authority` suggests to create another certificate authority, which does not help with
-    // an invitation. So only the cause of the error is shown.
-    let why = if let CertificateFileError::Authority { error } = &error {
-        error.to_string()
-    } else {
-        error.to_string()
-    };
-    CommandFailure::usage(format!("cannot sign a certificate here: {why}"))
+    CommandFailure::usage(format!("cannot sign a certificate here: {error}"))
         .hint("run this where the authority's key is, or name its directory with --authority")
 }
 

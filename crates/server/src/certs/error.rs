@@ -62,7 +62,7 @@ pub enum CertificateFileError {
     #[error(transparent)]
     File(#[from] PemError),
     /// The certificate or the private key of the certificate authority cannot be used.
-    #[error("{error}; make a CA with `quorid cert ca`, or name its directory with --ca")]
+    #[error("{error}")]
     Authority {
         /// Error in the authority's certificate or key file, with the path of the file.
         error: PemError,

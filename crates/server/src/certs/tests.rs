@@ -181,7 +181,7 @@ fn missing_authority_says_how_to_make_one() {
     let dir = tempfile::tempdir().unwrap();
     let error =
         make_operator("admin", &CertificateCreationOptions::in_dir(dir.path())).unwrap_err();
-    assert!(error.to_string().contains("quorid cert ca"), "{error}");
+    assert!(error.to_string().contains("ca.crt"), "{error}");
 }
 
 #[test]
