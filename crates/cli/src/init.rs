@@ -97,8 +97,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         election_max_ms: timing.election_max_ms,
         ldap_base: args.ldap.clone().unwrap_or_default(),
         ldap_ports: args.ldap.iter().flat_map(|_| [636, 389]).collect(),
-        password_length_min: 0,
-        password_nist: false,
+        ..SharedSettings::default()
     };
     let beginning = format!("initial_servers = [\"{server}\"]");
     let config = installed.configuration(&server, &beginning, &shared);

@@ -1,6 +1,7 @@
 //! Files that `quorid init` and `quorid join` write on a machine, for a server or an operator.
 
 mod configuration;
+mod listen;
 pub(crate) mod operator;
 mod start;
 mod user;

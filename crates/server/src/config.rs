@@ -149,6 +149,14 @@ pub struct ClusterWideSettings {
     pub password_length_min: usize,
     /// Whether new passwords follow NIST SP 800-63B-4.
     pub password_nist: bool,
+    /// Address at which this server listens for clients. A new server derives its own from it.
+    pub client_listen: String,
+    /// Address at which this server listens for other servers.
+    pub peer_listen: String,
+    /// Addresses at which this server listens for LDAP.
+    pub ldap_listen: Vec<String>,
+    /// Port for reverse proxies; none if it is disabled.
+    pub http: Option<ReverseProxyPortSettings>,
 }
 
 /// Validated settings of a server. The page docs/reference/configuration.md explains each setting.
@@ -236,6 +244,10 @@ impl ValidatedServerConfig {
             ldap_ports: addresses.filter_map(port).collect(),
             password_length_min: self.password.length_min,
             password_nist: self.password.nist,
+            client_listen: self.client_listen.clone(),
+            peer_listen: self.peer_listen.clone(),
+            ldap_listen: ldap.map_or_else(Vec::new, |it| it.listen.clone()),
+            http: self.http.clone(),
         }
     }
 

@@ -162,6 +162,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
         ldap_ports: vec![636],
         password_length_min: 20,
         password_nist: true,
+        client_listen: "0.0.0.0:7400".to_owned(),
+        peer_listen: "10.0.0.1:7401".to_owned(),
+        ldap_listen: vec!["127.0.0.1:636".to_owned()],
+        http_listen: "[::]:7480".to_owned(),
+        http_proxies: vec!["10.0.0.5/32".to_owned()],
     };
     let operator = Invitation::new(Invited::Operator("ana".to_owned()));
     vec![

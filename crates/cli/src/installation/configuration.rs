@@ -8,7 +8,7 @@ use quorid_server::{
     passwords::{NIST_LENGTH_MIN, PasswordHashAndLengthSettings},
 };
 
-use super::{LocalServerInstallation, ServerInstallOptions};
+use super::{LocalServerInstallation, ServerInstallOptions, listen::ListenAddresses};
 use crate::options::value_name;
 
 impl LocalServerInstallation {
@@ -21,10 +21,7 @@ impl LocalServerInstallation {
         shared: &SharedSettings,
     ) -> String {
         let quoted = |text: &str| toml::Value::from(text).to_string();
-        let any = match server.peer_address.starts_with('[') {
-            true => "[::]",
-            false => "0.0.0.0",
-        };
+        let listen = ListenAddresses::of(server);
         let ServerInstallOptions {
             client_port,
             peer_port,
@@ -40,16 +37,37 @@ impl LocalServerInstallation {
             ldap_ports,
             password_length_min: _,
             password_nist: _,
+            client_listen,
+            peer_listen,
+            ldap_listen,
+            http_listen,
+            http_proxies,
         } = shared;
         let ldap = match ldap_base.as_str() {
             "" => String::new(),
             base => {
-                let listen = ldap_ports.iter().map(|port| format!("\"{any}:{port}\""));
-                let listen: Vec<_> = listen.collect();
-                let (listen, base) = (listen.join(", "), quoted(base));
-                format!("\n[ldap]\nlisten = [{listen}]\nbase = {base}\n")
+                // Older servers name only the ports.
+                let addresses = match ldap_listen.is_empty() {
+                    true => ldap_ports
+                        .iter()
+                        .map(|port| format!("{}:{port}", listen.any))
+                        .collect(),
+                    false => listen.like_all(ldap_listen),
+                };
+                let (listen, base) = (toml::Value::from(addresses), quoted(base));
+                format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
             }
         };
+        let http = match http_listen.as_str() {
+            "" => String::new(),
+            theirs => format!(
+                "http_listen = {}\nhttp_proxies = {}\n",
+                quoted(&listen.like(theirs)),
+                toml::Value::from(http_proxies.clone())
+            ),
+        };
+        let client_listen = quoted(&listen.reachable_like(client_listen, client_port));
+        let peer_listen = quoted(&listen.reachable_like(peer_listen, peer_port));
         let timing = timing(shared);
         let password = password_table(shared);
         let name = &self.name;
@@ -59,8 +77,9 @@ impl LocalServerInstallation {
              data_dir = {}\n\
              client_address = {}\n\
              peer_address = {}\n\
-             client_listen = \"{any}:{client_port}\"\n\
-             peer_listen = \"{any}:{peer_port}\"\n\
+             client_listen = {client_listen}\n\
+             peer_listen = {peer_listen}\n\
+             {http}\
              {beginning}\n\n\
              # The same on all servers.\n\
              access = {}\n\

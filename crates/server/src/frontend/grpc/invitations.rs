@@ -41,6 +41,26 @@ impl Invitations for GrpcApiServices {
         let service = &self.0.service;
         let taken = service.submit_invitation_request(&caller, &id, asked.request)?;
         let shared = &self.0.shared;
+        // Any client may ask, so only a machine with an answer learns where the servers listen.
+        let listening = match taken.answer {
+            None => SharedSettings::default(),
+            Some(_) => SharedSettings {
+                client_listen: shared.client_listen.clone(),
+                peer_listen: shared.peer_listen.clone(),
+                ldap_listen: shared.ldap_listen.clone(),
+                http_listen: shared
+                    .http
+                    .as_ref()
+                    .map_or_else(String::new, |it| it.listen.clone()),
+                http_proxies: shared
+                    .http
+                    .iter()
+                    .flat_map(|it| &it.proxies)
+                    .map(ToString::to_string)
+                    .collect(),
+                ..SharedSettings::default()
+            },
+        };
         Ok(Response::new(TakeResponse {
             held: taken.held,
             answer: taken.answer.unwrap_or_default(),
@@ -54,6 +74,7 @@ impl Invitations for GrpcApiServices {
                 ldap_ports: shared.ldap_ports.clone(),
                 password_length_min: shared.password_length_min as u64,
                 password_nist: shared.password_nist,
+                ..listening
             }),
         }))
     }

@@ -1,0 +1,98 @@
+//! Addresses at which a new server listens. They follow those of the server that answered its invitation, so that a port
+//! which is restricted to one interface there is not open to all networks here.
+
+use std::net::{IpAddr, SocketAddr, TcpListener};
+
+use quorid_server::named_server::ServerNameAndAddresses;
+
+/// The hosts at which this machine can listen.
+pub(super) struct ListenAddresses {
+    /// The host that stands for all interfaces.
+    pub(super) any: &'static str,
+    /// The host at which others reach this server. `None` if it is not an address of this machine, as behind NAT.
+    own: Option<String>,
+}
+
+impl ListenAddresses {
+    pub(super) fn of(server: &ServerNameAndAddresses) -> Self {
+        let is_v6 = server.peer_address.starts_with('[');
+        // A host name does not count: on its own machine it often leads to a loopback address.
+        let is_local =
+            ip_of(&server.peer_address).is_some_and(|ip| TcpListener::bind((ip, 0)).is_ok());
+        let own = server.peer_address.rsplit_once(':').filter(|_| is_local);
+        Self {
+            any: if is_v6 { "[::]" } else { "0.0.0.0" },
+            own: own.map(|(host, _)| host.to_owned()),
+        }
+    }
+
+    /// This server's counterpart of another server's address: the same for loopback and for all interfaces, otherwise
+    /// this machine's own host with the same port.
+    pub(super) fn like(&self, theirs: &str) -> String {
+        match (ip_of(theirs), theirs.rsplit_once(':')) {
+            (Some(ip), _) if ip.is_loopback() || ip.is_unspecified() => theirs.to_owned(),
+            (_, Some(("localhost", _)) | None) => theirs.to_owned(),
+            (_, Some((_, port))) => format!("{}:{port}", self.own_or_any()),
+        }
+    }
+
+    /// Like [`like`](Self::like) for a list, without duplicates.
+    pub(super) fn like_all(&self, theirs: &[String]) -> Vec<String> {
+        let mut all = Vec::new();
+        for address in theirs.iter().map(|it| self.like(it)) {
+            if !all.contains(&address) {
+                all.push(address);
+            }
+        }
+        all
+    }
+
+    /// The address for a port at which others must reach this server. `theirs` is empty for the first server.
+    pub(super) fn reachable_like(&self, theirs: &str, port: u16) -> String {
+        match theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
+            true => format!("{}:{port}", self.any),
+            false => format!("{}:{port}", self.own_or_any()),
+        }
+    }
+
+    fn own_or_any(&self) -> &str {
+        self.own.as_deref().unwrap_or(self.any)
+    }
+}
+
+fn ip_of(address: &str) -> Option<IpAddr> {
+    address.parse::<SocketAddr>().ok().map(|it| it.ip())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(host: &str) -> ListenAddresses {
+        ListenAddresses::of(&ServerNameAndAddresses {
+            peer_address: format!("{host}:7401"),
+            ..ServerNameAndAddresses::default()
+        })
+    }
+
+    #[test]
+    fn a_new_server_listens_on_the_same_kind_of_interface() {
+        // The second host is reserved for documentation, so no machine has it.
+        for (own, theirs, optional, reachable) in [
+            ("127.0.0.2", "0.0.0.0:636", "0.0.0.0:636", "0.0.0.0:1"),
+            ("127.0.0.2", "127.0.0.1:636", "127.0.0.1:636", "127.0.0.2:1"),
+            ("127.0.0.2", "localhost:636", "localhost:636", "127.0.0.2:1"),
+            ("127.0.0.2", "10.0.0.1:636", "127.0.0.2:636", "127.0.0.2:1"),
+            ("192.0.2.1", "10.0.0.1:636", "0.0.0.0:636", "0.0.0.0:1"),
+        ] {
+            assert_eq!(at(own).like(theirs), optional, "{own} {theirs}");
+            assert_eq!(
+                at(own).reachable_like(theirs, 1),
+                reachable,
+                "{own} {theirs}"
+            );
+        }
+        let two = ["10.0.0.1:636", "10.1.0.1:636"].map(str::to_owned);
+        assert_eq!(at("127.0.0.2").like_all(&two), ["127.0.0.2:636"]);
+    }
+}
