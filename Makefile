@@ -48,8 +48,8 @@ build:
 demo: build ## Show how three servers lose the leader and a follower, but no account
 	$(TARGET_DIR)/debug/quorid demo --tour --samples samples/accounts.csv
 
-cluster: release ## Run three servers on this machine until Ctrl-C
-	$(QUORID) demo
+cluster: build ## Run three servers on this machine until Ctrl-C, with the console, an app and LDAP
+	$(TARGET_DIR)/debug/quorid demo
 
 test: ## Run all tests, with cargo-nextest where it is installed
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
@@ -98,7 +98,7 @@ docker-demo: ## Run the demonstration in three containers (needs Docker and Dock
 docker-test: ## Run the commands of the documentation about containers (needs root and Docker)
 	QUORID_PROFILE=dev QUORID=$(TARGET_DIR)/static/dev/quorid tools/pages/run.py $(DOCKER_PAGES)
 
-one-machine-test: ## Run the commands of docs/operations/one-machine.md, which build a release (needs root and Docker)
+one-machine-test: ## Run the commands of docs/operations/one-machine.md (needs root and Docker)
 	tools/pages/run.py docs/operations/one-machine.md
 
 monitor-test: build ## Have a real Prometheus watch three servers, with the alert rules and the dashboard

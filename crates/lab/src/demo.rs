@@ -31,7 +31,7 @@ pub const EXAMPLES: &str = "\
 Examples:
   quorid demo                                three servers, until Ctrl-C
   quorid demo --servers 5 --access open      anyone may create and look up
-  quorid demo --dir demo                     kept in ./demo, and there again next time
+  quorid demo --dir demo                     kept in ./demo, with the settings that you add to its files
   quorid demo --tour                         elections and crashes, shown and checked
   quorid demo --tour --stage stage.toml      the same on hosts or in containers
   quorid demo --bench                        speed, memory, disk, and time to recover
@@ -50,9 +50,9 @@ pub struct DemoCommandArgs {
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// Clients that may look up and create accounts: `closed` only with a login or an operator's
-    /// certificate, `open` all
-    #[arg(long, value_enum, default_value_t)]
-    access: AnonymousAccessMode,
+    /// certificate, `open` all [default: closed, or as in the files of --dir]
+    #[arg(long, value_enum)]
+    access: Option<AnonymousAccessMode>,
     /// Show elections, crashes and recoveries on three servers, with checks, and exit
     #[arg(long, conflicts_with = "servers")]
     tour: bool,
@@ -97,7 +97,10 @@ async fn demonstrate(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult
     let program = env::current_exe().or_fail("cannot find the path of this program")?;
     let mut builder = Testbed::builder(&program)
         .servers(usize::from(args.servers))
-        .setting("access", args.access.to_string());
+        .default_setting("access", AnonymousAccessMode::default().to_string());
+    if let Some(access) = args.access {
+        builder = builder.setting("access", access.to_string());
+    }
     if let Some(dir) = &args.dir {
         builder = builder.directory(dir);
     }

@@ -201,6 +201,15 @@ impl Testbed {
         self.place(server).ldap.as_deref()
     }
 
+    /// Base DN of the LDAP entries, if the servers run on this machine and offer LDAP.
+    pub fn ldap_base(&self) -> Option<String> {
+        let LocalOrRemoteTestbedServers::Here(here) = &self.machines else {
+            return None;
+        };
+        let config = here.layout.read_config(self.name(0)).ok()?;
+        Some(config.get("ldap")?.get("base")?.as_str()?.to_owned())
+    }
+
     /// Addresses at which clients reach the servers.
     pub fn client_addresses(&self) -> Vec<String> {
         (0..self.len())

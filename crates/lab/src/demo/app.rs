@@ -17,7 +17,7 @@ use http::{HeaderName, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
-use quorid_api::{AccountName, Attribute, ChangeSsoRequest, NewAccount, NewToken, pem};
+use quorid_api::{AccountName, Attribute, ChangeSsoRequest, NewAccount, NewToken, TokenName, pem};
 use rustls::ClientConfig;
 use serde_json::Value as Json;
 use tokio::{
@@ -103,6 +103,9 @@ impl DemoSsoWebApp {
                 })
                 .await?;
         }
+        // The secrets of earlier demonstrations are lost, and an app may have only a few.
+        let earlier = TokenName::Of(AccountName::meant_by(CLIENT_ID));
+        operator.revoke_tokens(&earlier, None).await?;
         let new = NewToken::of(AccountName::meant_by(CLIENT_ID));
         let secret = operator.create_client_secret(new).await?.text;
         let app = Self {

@@ -8,7 +8,9 @@ use std::{
 };
 
 use crate::testbed::{ParsedServerLogLine, Testbed, TestbedBuilder};
+use futures_util::TryStreamExt as _;
 use prost_types::Timestamp;
+use quorid_api::{GroupName, Read};
 use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -36,6 +38,9 @@ const PRINTED_EVENTS: [&str; 7] = [
     "fault",
 ];
 
+/// Base DN of the demonstration's LDAP entries.
+const LDAP_BASE: &str = "dc=example,dc=org";
+
 /// Commands that the demonstration suggests to try first.
 const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new account's UUID
   quorid lookup ana
@@ -52,13 +57,12 @@ pub(super) async fn run(
     // One signal listener is used for the whole demonstration, because a signal between two listeners would be lost.
     let mut interrupted = pin!(interrupted());
     let mut cluster = tokio::select! {
-        started = builder.start() => started?,
+        started = builder.default_setting("ldap.base", LDAP_BASE).start() => started?,
         () = &mut interrupted => return Err(DemoOrLoadTestError::Interrupted),
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
-    // Create no operator account if the output is JSON, because programs expect an empty cluster,
-    // or if the cluster existed before, because it already has operators.
-    let link = match out.json || cluster.existed() {
+    // Programs, which read JSON, expect an empty cluster.
+    let link = match out.json || has_operator_account(&cluster).await? {
         true => None,
         false => Some(cluster.operator()?.create_operator_link(None).await?.url),
     };
@@ -79,6 +83,7 @@ pub(super) async fn run(
             &addresses.app,
             out,
         )?;
+        print_ldap(&cluster, out)?;
     }
     print_exit_notice(&cluster, kept, out)?;
     tokio::select! {
@@ -93,6 +98,59 @@ pub(super) async fn run(
     Ok(())
 }
 
+/// Whether somebody can log in to the web console as an operator. An unused invitation does not count.
+async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
+    let operator = cluster.operator()?;
+    let mut groups = pin!(operator.groups(Read::Linearizable));
+    while let Some(group) = groups.try_next().await? {
+        let mut roles = group
+            .attributes
+            .iter()
+            .filter(|it| it.name == "role")
+            .flat_map(|it| &it.values);
+        if !roles.any(|role| role == "operator") {
+            continue;
+        }
+        let name = GroupName::meant_by(&group.id);
+        let members: Vec<_> = operator
+            .members(&name, Read::Linearizable)
+            .try_collect()
+            .await?;
+        if members
+            .iter()
+            .any(|it| !it.display_name.starts_with("operator-"))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn print_ldap(cluster: &Testbed, out: TextOrJsonPrinter) -> LabResult {
+    let urls = (0..cluster.len()).filter_map(|server| cluster.ldap_address(server));
+    let urls: Vec<_> = urls.map(|address| format!("ldaps://{address}")).collect();
+    let (Some(base), Some(first)) = (cluster.ldap_base(), urls.first()) else {
+        return Ok(());
+    };
+    print_heading(
+        &format!(
+            "Programs check logins by LDAP, below {}, at:",
+            escape(&base)
+        ),
+        out,
+    )?;
+    out.line(format!("  {}\n", escape(&urls.join(" "))))?;
+    let authority = quoted(&cluster.authority().to_string_lossy());
+    let (ana, base) = (quoted(&format!("uid=ana,ou=people,{base}")), quoted(&base));
+    out.line("  quorid modify ana --new-password")?;
+    out.line(format!(
+        "  {}\n",
+        escape(&format!(
+            "LDAPTLS_CACERT={authority} ldapsearch -x -H {first} -D {ana} -W -b {base}"
+        ))
+    ))
+}
+
 fn print_usage(
     cluster: &Testbed,
     leader: usize,
@@ -104,6 +162,7 @@ fn print_usage(
             json!({
                 "name": cluster.name(server),
                 "client_address": cluster.client_address(server),
+            "ldap_address": cluster.ldap_address(server),
                 "process": cluster.process_id(server),
                 "log": cluster.log(server),
             })
@@ -117,6 +176,7 @@ fn print_usage(
             "servers": servers.collect::<Vec<_>>(),
             "environment": environment,
             "directory": cluster.directory(),
+        "ldap_base": cluster.ldap_base(),
         }));
     }
     let (count, name) = (cluster.len(), cluster.name(leader));

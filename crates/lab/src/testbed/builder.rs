@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use super::{
-    LocalOrRemoteTestbedServers, Testbed, TestbedResult, layout::TestbedFolderLayout,
+    LocalOrRemoteTestbedServers, Testbed, TestbedResult,
+    layout::{TestbedFolderLayout, merge},
     this_machine::LocalTestbedServers,
 };
 
@@ -15,6 +16,7 @@ pub struct TestbedBuilder {
     servers: usize,
     directory: Option<PathBuf>,
     settings: toml::Table,
+    defaults: toml::Table,
     log_filter: Option<String>,
 }
 
@@ -25,6 +27,7 @@ impl TestbedBuilder {
             servers: 3,
             directory: None,
             settings: toml::Table::new(),
+            defaults: toml::Table::new(),
             log_filter: None,
         }
     }
@@ -52,27 +55,21 @@ impl TestbedBuilder {
     /// `log_keep_entries` or `password.memory_kib`. With `ldap.base`, each server gets its own
     /// [address](Testbed::ldap_address) for LDAP.
     pub fn setting(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
-        match key.split_once('.') {
-            None => {
-                self.settings.insert(key.to_owned(), value.into());
-            }
-            Some((table, key)) => {
-                let inner = self
-                    .settings
-                    .entry(table)
-                    .or_insert_with(|| toml::Table::new().into());
-                if let Some(inner) = inner.as_table_mut() {
-                    inner.insert(key.to_owned(), value.into());
-                }
-            }
-        }
+        merge(&mut self.settings, table_of(key, value.into()));
+        self
+    }
+
+    /// Like [`setting`](Self::setting), but a value that the configuration files of an earlier run have stays.
+    pub fn default_setting(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
+        merge(&mut self.defaults, table_of(key, value.into()));
         self
     }
 
     /// Creates the cluster's certificates and directories without starting the servers.
     pub fn create(self) -> TestbedResult<Testbed> {
         assert!(self.servers > 0, "a cluster has at least one server");
-        let layout = TestbedFolderLayout::open(self.directory, self.servers, self.settings)?;
+        let layout =
+            TestbedFolderLayout::open(self.directory, self.servers, self.defaults, self.settings)?;
         let here = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
         Testbed::new(LocalOrRemoteTestbedServers::Here(here))
     }
@@ -83,4 +80,13 @@ impl TestbedBuilder {
         cluster.start_all().await?;
         Ok(cluster)
     }
+}
+
+/// Creates a table with one value. `key` may name a table before a dot.
+fn table_of(key: &str, value: toml::Value) -> toml::Table {
+    let (key, value) = match key.split_once('.') {
+        Some((table, key)) => (table, table_of(key, value).into()),
+        None => (key, value),
+    };
+    toml::Table::from_iter([(key.to_owned(), value)])
 }

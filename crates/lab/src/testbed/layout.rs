@@ -15,7 +15,7 @@ use std::{
 use tempfile::TempDir;
 
 use super::{
-    IntoTestbedIoError as _, TestbedError, TestbedResult, ports::ReservedLoopbackPorts,
+    IntoTestbedIoError as _, TestbedError, TestbedResult, free_ports, ports::ReservedLoopbackPorts,
     server::TestbedServerDescription,
 };
 use quorid_server::{
@@ -40,6 +40,9 @@ pub(super) struct TestbedFolderLayout {
     pub(super) places: Vec<TestbedServerDescription>,
     /// Whether the directory already contained a cluster, with the servers' addresses and data.
     pub(super) existed: bool,
+    /// Settings of all servers, unless their files have other values.
+    defaults: toml::Table,
+    /// Settings of all servers, which replace those in their files.
     settings: toml::Table,
 }
 
@@ -49,6 +52,7 @@ impl TestbedFolderLayout {
     pub(super) fn open(
         directory: Option<PathBuf>,
         servers: usize,
+        defaults: toml::Table,
         settings: toml::Table,
     ) -> TestbedResult<Self> {
         let (temporary, path) = match directory {
@@ -67,6 +71,7 @@ impl TestbedFolderLayout {
             existed: path.join("s1.toml").exists(),
             temporary,
             path,
+            defaults,
             settings,
         };
         if layout.existed {
@@ -120,8 +125,12 @@ impl TestbedFolderLayout {
     /// Whether the servers offer LDAP and the settings contain no address for it, so that the
     /// testbed chooses the port.
     fn chooses_ldap_ports(&self) -> bool {
-        let ldap = self.settings.get("ldap").and_then(toml::Value::as_table);
-        ldap.is_some_and(|ldap| !ldap.contains_key("listen"))
+        let mut tables = [&self.defaults, &self.settings]
+            .into_iter()
+            .filter_map(|it| it.get("ldap"));
+        tables
+            .next_back()
+            .is_some_and(|ldap| ldap.get("listen").is_none())
     }
 
     /// Path of a server's configuration file.
@@ -187,22 +196,44 @@ impl TestbedFolderLayout {
         for (place, server) in self.places.iter_mut().zip(servers) {
             let config = self.path.join(format!("{}.toml", server.name));
             let text = fs::read_to_string(&config).or_cannot("read", &config)?;
-            place.ldap = ldap_address(&text).filter(|_| has_ldap);
+            place.ldap = ldap_address(&text);
+            if has_ldap && place.ldap.is_none() {
+                let port = free_ports(1).or_cannot("find a free port for", &config)?;
+                place.ldap = Some(format!("{HOST}:{}", port[0]));
+            }
             place.server = server;
         }
         Ok(())
     }
 
+    /// Writes the configuration of each server. The file of an earlier run keeps the settings that people have added, and
+    /// is not written at all if nothing else differs, so that their comments stay too.
     fn write_configs(&self) -> TestbedResult {
         for place in &self.places {
-            let text = self.settings_of(place).to_string();
             let config = self.config(&place.server.name);
-            fs::write(&config, text).or_cannot("write", &config)?;
+            let before = match self.existed {
+                true => self.read_config(&place.server.name)?,
+                false => toml::Table::new(),
+            };
+            let settings = self.settings_of(place, before.clone());
+            if settings != before {
+                fs::write(&config, settings.to_string()).or_cannot("write", &config)?;
+            }
         }
         Ok(())
     }
 
-    fn settings_of(&self, place: &TestbedServerDescription) -> toml::Table {
+    /// Reads the configuration file of a server.
+    pub(super) fn read_config(&self, name: &str) -> TestbedResult<toml::Table> {
+        let config = self.config(name);
+        let text = fs::read_to_string(&config).or_cannot("read", &config)?;
+        toml::from_str(&text).map_err(|error| TestbedError::Directory {
+            path: self.path.clone(),
+            reason: format!("{} cannot be read: {}", config.display(), error.message()),
+        })
+    }
+
+    fn settings_of(&self, place: &TestbedServerDescription, in_file: toml::Table) -> toml::Table {
         let initial_servers: Vec<String> = self
             .places
             .iter()
@@ -215,11 +246,14 @@ impl TestbedFolderLayout {
             ("cert".to_owned(), text(&files.certificate)),
             ("key".to_owned(), text(&files.key)),
         ]);
-        let mut config = self.settings.clone();
+        let mut config = self.defaults.clone();
+        merge(&mut config, in_file);
+        merge(&mut config, self.settings.clone());
         if let Some(address) = &place.ldap
             && let Some(ldap) = config.get_mut("ldap").and_then(toml::Value::as_table_mut)
         {
-            ldap.insert("listen".to_owned(), vec![address.clone()].into());
+            ldap.entry("listen")
+                .or_insert_with(|| vec![address.clone()].into());
         }
         let server = &place.server;
         let own: [(&str, toml::Value); 8] = [
@@ -232,8 +266,21 @@ impl TestbedFolderLayout {
             ("log_format", "json".into()),
             ("tls", tls.into()),
         ];
-        config.extend(own.map(|(key, value)| (key.to_owned(), value)));
+        merge(&mut config, own.map(|(key, value)| (key.to_owned(), value)));
         config
+    }
+}
+
+/// Adds settings to a configuration. They replace values of the same key, but tables are merged.
+pub(super) fn merge(
+    config: &mut toml::Table,
+    settings: impl IntoIterator<Item = (String, toml::Value)>,
+) {
+    for (key, value) in settings {
+        match (config.get_mut(&key), value) {
+            (Some(toml::Value::Table(present)), toml::Value::Table(added)) => merge(present, added),
+            (_, value) => drop(config.insert(key, value)),
+        }
     }
 }
 
@@ -302,7 +349,12 @@ mod tests {
             ("ldap".to_owned(), ldap.into()),
         ];
         let settings = toml::Table::from_iter(settings);
-        TestbedFolderLayout::open(Some(directory.to_owned()), servers, settings)
+        TestbedFolderLayout::open(
+            Some(directory.to_owned()),
+            servers,
+            toml::Table::new(),
+            settings,
+        )
     }
 
     #[test]
@@ -353,6 +405,27 @@ mod tests {
         assert_eq!(after.places[2].ldap, before.places[2].ldap);
         let error = open(dir.path(), 5).err().expect("refused").to_string();
         assert!(error.contains("has 3 servers, not 5"), "{error}");
+    }
+
+    #[test]
+    fn a_directory_that_was_used_before_keeps_added_settings_and_comments() {
+        let dir = tempfile::tempdir().expect("directory");
+        let mut layout = open(dir.path(), 1).expect("made");
+        layout.give_addresses().expect("written");
+        let file = layout.config("s1");
+        let text = fs::read_to_string(&file).expect("read");
+        let edited = format!("# Mine.\nself_rename = true\n{text}");
+        fs::write(&file, &edited).expect("written");
+        open(dir.path(), 1).expect("found");
+        assert_eq!(fs::read_to_string(&file).expect("read"), edited);
+
+        let table = |text: &str| toml::from_str(text).expect("TOML");
+        let (defaults, settings) = (table("self_rename = false"), table("access = 'closed'"));
+        let layout = TestbedFolderLayout::open(Some(dir.path().to_owned()), 1, defaults, settings);
+        let config = layout.expect("found").read_config("s1").expect("read");
+        assert_eq!(config["self_rename"].as_bool(), Some(true));
+        assert_eq!(config["access"].as_str(), Some("closed"));
+        assert!(config["ldap"].get("listen").is_some(), "{config}");
     }
 
     #[test]
