@@ -347,7 +347,7 @@ pub(crate) struct GroupCliOutput {
     groups: Vec<String>,
     /// Accounts that created the group and last changed it.
     #[serde(skip)]
-    actors: Vec<quorid_api::ReferencedAccount>,
+    actors: Vec<ReferencedAccount>,
     id: String,
     create_time: String,
     create_address: String,

@@ -322,6 +322,8 @@ pub(crate) mod tests {
             groups: Vec::new(),
             kind: "person".to_owned(),
             referenced: Vec::new(),
+            actors: Vec::new(),
+            last_login_day: None,
         }
     }
 

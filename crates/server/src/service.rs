@@ -120,6 +120,7 @@ use crate::{
     state::DirectoryReadView,
     traces::part,
 };
+pub use quorid_directory::INVITED_LOGIN_NAME_PREFIX;
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
 

@@ -151,6 +151,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         update_actor: "account 0199".to_owned(),
         has_password: true,
         etag: "1f".to_owned(),
+        actors: Vec::new(),
+        last_login_day: time(1_794_960_000, 0),
         attributes: vec![quorid_api::Attribute {
             name: "mail".to_owned(),
             values: vec!["ana@example.org".to_owned(), "a\u{1b}".to_owned()],

@@ -315,6 +315,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::ChangeForgotten { .. }
         | StateChangeEvent::OutcomeForgotten { .. }
         | StateChangeEvent::TimedRequestsFloorRaised { .. }
+        | StateChangeEvent::LastLoginStored { .. }
+        | StateChangeEvent::LastLoginRemoved { .. }
         | StateChangeEvent::SsoConfigured(_)
         | StateChangeEvent::LogoutNoticeStored(_)
         | StateChangeEvent::LogoutNoticeRemoved { .. }

@@ -457,6 +457,10 @@ impl DirectoryObjectReader for ReadCountingTestDirectory<'_> {
         self.directory.setting(setting)
     }
 
+    fn last_login(&self, account: &ObjectId) -> Result<Option<quorid_directory::Time>, Infallible> {
+        self.directory.last_login(account)
+    }
+
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Infallible> {
         self.directory.token(id)
     }

@@ -11,6 +11,7 @@ use crate::testbed::{ParsedServerLogLine, Testbed, TestbedBuilder};
 use futures_util::TryStreamExt as _;
 use prost_types::Timestamp;
 use quorid_api::{GroupName, Read};
+use quorid_server::service::INVITED_LOGIN_NAME_PREFIX;
 use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -113,12 +114,12 @@ async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
         }
         let name = GroupName::meant_by(&group.id);
         let members: Vec<_> = operator
-            .members(&name, Read::Linearizable)
+            .members(name, Read::Linearizable)
             .try_collect()
             .await?;
         if members
             .iter()
-            .any(|it| !it.display_name.starts_with("operator-"))
+            .any(|it| !it.login_name.starts_with(INVITED_LOGIN_NAME_PREFIX))
         {
             return Ok(true);
         }

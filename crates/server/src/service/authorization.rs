@@ -1,6 +1,8 @@
 //! Determines the principal of a requesting client, and checks its rights. No other module does this.
 
-use quorid_directory::{AuthorizationAction, ObjectId, Principal, Role, authorize, roles_of};
+use quorid_directory::{
+    AuthorizationAction, DirectoryObjectReader as _, ObjectId, Principal, Role, authorize, roles_of,
+};
 
 use super::{
     DirectoryService, RequestingClient, ServiceError, audit::refused, visibility::Visibility,

@@ -188,7 +188,7 @@ fn install(store: &Arc<DirectoryStateStore>, snapshot: RaftSnapshot) {
         is_account,
     );
     let accounts = accounts.expect("accounts").0;
-    let groups = view.groups(None, usize::MAX, usize::MAX);
+    let groups = view.groups(None, usize::MAX, usize::MAX, |_| true);
     let groups = groups.expect("groups").0;
     let accounts_and_groups = || accounts.iter().chain(&groups);
     let counted = view.count_accounts_and_groups().expect("numbers");
