@@ -115,10 +115,11 @@ pub use revocation::{CertificateHolderName, CertificateRevocationByHolder};
 pub use rights::{AuthorizationAction, PasswordChangeToAuthorize, Role, authorize, roles_of};
 pub use schema::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeNumberAndName,
-    AttributeReadAccessLevel, AttributeWriteAccessLevel, DEFAULT_HOME_PREFIX, FAMILY_NAME,
-    GIVEN_NAME, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-    MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, SECOND_FACTORS,
-    SIGNING_ALGORITHM, Schema, SchemaAttribute, UnknownAttributeError,
+    AttributeReadAccessLevel, AttributeWriteAccessLevel, DEFAULT_HOME_PREFIX, DEPARTMENT,
+    DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, HOME, ID_TOKEN_LIFETIME,
+    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT,
+    REAL_NAME, REDIRECT_URI, ROLE, SECOND_FACTORS, SIGNING_ALGORITHM, Schema, SchemaAttribute,
+    UnknownAttributeError, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use sso::{

@@ -287,6 +287,12 @@ pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
 pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
 /// Number of the attribute for the family name of a person.
 pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
+/// Number of the attribute for the department of a person.
+pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
+/// Number of the attribute for the time zone of a person.
+pub const ZONE: AttributeNumber = AttributeNumber(11);
+/// Number of the attribute for the description of an account or a group.
+pub const DESCRIPTION: AttributeNumber = AttributeNumber(13);
 /// Number of the attribute for the name of a group.
 pub const GROUP_NAME: AttributeNumber = AttributeNumber(14);
 
@@ -303,7 +309,7 @@ pub const DEFAULT_HOME_PREFIX: &str = "/home/";
 /// Number of the attribute for the roles that a group grants to its members.
 pub const ROLE: AttributeNumber = AttributeNumber(22);
 /// Number of the attribute that disables an account. A disabled account cannot log in.
-pub(crate) const DISABLED: AttributeNumber = AttributeNumber(19);
+pub const DISABLED: AttributeNumber = AttributeNumber(19);
 /// Number of the attribute for the time from which an account can log in.
 pub(crate) const VALID_FROM: AttributeNumber = AttributeNumber(20);
 /// Number of the attribute for the time from which an account can no longer log in.

@@ -3,19 +3,25 @@
 //! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
 //! themselves decide no rights. All of them work without scripts; `script.js` only adds convenience.
 
+mod appearance;
 mod apps;
 mod changes;
 mod chart;
 mod cluster;
+mod deleted;
 mod factor_reset;
 pub(super) mod factors;
 mod fields;
+mod file_forms;
 mod importing;
 mod links;
 mod lists;
 mod live;
+mod local_time;
 pub(super) mod login;
 mod members;
+mod memberships;
+mod new_password;
 mod objects;
 mod own;
 mod own_apps;
@@ -24,6 +30,7 @@ mod password_reset;
 mod prefix;
 pub(super) mod problem;
 mod routes;
+mod suggestions;
 mod tokens;
 mod upload;
 pub(super) mod visit;
@@ -102,6 +109,13 @@ enum WebConsoleResponse {
     LoginPage(WebConsolePage),
     /// Redirect to another page of the web console.
     To(String),
+    /// Plain text for the page's script.
+    Text(String),
+    /// CSV file that the browser saves under this name.
+    Csv {
+        name: &'static str,
+        content: Vec<u8>,
+    },
     /// Redirect with the cookie of a new web console session.
     Session {
         session: NewBrowserSession,
@@ -221,8 +235,11 @@ async fn respond(frontend: &Arc<SharedFrontendServices>, request: Request) -> Re
     if route == Some(WebConsoleRoute::Script) {
         return file("text/javascript; charset=utf-8", SCRIPT);
     }
-    if route == Some(WebConsoleRoute::Import) && importing::is_upload(&parts) {
+    if route == Some(WebConsoleRoute::Import) && file_forms::has_file(&parts) {
         return importing::upload(frontend, &parts, body).await;
+    }
+    if route == Some(WebConsoleRoute::Appearance) && file_forms::has_file(&parts) {
+        return appearance::change(frontend, &parts, body).await;
     }
     let form = match form(&parts, body).await {
         Ok(form) => form,
@@ -301,7 +318,14 @@ async fn authenticate(
     };
     let visitor = frontend.service.visitor(&caller, token).await?;
     let visit = visitor.map(|(known, visitor)| {
-        LoggedInConsoleRequest::new(frontend, known, visitor, text, path, route)
+        LoggedInConsoleRequest::new(
+            frontend,
+            known,
+            visitor,
+            (text, &parts.headers),
+            path,
+            route,
+        )
     });
     Ok((caller, visit))
 }
@@ -355,7 +379,15 @@ async fn respond_authenticated(visit: &LoggedInConsoleRequest, parts: &Parts) ->
         let page = WebConsolePage::new("The request failed").error(StatusCode::FORBIDDEN, text);
         return response(WebConsoleResponse::Page(page), Some(visit));
     }
-    let answered = match page(visit, &parts.headers).await {
+    respond_to(visit, page(visit, &parts.headers).await)
+}
+
+/// Converts the outcome of a visitor's request to the response.
+fn respond_to(
+    visit: &LoggedInConsoleRequest,
+    outcome: Result<WebConsoleResponse, ServiceError>,
+) -> Response {
+    let answered = match outcome {
         Err(error) if problem::is_session_ended(&error) => WebConsoleResponse::LoggedOut,
         Err(error) => WebConsoleResponse::Page(problem::page(&error)),
         Ok(answer) => answer,
@@ -389,7 +421,7 @@ async fn page(
         }
         WebConsoleRoute::LogIn => Ok(WebConsoleResponse::To("/console".to_owned())),
         WebConsoleRoute::LogOut => own::log_out(visit).await,
-        WebConsoleRoute::OwnPassword => Ok(WebConsoleResponse::Page(own::password_page(visit))),
+        WebConsoleRoute::OwnPassword => own::password_page(visit).map(WebConsoleResponse::Page),
         WebConsoleRoute::ChangeOwnPassword => own::change_password(visit, headers).await,
         WebConsoleRoute::Sessions => own::sessions(visit, headers).await,
         WebConsoleRoute::EndSessions => own::end_sessions(visit).await,
@@ -400,11 +432,14 @@ async fn page(
         WebConsoleRoute::NewApp => apps::new(visit).await,
         WebConsoleRoute::CreateApp => apps::create(visit).await,
         WebConsoleRoute::Search => lists::search(visit, is_group).await,
+        WebConsoleRoute::Selection => lists::selection::act(visit).await,
+        WebConsoleRoute::Suggestions => suggestions::list(visit).await,
+        WebConsoleRoute::Appearance => appearance::show(visit).map(WebConsoleResponse::Page),
         WebConsoleRoute::New => objects::new(visit, is_group).await,
         WebConsoleRoute::Create => objects::create(visit, is_group).await,
-        WebConsoleRoute::Import => Ok(importing::route(visit)),
-        WebConsoleRoute::Deleted => lists::deleted(visit).await,
-        WebConsoleRoute::Restore => lists::restore(visit).await,
+        WebConsoleRoute::Import => importing::route(visit).await,
+        WebConsoleRoute::Deleted => deleted::list(visit).await,
+        WebConsoleRoute::Restore => deleted::restore(visit).await,
         WebConsoleRoute::Changes => changes::latest(visit).await,
         WebConsoleRoute::Revert => changes::revert(visit).await,
         WebConsoleRoute::Cluster(page) => members::route(visit, page, name).await,
@@ -430,7 +465,8 @@ async fn of_object(
     match route {
         WebConsoleObjectRoute::Show => objects::show(visit, named).await,
         WebConsoleObjectRoute::Change => objects::change(visit, named).await,
-        WebConsoleObjectRoute::ChangeMembers => objects::change_members(visit, named).await,
+        WebConsoleObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
+        WebConsoleObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
         WebConsoleObjectRoute::SetPassword => objects::set_password(visit, named).await,
         WebConsoleObjectRoute::CreatePasswordLink => links::create(visit, named).await,
         WebConsoleObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
@@ -477,6 +513,17 @@ fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) 
             }
         }
         WebConsoleResponse::To(to) => redirect(&to, []),
+        WebConsoleResponse::Text(text) => text.into_response(),
+        WebConsoleResponse::Csv { name, content } => {
+            let headers = [
+                (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
+                (
+                    header::CONTENT_DISPOSITION,
+                    format!("attachment; filename=\"{name}\""),
+                ),
+            ];
+            (headers, content).into_response()
+        }
         WebConsoleResponse::Session { session, to } => {
             redirect(&to, visit::login_cookies(&session))
         }

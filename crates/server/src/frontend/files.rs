@@ -24,6 +24,7 @@ use clap::ValueEnum;
 use quorid_directory::{Schema, SchemaAttribute};
 use uuid::Uuid;
 
+pub(super) use self::column_names::may_limit_logins;
 use self::text::TextDecodingReader;
 pub use self::values::with_text_mark;
 

@@ -5,9 +5,12 @@
 //! other clients can read none, even if unauthenticated clients may read the directory. The rule is
 //! stricter than for reading objects, because a change also contains old values.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use quorid_directory::{
@@ -267,15 +270,8 @@ impl DirectoryService {
     ) -> Result<ResultWithRevision<ClientViewOfChange>, ServiceError> {
         self.update_rights(caller).await?;
         let (record, principal) = self.readable(caller, revision).await?;
-        let itself = record
-            .as_ref()
-            .and_then(HistoryRecord::object)
-            .filter(|record| {
-                let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
-                is_itself && record.attributes.contains_key(&LOGIN_NAME)
-            });
-        if let Some(record) = itself
-            && !self.renames_itself(&self.node.read()?, &record.id)?
+        if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
+            && self.is_forbidden_renaming(&self.node.read()?, &principal, record)?
         {
             let what = "changing one's own login name";
             return Err(AccessDenied::OperatorNeeded { what }.into());
@@ -292,6 +288,48 @@ impl DirectoryService {
         };
         let sight = self.change_sight(&view, &principal)?;
         Ok(proposed.answer(shown(&view, sight, made, record)?))
+    }
+
+    /// Returns the revisions of those changes that the client could undo now.
+    pub async fn revertible(
+        &self,
+        caller: &RequestingClient,
+        changes: &[ClientViewOfChange],
+    ) -> Result<BTreeSet<Revision>, ServiceError> {
+        let principal = self.authenticate(caller).await?;
+        let (view, mut revertible) = (self.node.read()?, BTreeSet::new());
+        for ClientViewOfChange {
+            revision, record, ..
+        } in changes
+        {
+            let Some(record) = record.object().filter(|it| it.may_be_reverted()) else {
+                continue;
+            };
+            turn(&SEARCHES, caller.source()).await;
+            let operation = Operation::Revert {
+                revision: *revision,
+            };
+            let command = self.command(&caller.address, principal.clone(), None, operation);
+            if !self.is_forbidden_renaming(&view, &principal, record)?
+                && view.dry_run(&command)?.outcome.result.is_ok()
+            {
+                revertible.insert(*revision);
+            }
+        }
+        Ok(revertible)
+    }
+
+    /// Whether undoing a change would give the client's own account another login name, which it may not choose.
+    fn is_forbidden_renaming(
+        &self,
+        view: &DirectoryReadView,
+        principal: &Principal,
+        record: &ObjectChangeRecord,
+    ) -> Result<bool, ServiceError> {
+        let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
+        Ok(is_itself
+            && record.attributes.contains_key(&LOGIN_NAME)
+            && !self.renames_itself(view, &record.id)?)
     }
 
     /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the

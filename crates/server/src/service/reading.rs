@@ -33,6 +33,8 @@ const FOUND_MAX: usize = 32;
 /// Number of objects that a search reads in its first step. If the search can use an index, this
 /// step does not wait for other searches.
 const FEW: usize = 16;
+/// Number of accounts that a search in the order of login names reads in one step.
+const NAMES_AT_ONCE: usize = 64;
 /// Target duration of one step of a search. A concurrent look-up of a single object may be delayed
 /// by two such steps: one when its request arrives, and one after its read barrier.
 const STEP: Duration = Duration::from_micros(250);
@@ -82,6 +84,7 @@ pub struct RunningDirectorySearch {
     /// Number of objects that the search reads in the next step. The number is adjusted so that a
     /// step takes about [`STEP`], however expensive the filter is.
     pace: usize,
+    examined: usize,
     has_begun: bool,
     has_ended: bool,
 }
@@ -278,6 +281,7 @@ impl AccessCheckedDirectoryReader {
             filter,
             after,
             pace: FEW,
+            examined: 0,
             has_begun: false,
             has_ended: false,
         })
@@ -303,7 +307,10 @@ impl AccessCheckedDirectoryReader {
             objects_read: search.pace,
             bytes_read: LOOKED_AT_BYTES_MAX,
         };
-        let fits = |object: &DirectoryObject| self.matches(&search.filter, object);
+        let fits = |object: &DirectoryObject| {
+            search.examined += 1;
+            self.matches(&search.filter, object)
+        };
         let found = self
             .view
             .objects(&search.source, search.after, stretch, fits);
@@ -318,6 +325,30 @@ impl AccessCheckedDirectoryReader {
             if let Cow::Owned(seen) = self.sight.of(object) {
                 *object = seen;
             }
+        }
+        Ok(found)
+    }
+
+    /// Like [`next`](Self::next) for accounts in the order of their login names. `after` is the last name that was
+    /// examined, and is updated.
+    pub async fn next_by_login_name(
+        &self,
+        search: &mut RunningDirectorySearch,
+        after: &mut String,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        self.turn().await;
+        let names = self.view.login_names(after, NAMES_AT_ONCE)?;
+        search.has_ended = names.len() < NAMES_AT_ONCE;
+        search.examined += names.len();
+        let mut found = Vec::new();
+        for (name, id) in names {
+            if let Some(account) = self.object(&id)?
+                && account.login_name() == name
+                && search.filter.matches(&self.view, &account)?
+            {
+                found.push(account);
+            }
+            *after = name;
         }
         Ok(found)
     }
@@ -560,6 +591,18 @@ impl RunningDirectorySearch {
     #[must_use]
     pub fn into_filter(self) -> SearchFilter {
         self.filter
+    }
+
+    /// Whether the search has to read the whole directory, because no index fits its filter.
+    #[must_use]
+    pub fn reads_all(&self) -> bool {
+        self.source == SearchCandidateSource::All
+    }
+
+    /// Number of objects that the search has compared with its filter.
+    #[must_use]
+    pub fn examined(&self) -> usize {
+        self.examined
     }
 
     /// Whether all results of the search were returned.

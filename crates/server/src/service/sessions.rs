@@ -9,7 +9,7 @@ use quorid_directory::{
     AccountToken, AttributeEditAction, AttributeNumber, AttributeValuesEdit,
     AttributeWriteAccessLevel, AuthorizationAction, DirectoryObject, DirectoryObjectReader as _,
     DirectorySetting, DirectoryStateReader as _, LOGIN_NAME, LoginMethod, LoginRequirement,
-    PasswordChangeToAuthorize, PresentedToken, Principal, Rejection, Role, Time, TokenId,
+    ObjectId, PasswordChangeToAuthorize, PresentedToken, Principal, Rejection, Role, Time, TokenId,
     TokenPurpose, TokenSelector, authorize, roles_of,
 };
 
@@ -183,6 +183,11 @@ impl DirectoryService {
             }) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether an account has the role `operator`.
+    pub fn is_operator(&self, account: &ObjectId) -> Result<bool, ServiceError> {
+        Ok(roles_of(&self.node.read()?, account)?.contains(&Role::Operator))
     }
 
     /// Returns the actions that a web console user may execute on an object. The state machine

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice, ClientAddress,
+    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice,
     DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _,
     DirectoryStateReader as _, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
     LoginName, LoginPageAppearance, LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId,

@@ -6,8 +6,8 @@ use quorid_directory::{
     AccountToken, AttributeNumber, AttributeSearchIndexKey, BackChannelLogoutNotice,
     CertificateHolderName, DirectoryHistoryReader as _, DirectoryObject,
     DirectoryObjectReader as _, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership,
-    HistoryRecord, LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary, ObjectId,
-    ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone,
+    HistoryRecord, LOGIN_NAME, LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary,
+    ObjectId, ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone,
     UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
 };
 use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
@@ -252,6 +252,19 @@ impl DirectoryReadView {
                 index::holders_with_prefix(rows, &AttributeSearchIndexKey { attribute, key }, limit)
             }
         }
+    }
+
+    /// Up to `limit` login names that follow `after` in the order of their bytes, each with its account. The account may
+    /// have been deleted, or have another name now.
+    pub fn login_names(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
+        let after = UniqueValueKey {
+            attribute: LOGIN_NAME,
+            key: after.into(),
+        };
+        let rows = unique::following(&*self.rows, &after, limit)?.into_iter();
+        Ok(rows
+            .map(|(key, id)| (String::from_utf8_lossy(&key).into_owned(), id))
+            .collect())
     }
 
     pub(super) fn rows(&self) -> &StateReadView {

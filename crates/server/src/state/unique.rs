@@ -126,6 +126,23 @@ pub(super) fn holders_with_prefix(
     Ok(holders)
 }
 
+/// Up to `limit` keys of an attribute's unique values that follow `after`, in their order, each with its holder.
+pub(super) fn following(
+    rows: &impl StateTableReader,
+    after: &UniqueValueKey,
+    limit: usize,
+) -> Result<Vec<(Vec<u8>, ObjectId)>, Fault> {
+    let (prefix, mut found) = (after.attribute.0.to_be_bytes(), Vec::new());
+    rows.scan(&TABLE, Some(&row_key(after)), |key, id| {
+        let Some(key) = key.strip_prefix(&prefix) else {
+            return Ok(false);
+        };
+        found.push((key.to_vec(), object_id(id)?));
+        Ok(found.len() < limit)
+    })?;
+    Ok(found)
+}
+
 pub(super) fn put(
     batch: &mut TableWriteBatch<'_>,
     key: &UniqueValueKey,

@@ -159,7 +159,7 @@ impl SsoAppFormField {
         let unset_value = if field.value == "false" { "false" } else { "" };
         let input = match set {
             "" => field.input,
-            _ => FormInputType::Choice(vec![(unset_value, unset), ("true", set)]),
+            _ => FormInputType::choice(vec![(unset_value, unset), ("true", set)]),
         };
         HtmlFormField {
             label: self.label.to_owned(),
@@ -484,7 +484,13 @@ pub(super) async fn page(
         page = page.section(secrets(visit, named, &app).await?);
     }
     page = page.section(groups(&reading, &app).await?);
-    let mut inputs = fields::fields(&reading, &app, &allowed.attributes, given.as_ref())?;
+    let mut inputs = fields::fields(
+        &reading,
+        &visit.zone,
+        &app,
+        &allowed.attributes,
+        given.as_ref(),
+    )?;
     let ordered = FIELDS.iter().filter_map(|field| {
         let name = format!("a-{}", field.attribute);
         let at = inputs.iter().position(|input| input.name == name)?;

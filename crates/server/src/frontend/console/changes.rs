@@ -10,7 +10,7 @@ use quorid_directory::{
 use super::{
     WebConsoleResponse, fields,
     objects::path,
-    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
+    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, shortened},
     visit::LoggedInConsoleRequest,
 };
 use crate::service::{
@@ -22,6 +22,9 @@ const PAGE: ChangePageLimits = ChangePageLimits {
     changes: 40,
     member_names: 20,
 };
+
+/// Length after which a value, such as an SSH key, is cut off.
+const VALUE_CHARS_MAX: usize = 80;
 
 pub(super) async fn history(
     visit: &LoggedInConsoleRequest,
@@ -57,7 +60,7 @@ pub(super) async fn history(
     };
     let section = PageSection::default()
         .lead(lead)
-        .table(table(history.changes));
+        .table(table(visit, history.changes).await?);
     Ok(WebConsoleResponse::Page(page.section(section)))
 }
 
@@ -67,7 +70,7 @@ pub(super) async fn latest(
 ) -> Result<WebConsoleResponse, ServiceError> {
     let latest = visit.service().latest_changes(&visit.caller, PAGE).await?;
     let page = WebConsolePage::new("Changes")
-        .section(PageSection::new("The latest").table(table(latest.value)));
+        .section(PageSection::new("The latest").table(table(visit, latest.value).await?));
     Ok(WebConsoleResponse::Page(WebConsolePage {
         is_live: true,
         revision: Some(latest.revision),
@@ -91,7 +94,11 @@ pub(super) async fn revert(
     }))
 }
 
-fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
+async fn table(
+    visit: &LoggedInConsoleRequest,
+    changes: Vec<ClientViewOfChange>,
+) -> Result<HtmlTable, ServiceError> {
+    let revertible = visit.service().revertible(&visit.caller, &changes).await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
         let who = match (&stamp.actor, change.actor.as_str()) {
@@ -99,7 +106,7 @@ fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
             (actor, "") => actor.to_string(),
             (_, name) => name.to_owned(),
         };
-        let mut when = vec![time(stamp.time)];
+        let mut when = vec![visit.time(stamp.time)];
         if change.address {
             when.push(stamp.client.to_string());
         }
@@ -134,11 +141,7 @@ fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
             to: "/console/revert".to_owned(),
             hidden: vec![("revision", change.revision.to_string())],
         };
-        let undo = change
-            .record
-            .object()
-            .filter(|it| it.may_be_reverted())
-            .map(|_| undo);
+        let undo = revertible.contains(&change.revision).then_some(undo);
         let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
         vec![
             when,
@@ -149,7 +152,7 @@ fn table(changes: Vec<ClientViewOfChange>) -> HtmlTable {
         ]
     });
     let head = &["Time", "Changed by", "Object", "Change", "Action"];
-    HtmlTable::new(head, "Nothing was changed.", rows)
+    Ok(HtmlTable::new(head, "Nothing was changed.", rows))
 }
 
 fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<String> {
@@ -173,7 +176,7 @@ fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<St
         let text = |values: &[quorid_directory::AttributeValue]| {
             let values: Vec<_> = values
                 .iter()
-                .map(|value| short(&value.to_string()))
+                .map(|value| shortened(&value.to_string(), VALUE_CHARS_MAX))
                 .collect();
             match values.is_empty() {
                 true => "no value".to_owned(),
@@ -238,15 +241,6 @@ fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<St
 fn named(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
     let row = schema.by_number(number);
     row.map_or_else(|| schema.name(number).to_string(), fields::label)
-}
-
-/// Shortens a long attribute value, such as an SSH key, for a page of the web console.
-fn short(text: &str) -> String {
-    const CHARS_MAX: usize = 80;
-    match text.char_indices().nth(CHARS_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
 }
 
 fn of_directory(change: &DirectoryWideChange) -> Vec<String> {

@@ -4,16 +4,59 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValuesEdit, DirectoryObject,
-    LoginRequirement, ObjectId, ObjectKind, SchemaAttribute,
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValuesEdit, DEPARTMENT,
+    DirectoryObject, LoginRequirement, ObjectId, ObjectKind, Schema, SchemaAttribute,
 };
 
 use super::{
+    local_time::VisitorTimeZone,
     page::{FormInputType, HtmlFormField},
     problem::sentence,
+    suggestions::SuggestionKind,
     visit::{SubmittedFormValues, fingerprint},
 };
 use crate::service::{AccessCheckedDirectoryReader, ServiceError};
+
+/// Name of the hidden form field with the time zone of the form's pickers.
+pub(super) const ZONE_FIELD: &str = "zone";
+
+/// The sections of the form of an account or group, each with its attributes. The last one takes all others.
+const SECTIONS: [(&str, &[&str]); 6] = [
+    (
+        "Name",
+        &[
+            "login_name",
+            "real_name",
+            "given_name",
+            "family_name",
+            "group_name",
+            "description",
+        ],
+    ),
+    ("Contact", &["mail", "phone", "locale", "zone"]),
+    (
+        "Organisation",
+        &["title", "department", "manager", "employee_number"],
+    ),
+    (
+        "Access",
+        &[
+            "disabled",
+            "locked_until",
+            "valid_from",
+            "expires",
+            "role",
+            "opens_app",
+            "needs_second_factor",
+            "needs_fresh_login",
+        ],
+    ),
+    (
+        "Unix",
+        &["posix_number", "gecos", "home", "shell", "ssh_public_key"],
+    ),
+    ("Other", &[]),
+];
 
 /// Error messages for invalid attribute values in a web console form.
 pub(super) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
@@ -29,7 +72,11 @@ pub(super) struct WebFormWithErrors<'a> {
 
 /// Label of an attribute on pages of the web console.
 pub(super) fn label(row: &SchemaAttribute) -> String {
-    let name = row.name.replace('_', " ");
+    let name = match &*row.name {
+        "zone" => "time zone".to_owned(),
+        "locale" => "language".to_owned(),
+        name => name.replace('_', " "),
+    };
     let name = sentence(&name);
     let name = name.trim_end_matches('.');
     name.replace("Ssh ", "SSH ").replace("Posix ", "POSIX ")
@@ -58,6 +105,7 @@ pub(super) fn shown(
 /// Creates the form fields for the attributes that the visitor of the web console may change.
 pub(super) fn fields(
     reading: &AccessCheckedDirectoryReader,
+    zone: &VisitorTimeZone,
     object: &DirectoryObject,
     may: &BTreeSet<AttributeNumber>,
     given: Option<&WebFormWithErrors<'_>>,
@@ -69,7 +117,11 @@ pub(super) fn fields(
         if let Some(help) = requirement_help(row, object) {
             field.help = help;
         }
-        let now = shown(reading, row, object)?;
+        if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+            field.input = FormInputType::DateTime;
+            field.help = format!("Time zone: {}", zone.name());
+        }
+        let now = in_form(reading, zone, row, object)?;
         field.value.clone_from(&now);
         field.was = known(&now);
         let sent = given.and_then(|given| Some((given, changed_value(given.form, row)?)));
@@ -88,6 +140,56 @@ pub(super) fn fields(
         Ok::<_, ServiceError>(field)
     });
     fields.collect()
+}
+
+/// The text of an attribute in its form field.
+fn in_form(
+    reading: &AccessCheckedDirectoryReader,
+    zone: &VisitorTimeZone,
+    row: &SchemaAttribute,
+    object: &DirectoryObject,
+) -> Result<String, ServiceError> {
+    let text = shown(reading, row, object)?;
+    Ok(
+        match row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+            true => zone.to_picker(&text),
+            false => text,
+        },
+    )
+}
+
+/// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading.
+pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<HtmlFormField> {
+    let place = |field: &HtmlFormField| {
+        let row = schema.rows().iter().rfind(|row| name(row) == field.name);
+        let builtin = row.filter(|row| !row.number.is_site_attribute());
+        let mut sections = SECTIONS.iter().enumerate();
+        let found = sections.find_map(|(section, (_, names))| {
+            Some((
+                section,
+                names
+                    .iter()
+                    .position(|it| builtin.is_some_and(|row| row.name == *it))?,
+            ))
+        });
+        found.unwrap_or((SECTIONS.len() - 1, 0))
+    };
+    let mut fields: Vec<_> = fields
+        .into_iter()
+        .map(|field| (place(&field), field))
+        .collect();
+    fields.sort_by_key(|(place, _)| *place);
+    let mut last = None;
+    let headed = fields.into_iter().map(|((section, _), field)| {
+        match last.replace(section) == Some(section) {
+            true => field,
+            false => HtmlFormField {
+                legend: SECTIONS[section].0,
+                ..field
+            },
+        }
+    });
+    headed.collect()
 }
 
 /// Help text for a flag by which a group or an app sets a requirement for logins. `None` for other attributes.
@@ -142,9 +244,9 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
     };
     let input = match row.syntax {
         AttributeSyntax::Flag => {
-            FormInputType::Choice(vec![("", "not set"), ("true", "yes"), ("false", "no")])
+            FormInputType::choice(vec![("", "not set"), ("true", "yes"), ("false", "no")])
         }
-        AttributeSyntax::SigningAlgorithm => FormInputType::Choice(vec![
+        AttributeSyntax::SigningAlgorithm => FormInputType::choice(vec![
             ("", "not set: RS256"),
             ("RS256", "RS256"),
             ("ES256", "ES256"),
@@ -153,9 +255,15 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         _ if several => FormInputType::Lines,
         _ => FormInputType::Line,
     };
+    let suggestions = match row.syntax {
+        AttributeSyntax::Reference => Some(SuggestionKind::Accounts),
+        AttributeSyntax::Zone => Some(SuggestionKind::TimeZones),
+        _ => (row.number == DEPARTMENT).then_some(SuggestionKind::Departments),
+    };
     HtmlFormField {
         help: help.to_owned(),
         input,
+        suggestions,
         is_required: row.required,
         ..HtmlFormField::new(&name(row), &label(row), "")
     }
@@ -190,13 +298,14 @@ pub(super) fn edits(
     form: &SubmittedFormValues,
 ) -> Result<Result<Vec<AttributeValuesEdit>, FormFieldErrors>, ServiceError> {
     let (mut edits, mut wrong) = (Vec::new(), FormFieldErrors::new());
+    let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
     let rows = reading.schema().rows().iter();
     for row in rows.filter(|row| row.kinds.contains(&kind)) {
         let Some(sent) = changed_value(form, row) else {
             continue;
         };
         let was = match object {
-            Some(object) => shown(reading, row, object)?,
+            Some(object) => in_form(reading, &zone, row, object)?,
             None => String::new(),
         };
         if sent == was {
@@ -207,7 +316,10 @@ pub(super) fn edits(
             _ => sent.lines().collect(),
         };
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
-        let values = lines.map(|line| row.syntax.parse(line));
+        let values = lines.map(|line| match row.syntax == AttributeSyntax::Time {
+            true => row.syntax.parse(&zone.of_picker(line)),
+            false => row.syntax.parse(line),
+        });
         let action = match values.collect::<Result<Vec<_>, _>>() {
             Ok(values) if values.is_empty() => AttributeEditAction::Clear,
             Ok(values) => AttributeEditAction::Replace(values),

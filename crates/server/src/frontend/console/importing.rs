@@ -2,17 +2,18 @@
 //! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
 
 mod links;
+mod mapping;
 mod page;
 mod rejections;
 
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, path::Path, sync::Arc, time::Duration};
 
 use axum::{
-    body::{Body, Bytes, to_bytes},
+    body::{Body, Bytes},
     response::Response,
 };
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use http::{Method, StatusCode, header, request::Parts};
+use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
 use quorid_api::proto::{Account, CreateAccountRequest};
 use quorid_directory::{ObjectId, Role, Schema};
@@ -20,13 +21,16 @@ use tokio::time::{Instant, sleep};
 
 use self::{
     links::ImportedAccountLink,
+    mapping::ImportColumn,
     page::page,
     rejections::{RejectedImportLine, RejectedImportLines},
 };
 use super::{
-    WebConsoleResponse, authenticate, plain, problem, response,
-    upload::{boundary, parts},
-    visit::{self, LoggedInConsoleRequest},
+    WebConsoleResponse,
+    file_forms::{FileForm, UploadedFile},
+    page::WebConsolePage,
+    problem, respond_to,
+    visit::LoggedInConsoleRequest,
 };
 use crate::{
     frontend::{
@@ -34,9 +38,9 @@ use crate::{
         files::{
             AccountFileFormat, PERSON, SERVICE,
             account::ParsedAccount,
-            columns::{ImportColumnRules, mapping},
+            columns::{self, ImportColumnRules},
             format_of,
-            lines::AccountImportFileReader,
+            lines::{AccountImportFileReader, csv_columns},
             text::TextDecodingReader,
         },
         grpc::convert::new_account,
@@ -50,8 +54,13 @@ use crate::{
 
 /// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
-/// Maximum size in bytes of an upload form without the file: the other form fields and the multipart delimiters.
-const REST_BYTES_MAX: usize = 16 * 1024;
+const FORM: FileForm = FileForm {
+    path: "import",
+    role: Role::UserManager,
+    bytes_max: FILE_BYTES_MAX,
+    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. `quorid import` accepts any size.",
+    page: |visit| Ok(page(visit)),
+};
 /// Maximum number of uploaded imports that a server keeps. Each account has one at most.
 const KEPT_MAX: usize = 4;
 /// Maximum number of lines in the form fields for the column options of an import. Each line is compared with each
@@ -87,6 +96,8 @@ struct WebConsoleImportProgress {
     remarks: RejectedImportLines,
     /// Unknown columns that were ignored.
     ignored: Vec<String>,
+    /// Content and columns of a CSV file, as long as the visitor may choose other meanings for the columns.
+    csv: Option<(Bytes, Vec<ImportColumn>)>,
 }
 
 /// Line of an uploaded file that is not imported yet.
@@ -100,6 +111,8 @@ struct PendingImportLine {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum WebConsoleImportPhase {
+    /// The visitor chooses the meanings of the columns. The field says why the last ones did not fit, if so.
+    Mapping(String),
     /// The import only shows a preview, and nothing was changed yet.
     Planned,
     Running,
@@ -146,6 +159,7 @@ impl WebConsoleImportProgress {
             rejected: RejectedImportLines::default(),
             remarks: RejectedImportLines::default(),
             ignored: Vec::new(),
+            csv: None,
         }
     }
 
@@ -276,108 +290,81 @@ fn name_of(account: &ObjectCreationRequest) -> String {
     account.login_name().unwrap_or_default()
 }
 
-/// Whether a web console request uploads a file. Such requests may be larger than others, so they are read only after
-/// authentication.
-pub(super) fn is_upload(parts: &Parts) -> bool {
-    parts.method == Method::POST && boundary(kind(parts)).is_some()
-}
-
-fn kind(parts: &Parts) -> &str {
-    let kind = parts.headers.get(header::CONTENT_TYPE);
-    kind.and_then(|it| it.to_str().ok()).unwrap_or_default()
-}
-
 /// Reads an import file that a visitor uploads to the web console, and shows a preview.
 pub(super) async fn upload(
     frontend: &Arc<SharedFrontendServices>,
     head: &Parts,
     body: Body,
 ) -> Response {
-    if !visit::is_same_origin(&head.headers, &head.uri) {
-        return plain(
-            StatusCode::FORBIDDEN,
-            "Nothing was changed: the form came from another site.",
-        );
-    }
-    let mut visit = match authenticate(frontend, head, "import", None).await {
-        Ok((_, Some(visit))) => visit,
-        Ok((_, None)) => return response(WebConsoleResponse::LoggedOut, None),
-        Err(error) => return response(WebConsoleResponse::Page(problem::page(&error)), None),
+    let (visit, file) = match FORM.read(frontend, head, body).await {
+        Ok(read) => read,
+        Err(refusal) => return refusal,
     };
-    let refused = |visit: &LoggedInConsoleRequest, status, why: &str| {
-        let page = page(visit).error(status, why);
-        response(WebConsoleResponse::Page(page), Some(visit))
-    };
-    if !visit.has(Role::UserManager) {
-        return response(WebConsoleResponse::Page(page(&visit)), Some(&visit));
-    }
-    let Ok(body) = to_bytes(body, FILE_BYTES_MAX + REST_BYTES_MAX).await else {
-        let why = "Nothing was changed: the upload is incomplete or larger than 1 MiB. `quorid import` accepts any \
-                   size.";
-        return refused(&visit, StatusCode::PAYLOAD_TOO_LARGE, why);
-    };
-    let fields = boundary(kind(head)).and_then(|boundary| parts(&body, boundary));
-    let mut file = None;
-    for field in fields.into_iter().flatten() {
-        match field.file {
-            Some(name) => file = Some((name, body.slice_ref(field.content))),
-            None => visit
-                .form
-                .put(&field.name, &String::from_utf8_lossy(field.content)),
-        }
-    }
-    if !visit.has_csrf_token() {
-        let why = "Nothing was changed: the form belongs to another session. Send it again.";
-        return refused(&visit, StatusCode::FORBIDDEN, why);
-    }
-    let Some((name, content)) = file.filter(|(name, _)| !name.is_empty()) else {
-        return refused(&visit, StatusCode::UNPROCESSABLE_ENTITY, "Choose a file.");
+    let Some(UploadedFile { name, content }) = file else {
+        return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, "Choose a file.");
     };
     let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
     else {
         let why =
             format!("Name {OPTIONS_MAX} columns at most. `quorid import` accepts any number.");
-        return refused(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
+        return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };
     let upload = UploadedImportFile {
         name,
         content,
         maps,
         ignored,
-        ignores_others: !visit.form.get("ignore-others").is_empty(),
+        ignores_others: visit.form.find("ignore-others").is_some(),
     };
-    let (schema, name) = (visit.service().schema(), upload.name.clone());
-    let read = frontend.threads.run_in_pool(move || upload.read(&schema));
-    let planned = match read.await {
-        Ok(Ok(state)) => plan(&visit, state).await,
-        Ok(Err(why)) => {
-            let why = format!("The file cannot be read: {why}.");
-            return refused(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
-        }
-        Err(fault) => Err(fault.into()),
+    respond_to(&visit, preview(&visit, upload).await)
+}
+
+/// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
+async fn preview(
+    visit: &LoggedInConsoleRequest,
+    upload: UploadedImportFile,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let refuse = |status, why: &str| Ok(WebConsoleResponse::Page(page(visit).error(status, why)));
+    let (schema, name, content) = (
+        visit.service().schema(),
+        upload.name.clone(),
+        upload.content.clone(),
+    );
+    let read = move || {
+        let mut columns = Vec::new();
+        (upload.read(&schema, &mut columns), columns)
     };
-    let state = match planned {
-        Ok(state) => state,
-        Err(error) => {
-            return response(
-                WebConsoleResponse::Page(problem::page(&error)),
-                Some(&visit),
-            );
-        }
+    let (read, columns) = visit.frontend.threads.run_in_pool(read).await?;
+    let mut state = match read.map_err(|why| format!("The file cannot be read: {why}.")) {
+        Ok(state) => plan(visit, state).await?,
+        Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
+        Err(why) => WebConsoleImportProgress {
+            phase: WebConsoleImportPhase::Mapping(why),
+            ..WebConsoleImportProgress::new()
+        },
     };
+    let is_planned = state.phase == WebConsoleImportPhase::Planned;
+    state.csv = (!columns.is_empty()).then_some((content, columns));
     let import = WebConsoleImportJob {
         file: name,
         state: Mutex::new(state),
     };
-    if !frontend.imports.keep(visit.visitor.account.id, import) {
+    if !visit
+        .frontend
+        .imports
+        .keep(visit.visitor.account.id, import)
+    {
         let why = "Nothing was changed: your last import is still running, or this server has too many imports of \
                    others. Try again later.";
-        return refused(&visit, StatusCode::SERVICE_UNAVAILABLE, why);
+        return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
     }
-    response(
-        WebConsoleResponse::To("/console/import".to_owned()),
-        Some(&visit),
-    )
+    Ok(match is_planned {
+        true => WebConsoleResponse::To("/console/import".to_owned()),
+        false => WebConsoleResponse::Page(WebConsolePage {
+            status: StatusCode::UNPROCESSABLE_ENTITY,
+            ..page(visit)
+        }),
+    })
 }
 
 /// Returns the lines of a form field, without empty lines. `None` if there are too many lines.
@@ -398,7 +385,12 @@ struct UploadedImportFile {
 
 impl UploadedImportFile {
     /// Parses the uploaded import file. This can take seconds, so it must not run on the thread of a connection.
-    fn read(self, schema: &Schema) -> Result<WebConsoleImportProgress, String> {
+    /// `of_csv` gets the columns of a CSV file, unless the file has an error that no choice of columns can mend.
+    fn read(
+        self,
+        schema: &Schema,
+        of_csv: &mut Vec<ImportColumn>,
+    ) -> Result<WebConsoleImportProgress, String> {
         let mut text = TextDecodingReader::open(&self.content[..])?;
         let format = match AccountFileFormat::of(Path::new(&self.name)) {
             Some(format) => format,
@@ -406,10 +398,14 @@ impl UploadedImportFile {
                 .map_err(|error| error.to_string())?
                 .unwrap_or(AccountFileFormat::Csv),
         };
-        let maps = self.maps.iter().map(|it| mapping(it));
+        let maps = self.maps.iter().map(|it| columns::mapping(it));
         let columns =
             ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
         let columns = columns.ignoring_others(self.ignores_others);
+        if format == AccountFileFormat::Csv {
+            let found = csv_columns(TextDecodingReader::open(&self.content[..])?, &columns)?;
+            *of_csv = mapping::columns(found, &columns);
+        }
         let mut state = WebConsoleImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
         for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
@@ -417,7 +413,9 @@ impl UploadedImportFile {
             state.remark(group.position.line, &group.line.group_name, text);
         }
         for line in lines {
-            let line = line.map_err(|why| why.to_string())?;
+            let line = line
+                .inspect_err(|_| of_csv.clear())
+                .map_err(|why| why.to_string())?;
             let number = line.number;
             let refused = |name, why: &str| RejectedImportLine {
                 line: number,
@@ -533,11 +531,13 @@ async fn plan(
     Ok(state)
 }
 
-pub(super) fn route(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
+pub(super) async fn route(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
     let imports = &visit.frontend.imports;
     let visitor = &visit.visitor.account.id;
     if !visit.is_form() || !visit.has(Role::UserManager) {
-        return WebConsoleResponse::Page(page(visit));
+        return Ok(WebConsoleResponse::Page(page(visit)));
     }
     match (visit.form.get("do"), imports.of(visitor)) {
         ("bring", Some(import)) => {
@@ -546,6 +546,7 @@ pub(super) fn route(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
                 let is_new = state.phase == WebConsoleImportPhase::Planned;
                 if is_new {
                     state.enter(WebConsoleImportPhase::Running);
+                    state.csv = None;
                 }
                 is_new
             };
@@ -558,12 +559,36 @@ pub(super) fn route(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
                 });
             }
         }
+        ("map", Some(import)) => {
+            let csv = import.state.lock().csv.clone();
+            if let Some((content, columns)) = csv {
+                let (maps, ignored) = mapping::options(&columns, &visit.form);
+                let name = import.file.clone();
+                return preview(
+                    visit,
+                    UploadedImportFile {
+                        name,
+                        content,
+                        maps,
+                        ignored,
+                        ignores_others: false,
+                    },
+                )
+                .await;
+            }
+        }
+        ("columns", Some(import)) => {
+            let mut state = import.state.lock();
+            if state.csv.is_some() {
+                state.enter(WebConsoleImportPhase::Mapping(String::new()));
+            }
+        }
         ("forget", Some(import)) if import.state.lock().phase != WebConsoleImportPhase::Running => {
             imports.lock().remove(visitor);
         }
         _ => {}
     }
-    WebConsoleResponse::To("/console/import".to_owned())
+    Ok(WebConsoleResponse::To("/console/import".to_owned()))
 }
 
 #[cfg(test)]

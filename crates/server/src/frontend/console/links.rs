@@ -15,9 +15,10 @@ use quorid_directory::{
 use super::{
     WebConsoleResponse,
     login::LoginForms,
-    objects::{new_password, path},
+    new_password,
+    objects::path,
     own,
-    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage, time},
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
     password_reset, problem,
     visit::{LoggedInConsoleRequest, SubmittedFormValues},
 };
@@ -47,7 +48,7 @@ pub(super) fn section(visit: &LoggedInConsoleRequest, account: &DirectoryObject)
     let may_mail = visit.frontend.mail.is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
         help: format!("Mails are sent to {address}."),
-        input: FormInputType::Choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
+        input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
         ..HtmlFormField::new("way", "Delivery", "")
     });
     PageSection::new("Link for a new password")
@@ -78,9 +79,9 @@ pub(super) async fn create(
         }
     }
     let link = visit.frontend.password_link(&created.value.text, false);
-    let mut section = PageSection::default().fact("Link", link);
+    let mut section = PageSection::default().setting("Link", link);
     if let Some(expires) = shown.token.expires {
-        section = section.fact("Valid until", time(expires));
+        section = section.fact("Valid until", visit.time(expires));
     }
     let lead = format!(
         "Give this link to {} and to nobody else: whoever uses it first can log in to the account. It is shown only \
@@ -155,7 +156,7 @@ pub(super) async fn follow(
                 code,
                 with_names,
                 &SubmittedFormValues::default(),
-            ),
+            )?,
             None => ended(),
         }));
     };
@@ -163,10 +164,11 @@ pub(super) async fn follow(
         return log_in_after_link(frontend, caller, headers, form, false).await;
     };
     let again = |status, text: String| {
-        let page = form_page(&frontend.service, &holder, code, with_names, form);
+        let page = form_page(&frontend.service, &holder, code, with_names, form)?;
         Ok(WebConsoleResponse::Page(page.error(status, text)))
     };
-    let (password, edits) = match filled_in(&holder, with_names, form) {
+    let password = new_password::parse(&frontend.service, Some(&holder.account), form)?;
+    let (password, edits) = match filled_in(&holder, with_names, form, password) {
         Ok(filled_in) => filled_in,
         Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
     };
@@ -201,13 +203,12 @@ fn filled_in(
     holder: &PasswordResetLinkAccount,
     with_names: bool,
     form: &SubmittedFormValues,
+    password: Result<ClearTextPassword, String>,
 ) -> Result<(ClearTextPassword, Vec<AttributeValuesEdit>), String> {
-    let password = form.get("new-password");
-    if password != form.get("again") {
+    if form.get("new-password") != form.get("again") {
         return Err("Nothing was changed: the two passwords are not the same.".to_owned());
     }
-    let password =
-        ClearTextPassword::parse(password).map_err(|why| problem::sentence(&why.to_string()))?;
+    let password = password?;
     let mut edits = Vec::new();
     if with_names && holder.renames_itself {
         let name = LoginName::parse(form.get("login_name"));
@@ -254,7 +255,7 @@ fn form_page(
     code: &str,
     with_names: bool,
     form: &SubmittedFormValues,
-) -> WebConsolePage {
+) -> Result<WebConsolePage, ServiceError> {
     let account = &holder.account;
     let named = |name: &str, label: &str, now: &str, autocomplete| HtmlFormField {
         autocomplete,
@@ -275,11 +276,11 @@ fn form_page(
     if with_names {
         fields.push(named("real_name", "Real name", "", "name"));
     }
-    fields.push(new_password(service));
+    fields.push(new_password::field(service, Some(&account.id))?);
     fields.push(HtmlFormField {
         input: FormInputType::Password,
         autocomplete: "new-password",
-        password_length_min: Some(service.password_length_min()),
+        password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
         is_required: true,
         ..HtmlFormField::new("again", "The same password again", "")
     });
@@ -292,7 +293,7 @@ fn form_page(
         section = section.fact("Login name", account.login_name());
         section = section.fact("Real name", account.text(REAL_NAME));
     }
-    WebConsolePage::new(title).section(section.form(PageForm {
+    Ok(WebConsolePage::new(title).section(section.form(PageForm {
         to: format!("/console/{path}"),
         hidden: vec![
             ("code", code.to_owned()),
@@ -302,7 +303,7 @@ fn form_page(
         fields,
         submit: "Set password and log in",
         ..PageForm::default()
-    }))
+    })))
 }
 
 fn ended() -> WebConsolePage {

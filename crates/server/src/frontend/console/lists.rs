@@ -1,228 +1,210 @@
-//! Web console lists of accounts and groups with a search, and the list of deleted objects.
+//! Web console lists of accounts and groups, with a search, filters and an order.
 
-use std::time::Duration;
+pub(super) mod columns;
+mod query;
+pub(super) mod scan;
+pub(super) mod selection;
 
-use quorid_directory::{
-    DirectoryObject, LoginName, ObjectId, ObjectKind, Role, SearchFilter, WildcardTextPattern,
+use quorid_directory::{DirectoryObject, Role};
+
+use self::{
+    columns::{AccountState, ListColumn},
+    query::{LAST_LOGINS, ListQuery},
+    scan::{FoundPage, ListPosition},
 };
-use tokio::time::Instant;
-
 use super::{
     WebConsoleResponse,
-    objects::{path, selector, state},
+    objects::path,
     page::{
-        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-        WebConsolePage, time,
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
+        UnfinishedSearchNotice, WebConsolePage,
     },
+    suggestions::SuggestionKind,
     visit::LoggedInConsoleRequest,
 };
-use crate::service::{
-    AccessCheckedDirectoryReader, ReadConsistency, RunningDirectorySearch, ServiceError,
-};
+use crate::service::{AccessCheckedDirectoryReader, ServiceError};
 
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.
-const PAGE: usize = 40;
-/// Maximum time that the web console searches for one page of results. A link continues the search.
-const LOOKED_FOR: Duration = Duration::from_millis(25);
-
-/// Attributes that a search in the web console compares with the search text.
-const SEARCHED: [&str; 6] = [
-    "login_name",
-    "real_name",
-    "family_name",
-    "mail",
-    "group_name",
-    "description",
-];
+pub(super) const PAGE: usize = 40;
 
 pub(super) async fn search(
     visit: &LoggedInConsoleRequest,
     is_group: bool,
 ) -> Result<WebConsoleResponse, ServiceError> {
-    let (title, at, kinds) = match is_group {
-        true => ("Groups", "/console/groups", ObjectKind::GROUPS),
-        false => ("Accounts", "/console/accounts", ObjectKind::ACCOUNTS),
-    };
-    let wanted = visit.query.get("q").trim();
+    let query = ListQuery::parse(&visit.query, is_group);
     let reading = visit.reading().await?;
-    let mut filter = vec![SearchFilter::Kinds(kinds)];
-    if !wanted.is_empty() {
-        let names = SEARCHED
-            .iter()
-            .filter_map(|name| reading.schema().by_name(name).ok());
-        let like = names.map(|row| SearchFilter::Like {
-            attribute: row.number,
-            like: WildcardTextPattern::new("", &[wanted], ""),
-        });
-        filter.push(SearchFilter::Or(like.collect()));
-    }
-    let after = visit.query.get("after").parse().ok();
-    let mut search = reading.search(SearchFilter::And(filter), after).await?;
-    let mut found: Vec<DirectoryObject> = Vec::new();
-    if !wanted.is_empty() && after.is_none() {
-        found = beginning(&reading, &search, wanted, is_group)?;
-    }
-    let until = Instant::now() + LOOKED_FOR;
-    while !search.has_ended() && found.len() < PAGE && Instant::now() < until {
-        let next = reading.next(&mut search, PAGE - found.len()).await?;
-        for object in next {
-            if found.iter().all(|known| known.id != object.id) {
-                found.push(object);
-            }
+    let columns = ListColumn::visible(visit, &reading, is_group);
+    let table = match query.filter(&reading)? {
+        Some(filter) => {
+            let key = visit.query.get("from").to_owned();
+            let after = visit
+                .query
+                .get("after")
+                .parse()
+                .ok()
+                .map(|id| ListPosition { key, id });
+            let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
+            let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
+            add_continuation(&mut table, &query, after.as_ref(), &found);
+            table
         }
-    }
-    let rows = found.iter().map(|object| row(&reading, object));
-    let head: &'static [&'static str] = match is_group {
-        true => &["Name", "Description", "Roles"],
-        false => &["Login name", "Name", "Mail", "State"],
+        None => HtmlTable::new(&[], "There is no group of that name.", [].into_iter()),
     };
-    let empty = match is_group {
-        true => "No group was found.",
-        false => "No account was found.",
-    };
-    let mut page = WebConsolePage::new(title);
+    let mut page = WebConsolePage::new(if is_group { "Groups" } else { "Accounts" });
     if visit.query.get("done") == "deleted" {
         page = page.done("Deleted. You can restore it for a while.");
     }
     if visit.has(Role::UserManager) {
-        let new = match is_group {
-            true => "New group",
-            false => "New account",
-        };
-        page = page.link(new, format!("{at}/new"));
+        let new = if is_group { "New group" } else { "New account" };
+        page = page.link(new, format!("{}/new", query.path()));
         if !is_group {
             page = page.link("Import a file", "/console/import");
         }
     }
-    let form = PageForm {
-        to: at.to_owned(),
+    if is_group && !reading.shows_all_groups() {
+        page = page.lead("These are the groups that you are in.");
+    }
+    let section = PageSection::default()
+        .form(form(&query, &columns))
+        .table(table);
+    Ok(WebConsoleResponse::Page(page.section(section)))
+}
+
+/// Creates the search form, with a filter for each column that the visitor sees.
+fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
+    let label = match columns.contains(&ListColumn::Mail) {
+        true => "Name, mail address, or a part of them",
+        false => "Name, or a part of it",
+    };
+    let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
+    let suggested = |name, label, value: &str, kind| HtmlFormField {
+        suggestions: Some(kind),
+        ..HtmlFormField::new(name, label, value)
+    };
+    let choice = |name, label, value: &str, choices: &[(&str, &str)]| HtmlFormField {
+        input: FormInputType::choice([("", "any")].iter().chain(choices).copied()),
+        ..HtmlFormField::new(name, label, value)
+    };
+    if !query.is_group {
+        fields.push(suggested(
+            "group",
+            "In group",
+            &query.group,
+            SuggestionKind::Groups,
+        ));
+    }
+    if columns.contains(&ListColumn::Department) {
+        fields.push(suggested(
+            "department",
+            "Department",
+            &query.department,
+            SuggestionKind::Departments,
+        ));
+    }
+    if columns.contains(&ListColumn::State) {
+        let states = AccountState::ALL.map(|it| (it.as_str(), it.label()));
+        fields.push(choice(
+            "state",
+            "State",
+            query.state.map_or("", AccountState::as_str),
+            &states,
+        ));
+    }
+    if columns.contains(&ListColumn::LastLogin) {
+        let logins = LAST_LOGINS.map(|(value, label, ..)| (value, label));
+        fields.push(choice("login", "Last login", &query.last_login, &logins));
+    }
+    PageForm {
+        to: query.path().to_owned(),
         is_search: true,
-        fields: vec![HtmlFormField::new(
-            "q",
-            "Name, mail address, or a part of them",
-            wanted,
-        )],
+        hidden: query.order_parameters(),
+        fields,
         submit: "Search",
         ..PageForm::default()
-    };
-    let mut table = HtmlTable::new(head, empty, rows);
-    if !search.has_ended() {
-        // If prefix matches from the index already fill the page, the full scan has not started.
-        // The next page then scans from the first object.
-        let after = search.after().unwrap_or(ObjectId::from_bytes([0; 16]));
-        let mut query = form_urlencoded::Serializer::new(String::new());
-        query
-            .append_pair("q", wanted)
-            .append_pair("after", &after.to_string());
-        let name = match found.len() {
-            0 => "Nothing found yet: continue the search",
-            1..PAGE => "Continue the search",
-            _ => "Next page",
-        };
-        table.empty = "";
-        table.more = Some(PageLink::new(name, format!("{at}?{}", query.finish())));
     }
-    page = page.section(PageSection::default().form(form).table(table));
-    Ok(WebConsoleResponse::Page(page))
 }
 
-/// Returns the results whose name or mail address begins with the search text, or whose family name begins with its last
-/// word. An index finds them, so the web console lists them first even in a large directory.
-fn beginning(
+fn table(
+    visit: &LoggedInConsoleRequest,
     reading: &AccessCheckedDirectoryReader,
-    search: &RunningDirectorySearch,
-    wanted: &str,
-    is_group: bool,
-) -> Result<Vec<DirectoryObject>, ServiceError> {
-    let name = LoginName::parse(wanted);
-    let name = name.as_ref().map_or(wanted, LoginName::as_str);
-    let last_word = wanted.rsplit(' ').next().unwrap_or(wanted);
-    let attributes: &[(&str, &str)] = match is_group {
-        true => &[("group_name", wanted)],
-        false => &[
-            ("login_name", name),
-            ("mail", wanted),
-            ("family_name", last_word),
-        ],
-    };
-    let mut found: Vec<DirectoryObject> = Vec::new();
-    for (attribute, begins) in attributes {
-        let row = reading.schema().by_name(attribute).ok();
-        let number = row.map(|row| row.number);
-        let more = number.map(|number| reading.find_by_prefix(search, number, begins, PAGE));
-        for object in more.transpose()?.into_iter().flatten() {
-            if found.len() < PAGE && found.iter().all(|known| known.id != object.id) {
-                found.push(object);
-            }
+    query: &ListQuery,
+    columns: &[ListColumn],
+    objects: &[DirectoryObject],
+) -> Result<HtmlTable, ServiceError> {
+    let selects = !query.is_group && visit.has(Role::UserManager) && !objects.is_empty();
+    let mut rows = Vec::new();
+    for object in objects {
+        let mut row = Vec::from_iter(selects.then(|| HtmlTableCell {
+            checkbox: Some((object.id.to_string(), object.name().to_owned())),
+            ..HtmlTableCell::default()
+        }));
+        row.push(HtmlTableCell::link(
+            object.name(),
+            path(object.kind, object.id),
+        ));
+        for column in &columns[1..] {
+            row.push(HtmlTableCell::lines(column.lines(reading, object)?));
         }
+        rows.push(row);
     }
-    Ok(found)
-}
-
-fn row(reading: &AccessCheckedDirectoryReader, object: &DirectoryObject) -> Vec<HtmlTableCell> {
-    let text = |name: &str| {
-        let row = reading.schema().by_name(name).ok();
-        let values = row.map_or(&[][..], |row| object.values(row.number));
-        HtmlTableCell::lines(values.iter().map(ToString::to_string).collect())
+    let head: Vec<_> = selects
+        .then_some("Select")
+        .into_iter()
+        .chain(columns.iter().map(|it| it.heading()))
+        .collect();
+    let empty = if query.is_group {
+        "No group was found."
+    } else {
+        "No account was found."
     };
-    let link = HtmlTableCell::link(object.name(), path(object.kind, object.id));
-    match object.kind {
-        ObjectKind::Group => vec![link, text("description"), text("role")],
-        ObjectKind::Person | ObjectKind::Service => {
-            let state = HtmlTableCell::text(state(reading, object));
-            vec![link, text("real_name"), text("mail"), state]
-        }
-    }
-}
-
-pub(super) async fn deleted(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let after = visit.query.get("after").parse().ok();
-    let listed = visit
-        .service()
-        .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
-    let listed = listed.await?.value;
-    let rows = listed.items.into_iter().map(|gone| {
-        let object = gone.shown.object;
-        let restore = ButtonForm {
-            name: "Restore",
-            about: object.name().to_owned(),
-            to: "/console/restore".to_owned(),
-            hidden: vec![("object", path(object.kind, object.id))],
+    let mut table = HtmlTable::new(&head, empty, rows.into_iter());
+    for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
+        let is_sorted = query.sorted_by() == Some(*column);
+        heading.order = match (is_sorted, query.is_descending) {
+            (false, _) => "",
+            (true, false) => "ascending",
+            (true, true) => "descending",
         };
-        vec![
-            HtmlTableCell::text(object.name()),
-            HtmlTableCell::text(object.kind.to_string()),
-            HtmlTableCell::text(time(gone.deleted.time)),
-            HtmlTableCell::text(time(gone.until)),
-            HtmlTableCell::button(Some(restore)),
-        ]
-    });
-    let head = &["Name", "Kind", "Deleted", "Restorable until", "Action"];
-    let table = HtmlTable::new(
-        head,
-        "There are no deleted accounts or groups that can be restored.",
-        rows,
-    );
-    let mut page = WebConsolePage::new("Deleted").section(PageSection::default().table(table));
-    if let Some(last) = listed.next {
-        page = page.link("Next page", format!("/console/deleted?after={last}"));
+        let sorted = ListQuery {
+            sort: Some(*column),
+            is_descending: is_sorted && !query.is_descending,
+            ..query.clone()
+        };
+        heading.sort_to = sorted.url(&[]);
     }
-    Ok(WebConsoleResponse::Page(page))
+    table.selection = selects.then(|| selection::form(query));
+    Ok(table)
 }
 
-pub(super) async fn restore(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let object = visit.form.get("object");
-    let Some(target) = selector(object.trim_start_matches("/console/")) else {
-        return Ok(WebConsoleResponse::To("/console/deleted".to_owned()));
+/// Adds the link to the next page, and the notice of an unfinished search.
+fn add_continuation(
+    table: &mut HtmlTable,
+    query: &ListQuery,
+    after: Option<&ListPosition>,
+    found: &FoundPage,
+) {
+    let url = |query: &ListQuery, after: Option<&ListPosition>| match after {
+        Some(ListPosition { key, id }) => query.url(&[("from", key), ("after", &id.to_string())]),
+        None => query.url(&[]),
     };
-    let restored = visit.service().restore(&visit.caller, target, None).await?;
-    let object = restored.value.object;
-    Ok(WebConsoleResponse::To(format!(
-        "{}?done=restored",
-        path(object.kind, object.id)
-    )))
+    let name = if found.is_unfinished {
+        "Continue the search"
+    } else {
+        "Next page"
+    };
+    table.more = found
+        .next
+        .as_ref()
+        .map(|next| PageLink::new(name, url(query, Some(next))));
+    if found.is_unfinished {
+        let complete = ListQuery {
+            is_complete: true,
+            ..query.clone()
+        };
+        table.empty = "Nothing was found so far.";
+        table.unfinished = Some(UnfinishedSearchNotice {
+            text: "The search is not finished: only a part of the directory was examined, so rows may be missing.",
+            link: PageLink::new("Search the whole directory", url(&complete, after)),
+        });
+    }
 }

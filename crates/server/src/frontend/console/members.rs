@@ -241,7 +241,7 @@ fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceE
             name_field,
             lost_field,
             HtmlFormField {
-                input: FormInputType::Choice(vec![
+                input: FormInputType::choice(vec![
                     ("yes", "yes"),
                     (
                         "no",
@@ -266,5 +266,5 @@ fn how_to_invite(name: &str, command: String) -> PageSection {
     );
     PageSection::new(&format!("Invite {name}"))
         .lead(lead)
-        .fact("Command", command)
+        .setting("Command", command)
 }

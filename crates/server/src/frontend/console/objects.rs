@@ -2,29 +2,24 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, GroupMemberEdits, LOGIN_NAME, LoginName, ObjectKind,
-    ObjectSelector, Rejection, Revision, Role, ValidatedGroupName, has_second_factor, is_app,
+    AttributeSyntax, ClearTextPassword, DirectoryObject, LOGIN_NAME, ObjectKind, ObjectSelector,
+    Rejection, Revision, Role, has_second_factor, is_app,
 };
 
 use super::{
     WebConsoleResponse, apps, factor_reset,
     fields::{self, FormFieldErrors, WebFormWithErrors},
     links,
-    page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage, time,
-    },
+    lists::columns::AccountState,
+    memberships, new_password,
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage, day},
     problem,
     visit::LoggedInConsoleRequest,
 };
 use crate::service::{
-    AccessCheckedDirectoryReader, AllowedObjectActions, DirectoryService, ObjectChangeRequest,
-    ObjectCreationRequest, ObjectDeletionRequest, ReadConsistency, RequestedPasswordChange,
-    ServiceError,
+    AccessCheckedDirectoryReader, AllowedObjectActions, ObjectChangeRequest, ObjectCreationRequest,
+    ObjectDeletionRequest, RequestedPasswordChange, ServiceError,
 };
-
-/// Maximum number of group members on a web console page.
-const MEMBERS_MAX: usize = 200;
 
 /// URL path of the web console page for an account or group.
 pub(super) fn path(kind: ObjectKind, id: impl std::fmt::Display) -> String {
@@ -34,7 +29,7 @@ pub(super) fn path(kind: ObjectKind, id: impl std::fmt::Display) -> String {
     }
 }
 
-fn path_of(named: &ObjectSelector) -> String {
+pub(super) fn path_of(named: &ObjectSelector) -> String {
     match named {
         ObjectSelector::AccountId(id) => path(ObjectKind::Person, id),
         ObjectSelector::GroupId(id) => path(ObjectKind::Group, id),
@@ -88,7 +83,7 @@ pub(super) fn missing(
     ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
 }
 
-async fn page(
+pub(super) async fn page(
     visit: &LoggedInConsoleRequest,
     named: &ObjectSelector,
     given: Option<WebFormWithErrors<'_>>,
@@ -121,26 +116,36 @@ async fn page(
     if is_app(&object) && visit.has(Role::Operator) {
         page = page.link("App", apps::path(&object.id));
     }
-    let fields = fields::fields(&reading, &object, &allowed.attributes, given.as_ref())?;
+    let fields = fields::fields(
+        &reading,
+        &visit.zone,
+        &object,
+        &allowed.attributes,
+        given.as_ref(),
+    )?;
     if !fields.is_empty() {
         page = page.section(PageSection::new("Details").form(PageForm {
             to: path(object.kind, object.id),
-            hidden: vec![("version", object.version.etag())],
-            fields,
+            hidden: vec![
+                ("version", object.version.etag()),
+                (fields::ZONE_FIELD, visit.zone.name().to_owned()),
+            ],
+            fields: fields::in_sections(reading.schema(), fields),
             submit: "Save",
             ..PageForm::default()
         }));
     }
-    page = page.section(facts(&reading, &object, &allowed)?);
-    page = page.section(roles(&reading, &object)?);
     if object.kind == ObjectKind::Group {
-        page = page.section(members(visit, named, &allowed).await?);
+        page.sections
+            .extend(memberships::members(visit, &reading, &object, &allowed).await?);
     }
+    page = page.section(memberships::groups(visit, &reading, &object)?);
+    page = page.section(facts(visit, &reading, &object, &allowed)?);
     if object.kind.is_account() && allowed.password {
         page = page.section(PageSection::new("New password").form(PageForm {
             to: format!("{}/password", path(object.kind, object.id)),
             username: object.login_name().to_owned(),
-            fields: vec![new_password(visit.service())],
+            fields: vec![new_password::field(visit.service(), Some(&object.id))?],
             submit: "Set password",
             ..PageForm::default()
         }));
@@ -170,119 +175,31 @@ pub(super) fn delete_section(at: &str, object: &DirectoryObject) -> PageSection 
 
 /// Creates the page section with the attributes that the visitor can read but not change.
 fn facts(
+    visit: &LoggedInConsoleRequest,
     reading: &AccessCheckedDirectoryReader,
     object: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<PageSection, ServiceError> {
     let mut section = PageSection::new("About");
     for row in reading.schema().rows() {
-        let value = fields::shown(reading, row, object)?;
+        let mut value = fields::shown(reading, row, object)?;
+        if row.syntax == AttributeSyntax::Time {
+            value = visit.zone.format_value(&value);
+        }
         if !value.is_empty() && !allowed.attributes.contains(&row.number) {
             section = section.fact(&fields::label(row), value);
         }
     }
-    if object.kind.is_account() {
-        section = section.fact("State", state(reading, object));
+    if let Some(state) = AccountState::of(reading, object) {
+        section = section.fact("State", state.label());
+    }
+    if let Some(login) = reading.last_login(&object.id)? {
+        section = section.fact("Last login", day(login));
     }
     Ok(section
-        .fact("Created", time(object.created.time))
-        .fact("Last change", time(object.changed.time))
-        .fact("Id", object.id))
-}
-
-/// Describes in words whether the account can log in.
-pub(super) fn state(
-    reading: &AccessCheckedDirectoryReader,
-    object: &DirectoryObject,
-) -> &'static str {
-    match object.password_version {
-        _ if !reading.lets_in(object) => "disabled, expired, or not valid yet",
-        _ if object.is_locked(reading.now()) => "locked after wrong passwords",
-        None => "without a password",
-        Some(_) => "active",
-    }
-}
-
-/// Creates the page section with the roles of an account or group, and the groups that grant these roles.
-fn roles(
-    reading: &AccessCheckedDirectoryReader,
-    object: &DirectoryObject,
-) -> Result<PageSection, ServiceError> {
-    let roles = reading.roles_of(&object.id)?;
-    let names: Vec<_> = roles.iter().map(|role| role.as_str()).collect();
-    let (names, is_group) = (names.join(", "), object.kind == ObjectKind::Group);
-    let lead = match names.as_str() {
-        "" if is_group => "It gives its members no role.".to_owned(),
-        "" => "It has no role. It can read the directory and change some of its own attributes."
-            .to_owned(),
-        names if is_group => format!("It gives its members these roles: {names}."),
-        names => format!("It has these roles from its groups: {names}."),
-    };
-    let role = reading.schema().by_name("role").ok();
-    let mut rows = Vec::new();
-    for group in reading.memberships(&object.id)? {
-        let gives = match (role, reading.object(&group.id)?) {
-            (Some(role), Some(group)) => fields::shown(reading, role, &group)?,
-            (None, _) | (_, None) => String::new(),
-        };
-        let gives = gives.lines().map(str::to_owned).collect();
-        rows.push(vec![
-            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id)),
-            HtmlTableCell::lines(gives),
-        ]);
-    }
-    let table = HtmlTable::new(&["Group", "Roles"], "It is in no group.", rows.into_iter());
-    Ok(PageSection::new("Groups and roles").lead(lead).table(table))
-}
-
-async fn members(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-    allowed: &AllowedObjectActions,
-) -> Result<PageSection, ServiceError> {
-    let service = visit.service();
-    let listed = service.members(
-        &visit.caller,
-        named,
-        None,
-        MEMBERS_MAX,
-        ReadConsistency::Stale,
-    );
-    let listed = listed.await?.value;
-    let rows = listed.items.into_iter().map(|member| {
-        let remove = allowed.members.then(|| ButtonForm {
-            name: "Remove",
-            about: member.name.clone(),
-            to: format!("{}/members", path_of(named)),
-            hidden: vec![("remove", path(member.kind, member.id))],
-        });
-        vec![
-            HtmlTableCell::link(member.name, path(member.kind, member.id)),
-            HtmlTableCell::text(member.kind.to_string()),
-            HtmlTableCell::button(remove),
-        ]
-    });
-    let table = HtmlTable::new(&["Name", "Kind", "Action"], "It has no members.", rows);
-    let mut section = PageSection::new("Members").table(table);
-    if listed.next.is_some() {
-        section = section.lead(format!(
-            "The first {MEMBERS_MAX}. `quorid group show` lists all of them."
-        ));
-    }
-    if allowed.members {
-        section = section.form(PageForm {
-            to: format!("{}/members", path_of(named)),
-            fields: vec![HtmlFormField {
-                help: "A login name or the name of a group. The members of that group become members too."
-                    .to_owned(),
-                is_required: true,
-                ..HtmlFormField::new("add", "Add a member", "")
-            }],
-            submit: "Add",
-            ..PageForm::default()
-        });
-    }
-    Ok(section)
+        .fact("Created", visit.time(object.created.time))
+        .fact("Last change", visit.time(object.changed.time))
+        .setting("Id", object.id))
 }
 
 /// Version of the object from which the web console form was created.
@@ -353,76 +270,6 @@ pub(super) async fn change(
     }))
 }
 
-/// Adds a member to a group, or removes a member, for a web console form.
-pub(super) async fn change_members(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let mut members = GroupMemberEdits::default();
-    if let Some(member) = visit.form.find("remove") {
-        let member = selector(member.trim_start_matches("/console/"));
-        members.remove.extend(member);
-    } else {
-        match find_member(&visit.reading().await?, visit.form.get("add"))? {
-            Ok(member) => members.add.push(member),
-            Err((status, why)) => {
-                let page = page(visit, named, None).await?;
-                let text = format!("{why} Nobody was added.");
-                return Ok(WebConsoleResponse::Page(page.error(status, text)));
-            }
-        }
-    }
-    let change = ObjectChangeRequest {
-        members: Some(members),
-        ..ObjectChangeRequest::new(named.clone(), Vec::new())
-    };
-    visit.service().modify(&visit.caller, change).await?;
-    Ok(WebConsoleResponse::To(format!(
-        "{}?done=saved",
-        path_of(named)
-    )))
-}
-
-/// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or `group:staff`. Returns a message
-/// for the visitor if there is none.
-///
-/// An account and a group can have the same name. Guessing could add the wrong one, so the visitor has to choose.
-fn find_member(
-    reading: &AccessCheckedDirectoryReader,
-    typed: &str,
-) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
-    let typed = typed.trim();
-    let (kind, name) = match typed.split_once(':') {
-        Some((kind @ ("account" | "group"), name)) => (kind, name),
-        Some(_) | None => ("", typed),
-    };
-    let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
-    let group = ValidatedGroupName::parse(name)
-        .ok()
-        .map(ObjectSelector::GroupName);
-    let account = account.filter(|_| kind != "group");
-    let group = group.filter(|_| kind != "account");
-    let mut found = Vec::new();
-    for named in [account, group].into_iter().flatten() {
-        if reading.find(&named)?.is_some() {
-            found.push(named);
-        }
-    }
-    Ok(match (found.pop(), found.is_empty()) {
-        (Some(member), true) => Ok(member),
-        (Some(_), false) => Err((
-            StatusCode::CONFLICT,
-            format!(
-                "There is an account and a group with this name: write account:{name} or group:{name}."
-            ),
-        )),
-        (None, _) => Err((
-            StatusCode::NOT_FOUND,
-            format!("No account and no group is called \"{typed}\"."),
-        )),
-    })
-}
-
 /// Parses the URL path of an account's or group's web console page, without `/console/`.
 pub(super) fn selector(path: &str) -> Option<ObjectSelector> {
     let (kind, id) = path.split_once('/')?;
@@ -438,11 +285,14 @@ pub(super) async fn set_password(
     visit: &LoggedInConsoleRequest,
     named: &ObjectSelector,
 ) -> Result<WebConsoleResponse, ServiceError> {
-    let refused = match ClearTextPassword::parse(visit.form.get("new-password")) {
-        Err(why) => (
-            StatusCode::UNPROCESSABLE_ENTITY,
-            problem::sentence(&why.to_string()),
-        ),
+    // Only operators can set an operator's password. Others must not learn from the rules who is one.
+    let account = visit
+        .reading()
+        .await?
+        .find(named)?
+        .filter(|_| visit.has(Role::Operator));
+    let refused = match new_password::parse(visit.service(), account.as_ref(), &visit.form)? {
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
             let change = ObjectChangeRequest {
                 password: RequestedPasswordChange::Set(password),
@@ -519,6 +369,7 @@ async fn new_page(
             field.is_required &= row.kinds.contains(&ObjectKind::Service) || is_group;
             if row.number == LOGIN_NAME {
                 field.autocomplete = "username";
+                field.legend = "Name";
             }
             field
         })
@@ -536,13 +387,20 @@ async fn new_page(
     } else {
         let kinds = vec![("person", "a person"), ("service", "a service")];
         fields.push(HtmlFormField {
-            input: FormInputType::Choice(kinds),
+            legend: "Login",
+            input: FormInputType::choice(kinds),
             ..HtmlFormField::new("kind", "For", visit.form.get("kind"))
         });
         fields.push(HtmlFormField {
             help: "Optional. Without a password, nobody can log in to this account.".to_owned(),
             is_required: false,
-            ..new_password(visit.service())
+            ..new_password::field(visit.service(), None)?
+        });
+        fields.push(HtmlFormField {
+            legend: "Memberships",
+            help: "Optional. One name on each line.".to_owned(),
+            input: FormInputType::Lines,
+            ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))
         });
     }
     let form = PageForm {
@@ -577,12 +435,29 @@ pub(super) async fn create(
     let mut members = Vec::new();
     let typed = visit.form.get("members").lines();
     for name in typed.filter(|name| is_group && !name.trim().is_empty()) {
-        match find_member(&reading, name)? {
+        match memberships::find_member(&reading, name)? {
             Ok(member) => members.push(member),
             Err((status, why)) => {
                 let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
                 let text = format!("{why} Nothing was created.");
                 return Ok(WebConsoleResponse::Page(page.error(status, text)));
+            }
+        }
+    }
+    let mut groups = Vec::new();
+    for name in visit
+        .form
+        .get("groups")
+        .lines()
+        .filter(|name| !is_group && !name.trim().is_empty())
+    {
+        match memberships::find_changeable_group(visit, &reading, name).await? {
+            Ok(group) => groups.push(group),
+            Err((status, why)) => {
+                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+                return Ok(WebConsoleResponse::Page(
+                    page.error(status, format!("{why} Nothing was created.")),
+                ));
             }
         }
     }
@@ -606,6 +481,22 @@ pub(super) async fn create(
             match service.create(&visit.caller, new).await {
                 Ok(created) => {
                     let id = created.value.object.id;
+                    for group in groups {
+                        let join = ObjectChangeRequest::adding_member(
+                            group,
+                            ObjectSelector::AccountId(id),
+                        );
+                        if let Err(error) = service.modify(&visit.caller, join).await {
+                            let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
+                            let text = format!(
+                                "The account was created, but is not in all its groups. {}",
+                                problem::text(&error)
+                            );
+                            return Ok(WebConsoleResponse::Page(
+                                page.error(problem::status(&error), text),
+                            ));
+                        }
+                    }
                     return Ok(WebConsoleResponse::To(format!(
                         "{}?done=created",
                         path(kind, id)
@@ -618,19 +509,4 @@ pub(super) async fn create(
     };
     let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
     Ok(WebConsoleResponse::Page(page.error(refused.0, refused.1)))
-}
-
-/// Creates the form field in which the visitor enters a new password.
-pub(super) fn new_password(service: &DirectoryService) -> HtmlFormField {
-    let length_min = service.password_length_min();
-    HtmlFormField {
-        help: format!(
-            "At least {length_min} characters of any kind, for example four words, without the login name."
-        ),
-        password_length_min: Some(length_min),
-        input: FormInputType::NewPassword,
-        autocomplete: "new-password",
-        is_required: true,
-        ..HtmlFormField::new("new-password", "New password", "")
-    }
 }

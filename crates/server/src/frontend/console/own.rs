@@ -6,10 +6,10 @@ use quorid_directory::{ClearTextPassword, ObjectSelector, TokenId, TokenSelector
 use super::{
     WebConsoleResponse,
     login::LoginForms,
-    objects::new_password,
+    new_password,
     page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage, duration, time,
+        WebConsolePage, duration,
     },
     problem,
     visit::{LoggedInConsoleRequest, session},
@@ -31,7 +31,9 @@ pub(super) async fn log_out(
     Ok(WebConsoleResponse::LoggedOut)
 }
 
-pub(super) fn password_page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
+pub(super) fn password_page(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsolePage, ServiceError> {
     let form = PageForm {
         to: "/console/password".to_owned(),
         username: visit.visitor.account.login_name().to_owned(),
@@ -42,13 +44,16 @@ pub(super) fn password_page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
                 is_required: true,
                 ..HtmlFormField::new("password", "Current password", "")
             },
-            new_password(visit.service()),
+            new_password::field(visit.service(), Some(&visit.visitor.account.id))?,
         ],
         submit: "Change password",
         ..PageForm::default()
     };
     let lead = "This ends all your other sessions.";
-    WebConsolePage::new("Change password").section(PageSection::default().lead(lead).form(form))
+    Ok(
+        WebConsolePage::new("Change password")
+            .section(PageSection::default().lead(lead).form(form)),
+    )
 }
 
 /// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
@@ -58,11 +63,10 @@ pub(super) async fn change_password(
     headers: &HeaderMap,
 ) -> Result<WebConsoleResponse, ServiceError> {
     let form = &visit.form;
-    let new = match ClearTextPassword::parse(form.get("new-password")) {
+    let new = match new_password::parse(visit.service(), Some(&visit.visitor.account), form)? {
         Ok(new) => new,
-        Err(why) => {
-            let page = password_page(visit);
-            let text = problem::sentence(&why.to_string());
+        Err(text) => {
+            let page = password_page(visit)?;
             return Ok(WebConsoleResponse::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
@@ -81,7 +85,7 @@ pub(super) async fn change_password(
         Err(_) => Err(AccessDenied::WrongPassword.into()),
     };
     if let Err(error) = changed {
-        let page = password_page(visit);
+        let page = password_page(visit)?;
         return Ok(WebConsoleResponse::Page(
             page.error(problem::status(&error), problem::text(&error)),
         ));
@@ -111,15 +115,15 @@ pub(super) async fn sessions(
         let began = session.created.time;
         let end = ButtonForm {
             name: "End",
-            about: format!("{label}, since {}", time(began)),
+            about: format!("{label}, since {}", visit.time(began)),
             to: "/console/sessions".to_owned(),
             hidden: vec![("session", session.id.to_string())],
         };
         vec![
             HtmlTableCell::lines(lines),
             HtmlTableCell::text(session.created.client.to_string()),
-            HtmlTableCell::text(time(began)),
-            HtmlTableCell::text(time(session.used.unwrap_or(began).max(began))),
+            HtmlTableCell::text(visit.time(began)),
+            HtmlTableCell::text(visit.time(session.used.unwrap_or(began).max(began))),
             HtmlTableCell::button(Some(end)),
         ]
     });

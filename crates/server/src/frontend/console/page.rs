@@ -6,7 +6,11 @@ use http::StatusCode;
 use quorid_directory::{Revision, Time};
 use quorid_factors::QrCodeImage;
 
-use super::chart::{self, LastHourMetricChart};
+use super::{
+    chart::{self, LastHourMetricChart},
+    local_time::VisitorTimeZone,
+    suggestions::SuggestionKind,
+};
 use crate::{
     frontend::SharedFrontendServices,
     service::{Fault, PasskeyPrompt, ServiceError, SsoAvailability},
@@ -41,6 +45,8 @@ pub(in crate::frontend) struct WebPageBranding {
     pub(in crate::frontend) name: String,
     pub(in crate::frontend) has_logo: bool,
     pub(in crate::frontend) has_color: bool,
+    /// Checksum of the logo and the colour. It is part of their URLs, so that browsers do not keep old ones.
+    pub(in crate::frontend) version: u32,
 }
 
 /// Message at the top of a web console page, such as an error.
@@ -116,12 +122,33 @@ pub(in crate::frontend) struct PageLink {
 /// Table on a page of the web console. On small screens, each cell is shown with its column heading.
 #[derive(Debug, Default)]
 pub(in crate::frontend) struct HtmlTable {
-    pub(in crate::frontend) head: &'static [&'static str],
+    pub(in crate::frontend) head: Vec<HtmlTableHeading>,
     pub(in crate::frontend) rows: Vec<Vec<HtmlTableCell>>,
     /// Text that is shown if the table has no rows.
     pub(in crate::frontend) empty: &'static str,
     /// Link to the next rows of the table.
     pub(in crate::frontend) more: Option<PageLink>,
+    pub(in crate::frontend) unfinished: Option<UnfinishedSearchNotice>,
+    /// Form for an action on the rows whose boxes are ticked.
+    pub(in crate::frontend) selection: Option<PageForm>,
+}
+
+/// Heading of a column of a table.
+#[derive(Debug, Default)]
+pub(in crate::frontend) struct HtmlTableHeading {
+    pub(in crate::frontend) name: &'static str,
+    /// URL of the page with the rows sorted by this column. Empty if they cannot be.
+    pub(in crate::frontend) sort_to: String,
+    /// `ascending` or `descending` if the rows are sorted by this column, otherwise empty.
+    pub(in crate::frontend) order: &'static str,
+}
+
+/// Notice that a table is the result of a search which has not examined the whole directory.
+#[derive(Debug)]
+pub(in crate::frontend) struct UnfinishedSearchNotice {
+    pub(in crate::frontend) text: &'static str,
+    /// Link to the complete result. The page's script follows it by itself.
+    pub(in crate::frontend) link: PageLink,
 }
 
 /// Cell of a table on a page of the web console.
@@ -133,6 +160,8 @@ pub(in crate::frontend) struct HtmlTableCell {
     pub(in crate::frontend) to: String,
     /// Button in the table cell, for an action on the object of its row.
     pub(in crate::frontend) button: Option<ButtonForm>,
+    /// Id and name of the row's object, if the cell has the box that selects it.
+    pub(in crate::frontend) checkbox: Option<(String, String)>,
 }
 
 /// HTML form that consists only of a button.
@@ -148,6 +177,8 @@ pub(in crate::frontend) struct ButtonForm {
 /// HTML form on a page of the web console.
 #[derive(Debug, Default)]
 pub(in crate::frontend) struct PageForm {
+    /// Id of the form's element, by which inputs outside of it belong to it. Empty if there are none.
+    pub(in crate::frontend) id: &'static str,
     pub(in crate::frontend) to: String,
     /// Whether the browser sends the form by GET, so that the entered values are part of the URL.
     pub(in crate::frontend) is_search: bool,
@@ -207,6 +238,10 @@ pub(in crate::frontend) struct HtmlFormField {
     /// Fingerprint of the form field's original value, with which the server detects an unchanged field. Empty if the
     /// server need not detect that.
     pub(in crate::frontend) was: String,
+    /// Heading of the group of fields that begins with this one. Empty if the field continues a group.
+    pub(in crate::frontend) legend: &'static str,
+    /// Values that the page's script suggests while the visitor types.
+    pub(in crate::frontend) suggestions: Option<SuggestionKind>,
 }
 
 /// Type of the HTML input element of a form field.
@@ -225,10 +260,33 @@ pub(in crate::frontend) enum FormInputType {
         is_checked: bool,
     },
     /// Selection from a list of choices, which are pairs of value and label.
-    Choice(Vec<(&'static str, &'static str)>),
+    Choice(Vec<(String, String)>),
+    /// Picker for a date and a time of day, without a time zone.
+    DateTime,
+    Color,
+}
+
+impl FormInputType {
+    /// Creates a selection from pairs of value and label.
+    pub(in crate::frontend) fn choice<'a>(
+        choices: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
+        let choices = choices.into_iter();
+        Self::Choice(
+            choices
+                .map(|(value, label)| (value.to_owned(), label.to_owned()))
+                .collect(),
+        )
+    }
 }
 
 impl PageForm {
+    /// The fields in groups, each with its heading. The first group may have none.
+    fn groups(&self) -> Vec<(&'static str, &[HtmlFormField])> {
+        let groups = self.fields.chunk_by(|_, next| next.legend.is_empty());
+        groups.map(|fields| (fields[0].legend, fields)).collect()
+    }
+
     fn has_file(&self) -> bool {
         let mut fields = self.fields.iter();
         fields.any(|field| matches!(field.input, FormInputType::File))
@@ -251,6 +309,8 @@ impl HtmlFormField {
             FormInputType::Line => "text",
             FormInputType::Password | FormInputType::NewPassword => "password",
             FormInputType::File => "file",
+            FormInputType::DateTime => "datetime-local",
+            FormInputType::Color => "color",
             FormInputType::Checkbox { .. } => "checkbox",
             FormInputType::Lines | FormInputType::Choice(_) => "",
         }
@@ -269,7 +329,7 @@ impl HtmlFormField {
         matches!(self.input, FormInputType::NewPassword)
     }
 
-    fn choices(&self) -> &[(&'static str, &'static str)] {
+    fn choices(&self) -> &[(String, String)] {
         match &self.input {
             FormInputType::Choice(choices) => choices,
             FormInputType::Line
@@ -277,6 +337,8 @@ impl HtmlFormField {
             | FormInputType::Password
             | FormInputType::NewPassword
             | FormInputType::Checkbox { .. }
+            | FormInputType::DateTime
+            | FormInputType::Color
             | FormInputType::File => &[],
         }
     }
@@ -328,7 +390,7 @@ impl HtmlTableCell {
 
 impl HtmlTable {
     pub(in crate::frontend) fn new(
-        head: &'static [&'static str],
+        head: &[&'static str],
         empty: &'static str,
         rows: impl Iterator<Item = Vec<HtmlTableCell>>,
     ) -> Self {
@@ -338,11 +400,21 @@ impl HtmlTable {
             named.collect()
         };
         Self {
-            head,
+            head: head
+                .iter()
+                .map(|name| HtmlTableHeading {
+                    name,
+                    ..HtmlTableHeading::default()
+                })
+                .collect(),
             rows: rows.map(named).collect(),
             empty,
-            more: None,
+            ..Self::default()
         }
+    }
+
+    fn is_sortable(&self) -> bool {
+        self.head.iter().any(|it| !it.sort_to.is_empty())
     }
 }
 
@@ -430,6 +502,8 @@ impl WebConsolePage {
                 name: sso.appearance.name.clone(),
                 has_logo: !sso.appearance.logo.is_empty(),
                 has_color: !sso.appearance.color.is_empty(),
+                version: crc32fast::hash(&sso.appearance.logo)
+                    ^ crc32fast::hash(sso.appearance.color.as_bytes()),
             };
         }
         self
@@ -491,10 +565,26 @@ pub(in crate::frontend) fn duration(ms: u64) -> String {
     format!("{number} {unit}{plural}")
 }
 
-/// Formats a time for web console pages, in UTC and with a precision of seconds.
+/// Formats a time in UTC, for pages without a visitor and for comparisons with the servers' logs.
 pub(in crate::frontend) fn time(time: Time) -> String {
-    let text = Time(time.0 - time.0 % 1_000).to_string();
-    text.replace('T', " ").replace('Z', " UTC")
+    VisitorTimeZone::UTC.format(time)
+}
+
+/// Formats the day of a time, in UTC.
+pub(super) fn day(at: Time) -> String {
+    at.to_string()
+        .split('T')
+        .next()
+        .unwrap_or_default()
+        .to_owned()
+}
+
+/// Cuts a long text off after `chars_max` characters.
+pub(super) fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 /// Navigation bar of the web console, with the visitor's name.

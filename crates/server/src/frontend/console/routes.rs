@@ -30,6 +30,11 @@ pub(super) enum WebConsoleRoute {
     NewApp,
     CreateApp,
     Search,
+    /// Action on the accounts that are selected in a list.
+    Selection,
+    /// Names that begin with a text, for the script's suggestions.
+    Suggestions,
+    Appearance,
     New,
     Create,
     Import,
@@ -48,6 +53,8 @@ pub(super) enum WebConsoleObjectRoute {
     Show,
     Change,
     ChangeMembers,
+    /// Adds an account to a group, or removes it from one.
+    ChangeGroups,
     SetPassword,
     CreatePasswordLink,
     ResetFactors,
@@ -165,6 +172,17 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
     ("apps/{id}/delete", DELETE),
     ("accounts", &[("GET", WebConsoleRoute::Search)]),
     ("accounts/new", NEW),
+    (
+        "accounts/selection",
+        &[("POST", WebConsoleRoute::Selection)],
+    ),
+    (
+        "accounts/{id}/groups",
+        &[(
+            "POST",
+            WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeGroups),
+        )],
+    ),
     ("accounts/{id}", OBJECT),
     (
         "accounts/{id}/password",
@@ -219,6 +237,14 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
         &[
             ("GET", WebConsoleRoute::Import),
             ("POST", WebConsoleRoute::Import),
+        ],
+    ),
+    ("suggestions", &[("GET", WebConsoleRoute::Suggestions)]),
+    (
+        "appearance",
+        &[
+            ("GET", WebConsoleRoute::Appearance),
+            ("POST", WebConsoleRoute::Appearance),
         ],
     ),
     ("deleted", &[("GET", WebConsoleRoute::Deleted)]),

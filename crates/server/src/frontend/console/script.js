@@ -4,6 +4,10 @@
 // Forms that only carry the answer to an app are sent at once.
 for (const form of document.querySelectorAll("form[data-submit]")) form.submit();
 
+// The server shows times in the browser's time zone, unless the account has one.
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+document.cookie = `__Host-quorid-zone=${zone}; Path=/; Secure; SameSite=Lax`;
+
 // Replaces an element of the open page by the same element of another page, given as HTML.
 function replacePart(html, selector) {
   const page = new DOMParser().parseFromString(html, "text/html");
@@ -11,24 +15,78 @@ function replacePart(html, selector) {
   if (old && fresh && old.innerHTML !== fresh.innerHTML) old.innerHTML = fresh.innerHTML;
 }
 
-async function loadPart(address, selector) {
-  const answer = await fetch(address, { credentials: "same-origin" });
-  if (!answer.ok || answer.redirected) throw new Error("the page cannot be loaded");
-  replacePart(await answer.text(), selector);
+// Returns a function that loads a text from the server. Each call cancels the one before, so that a slow answer cannot
+// replace a newer one. The result is undefined if the call was cancelled or has failed.
+function latestLoader() {
+  let running;
+  return async (address) => {
+    running?.abort();
+    running = new AbortController();
+    try {
+      const answer = await fetch(address, { credentials: "same-origin", signal: running.signal });
+      return answer.ok && !answer.redirected ? await answer.text() : undefined;
+    } catch {
+      return undefined;
+    }
+  };
 }
 
-// Search forms of the web console show their results while the visitor types.
+// Adds a box that selects all rows of a list.
+function addSelectAll() {
+  const boxes = [...document.querySelectorAll("[form=selection]")];
+  if (!boxes.length || document.querySelector("th input")) return;
+  const all = Object.assign(document.createElement("input"), { type: "checkbox" });
+  all.addEventListener("change", () => boxes.forEach((box) => (box.checked = all.checked)));
+  const label = document.createElement("label");
+  label.append(all, Object.assign(document.createElement("span"), { className: "narrow", textContent: "Select all" }));
+  boxes[0].closest("table").querySelector("th").replaceChildren(label);
+}
+addSelectAll();
+
+// Search forms of the web console show their results while the visitor types. An unfinished search is completed.
 for (const form of document.querySelectorAll("[data-search]")) {
+  const results = "[data-search] + .results";
+  const load = latestLoader();
+  const show = (html) => {
+    replacePart(html, results);
+    addSelectAll();
+  };
+  const complete = async () => {
+    const link = document.querySelector(results + " [data-complete]");
+    const html = link?.pathname === location.pathname && (await load(link.href));
+    if (html && !document.querySelector("[form=selection]:checked")) show(html);
+  };
   let timer;
   form.addEventListener("input", () => {
     clearTimeout(timer);
-    timer = setTimeout(() => {
+    timer = setTimeout(async () => {
       const address = form.action + "?" + new URLSearchParams(new FormData(form));
       history.replaceState(null, "", address);
-      loadPart(address, ".results").catch(() => {});
+      const html = await load(address);
+      if (!html) return;
+      show(html);
+      complete();
     }, 200);
   });
+  complete();
 }
+
+// Fields for names suggest values while the visitor types.
+const loadSuggestions = latestLoader();
+async function suggestValues({ target: field }) {
+  const kind = field.dataset?.suggest;
+  if (!kind) return;
+  const address = document.querySelector("a.brand").href + "/suggestions?" + new URLSearchParams({ kind, q: field.value });
+  const lines = kind === "time-zones" ? Intl.supportedValuesOf("timeZone") : (await loadSuggestions(address))?.split("\n");
+  if (!lines) return;
+  if (!field.list) {
+    field.after(Object.assign(document.createElement("datalist"), { id: field.id + "-suggestions" }));
+    field.setAttribute("list", field.id + "-suggestions");
+  }
+  const options = lines.filter(Boolean).map((line) => line.split("\t"));
+  field.list.replaceChildren(...options.map(([value, label]) => new Option(label ?? "", value)));
+}
+for (const type of ["focusin", "input"]) document.addEventListener(type, suggestValues);
 
 // Live pages are updated by server-sent events, but not while one of the page's controls has the focus. After ten
 // minutes without keyboard or pointer activity, the updates stop, so that the session can expire.

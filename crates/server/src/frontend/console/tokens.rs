@@ -10,7 +10,7 @@ use super::{
     objects::path,
     page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage, time,
+        WebConsolePage, day, time,
     },
     problem,
     visit::LoggedInConsoleRequest,
@@ -86,7 +86,6 @@ pub(super) async fn table(
         let mut name = vec![token.label.as_str().to_owned(), token.id.to_string()];
         name.retain(|line| !line.is_empty());
         // The server stores only the day of an access token's last use.
-        let day = |at| time(at).split(' ').next().unwrap_or_default().to_owned();
         let mut row = vec![
             HtmlTableCell::lines(name),
             HtmlTableCell::text(time(token.created.time)),
@@ -138,11 +137,11 @@ fn form(visit: &LoggedInConsoleRequest, to: &str) -> PageForm {
                 ..HtmlFormField::new("label", "Purpose", given("label"))
             },
             HtmlFormField {
-                input: FormInputType::Choice(scopes),
+                input: FormInputType::choice(scopes),
                 ..HtmlFormField::new("scope", "Access", given("scope"))
             },
             HtmlFormField {
-                input: FormInputType::Choice(lifetimes.collect()),
+                input: FormInputType::choice(lifetimes),
                 ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
             },
             own_password(),
@@ -189,7 +188,7 @@ pub(super) async fn change(
         Ok(created) => {
             let token = &created.shown.token;
             let section = PageSection::default()
-                .fact("Token", created.text.as_str())
+                .setting("Token", created.text.as_str())
                 .fact("Id", token.id)
                 .fact(
                     "Expires",

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::{HeaderMap, HeaderValue, Uri, header};
-use quorid_directory::{ClearTextPassword, LoginName, PresentedToken, Role};
+use quorid_directory::{ClearTextPassword, LoginName, PresentedToken, Role, Time, ZONE};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::{
+    local_time::VisitorTimeZone,
     page::{NavigationBar, PageLink},
     routes::WebConsoleRoute,
 };
@@ -29,6 +30,8 @@ pub(in crate::frontend) const COOKIE: &str = "__Host-quorid";
 /// Beginning of the name of a remembered device's cookie. The id of the account follows, because several people may use
 /// one browser.
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
+/// Name of the cookie in which `script.js` names the browser's time zone.
+const ZONE_COOKIE: &str = "__Host-quorid-zone";
 
 /// Request of a visitor who is logged in to the web console.
 pub(super) struct LoggedInConsoleRequest {
@@ -43,6 +46,8 @@ pub(super) struct LoggedInConsoleRequest {
     pub(super) query: SubmittedFormValues,
     /// Fields of the form that the visitor sent.
     pub(super) form: SubmittedFormValues,
+    /// Time zone of the visitor's account, or else that of the browser.
+    pub(super) zone: VisitorTimeZone,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
     /// token.
     seal: String,
@@ -69,6 +74,12 @@ impl SubmittedFormValues {
 
     pub(super) fn find(&self, name: &str) -> Option<&str> {
         let found = self.0.iter().find(|(has, _)| has == name);
+        found.map(|(_, value)| value.as_str())
+    }
+
+    /// All values of a form field that may occur several times.
+    pub(super) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let found = self.0.iter().filter(move |(has, _)| has == name);
         found.map(|(_, value)| value.as_str())
     }
 
@@ -170,11 +181,17 @@ impl LoggedInConsoleRequest {
         frontend: &Arc<SharedFrontendServices>,
         caller: RequestingClient,
         visitor: WebConsoleUser,
-        session: &str,
+        (session, headers): (&str, &HeaderMap),
         path: &str,
         route: Option<(WebConsoleRoute, &str)>,
     ) -> Self {
+        let of_browser = cookies(headers)
+            .filter(|(name, _)| *name == ZONE_COOKIE)
+            .map(|(_, zone)| zone);
         Self {
+            zone: VisitorTimeZone::first_of(
+                [visitor.account.text(ZONE)].into_iter().chain(of_browser),
+            ),
             frontend: Arc::clone(frontend),
             caller,
             visitor,
@@ -196,6 +213,11 @@ impl LoggedInConsoleRequest {
     pub(super) fn has_csrf_token(&self) -> bool {
         let sent = self.form.get("seal").as_bytes();
         sent.ct_eq(self.seal.as_bytes()).into()
+    }
+
+    /// Formats a time in the visitor's time zone.
+    pub(super) fn time(&self, time: Time) -> String {
+        self.zone.format(time)
     }
 
     pub(super) fn service(&self) -> &DirectoryService {
@@ -251,6 +273,7 @@ impl LoggedInConsoleRequest {
             ("Deleted", "deleted", manages),
             ("Changes", "changes", manages),
             ("Cluster", "cluster", operates),
+            ("Appearance", "appearance", operates),
         ];
         let links = links
             .into_iter()

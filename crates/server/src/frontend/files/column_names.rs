@@ -58,7 +58,7 @@ pub(super) fn usual_field(column: &str) -> Option<&'static str> {
 
 /// Whether the name of a column suggests that it says who must not log in. Ignoring such a column could let in people
 /// who have left.
-pub(super) fn may_limit_logins(column: &str) -> bool {
+pub(in crate::frontend) fn may_limit_logins(column: &str) -> bool {
     let name = loosely(column);
     ABOUT_LOGINS.iter().any(|part| name.contains(part))
 }

@@ -54,7 +54,7 @@ impl<'s> ImportColumnAccountField<'s> {
     ];
 
     /// All account fields that an import accepts, in the column order of an export.
-    fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
+    pub fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
         attributes(schema).map(Self::Attribute).chain(Self::OTHERS)
     }
 
@@ -234,7 +234,7 @@ impl<'s> ImportColumnRules<'s> {
     }
 
     /// Account fields to which the option `--map` assigns this column of an import file.
-    pub(super) fn mapped(&self, column: &str) -> Vec<ImportColumnAccountField<'s>> {
+    pub fn mapped(&self, column: &str) -> Vec<ImportColumnAccountField<'s>> {
         let of_column = self.mappings.iter().filter(|it| same(&it.column, column));
         of_column.map(|mapping| mapping.field).collect()
     }
@@ -244,13 +244,14 @@ impl<'s> ImportColumnRules<'s> {
         self.mappings.iter().any(|mapping| mapping.field == field)
     }
 
-    pub(super) fn ignores(&self, column: &str) -> bool {
+    /// Whether the option `--ignore` names this column.
+    pub fn ignores(&self, column: &str) -> bool {
         self.ignored.iter().any(|ignored| same(ignored, column))
     }
 
     /// Account fields that a column of an import file provides. Empty for a column that is ignored, `None` for an
     /// unknown column.
-    pub(super) fn fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+    pub fn fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
         self.named_fields(column)
             .or_else(|| self.usual_fields(column))
     }

@@ -302,6 +302,29 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
     }
 }
 
+/// Returns the column names of a CSV file with accounts, each with its value in the first record.
+pub fn csv_columns(
+    input: TextDecodingReader<impl BufRead>,
+    columns: &ImportColumnRules<'_>,
+) -> Result<Vec<(String, String)>, String> {
+    let mut reader = CsvReader::open(input, ACCOUNT_LINE).map_err(|error| error.to_string())?;
+    let names = read_header(&mut reader, columns)?;
+    let first = reader
+        .next_record()
+        .ok()
+        .flatten()
+        .and_then(|it| it.fields.ok())
+        .unwrap_or_default();
+    let text = |cell: Option<&Vec<u8>>| {
+        cell.map_or_else(String::new, |it| {
+            String::from_utf8_lossy(it).trim().to_owned()
+        })
+    };
+    Ok((0..names.len())
+        .map(|at| (text(names.get(at)), text(first.get(at))))
+        .collect())
+}
+
 fn read_entries<R: BufRead>(
     input: TextDecodingReader<R>,
     columns: ImportColumnRules<'_>,

@@ -99,7 +99,11 @@ impl DirectoryService {
         change: SsoConfigurationChangeRequest,
         threads: &Arc<dyn ServerWorkExecutor>,
     ) -> Result<ResultWithRevision<SsoConfigurationOverview>, SsoConfigurationChangeError> {
-        let principal = self.operate(caller).await?;
+        // Only the leader can share a new cluster secret. The appearance needs none.
+        let principal = match change.issuer.is_some() || change.renews_keys {
+            true => self.operate(caller).await?,
+            false => self.operator(caller, "changing the cluster").await?,
+        };
         for _ in 0..TRIES {
             self.read_barrier(caller).await?;
             let stored = self.node.read()?.sso_configuration()?;

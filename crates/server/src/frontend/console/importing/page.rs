@@ -1,9 +1,11 @@
 //! Web console page of an import.
 
 use http::StatusCode;
-use quorid_directory::Role;
+use quorid_directory::{Role, Schema};
 
-use super::{WebConsoleImportJob, WebConsoleImportPhase, name_of, rejections::RejectedImportLines};
+use super::{
+    WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
+};
 use crate::frontend::console::{
     page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
@@ -23,7 +25,7 @@ pub(super) fn page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
         return page.error(StatusCode::FORBIDDEN, text);
     }
     match visit.frontend.imports.of(&visit.visitor.account.id) {
-        Some(import) => of_import(page, &import),
+        Some(import) => of_import(page, &visit.service().schema(), &import),
         None => page.section(form()),
     }
 }
@@ -45,11 +47,14 @@ fn form() -> PageSection {
                 is_required: true,
                 ..HtmlFormField::new("file", "File", "")
             },
-            lines(
-                "map",
-                "Columns with other names (--map)",
-                "One on each line, for example Konto=login_name.",
-            ),
+            HtmlFormField {
+                legend: "Optional: for CSV, the next page asks if it does not recognise a column",
+                ..lines(
+                    "map",
+                    "Columns with other names (--map)",
+                    "One on each line, for example Konto=login_name.",
+                )
+            },
             lines(
                 "ignore",
                 "Columns to ignore (--ignore)",
@@ -60,7 +65,7 @@ fn form() -> PageSection {
                 ..HtmlFormField::new(
                     "ignore-others",
                     "Ignore all unknown columns (--ignore-others)",
-                    "",
+                    "yes",
                 )
             },
         ],
@@ -69,7 +74,11 @@ fn form() -> PageSection {
     })
 }
 
-fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePage {
+fn of_import(
+    mut page: WebConsolePage,
+    schema: &Schema,
+    import: &WebConsoleImportJob,
+) -> WebConsolePage {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let ask = |what: &'static str, submit, is_danger| PageForm {
@@ -86,6 +95,13 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
     let new = || state.left.iter().filter(|it| !it.exists);
     let rejected = format!("{} lines", state.rejected.count());
     let section = match &state.phase {
+WebConsoleImportPhase::Mapping(why) => {
+if !why.is_empty() {
+page = page.error(StatusCode::OK, why);
+}
+let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
+section.lead("Choose the field that each column fills. Nothing was changed yet.").form(mapping::form(schema, columns))
+}
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
             .fact("Would be created", new().count())
@@ -109,7 +125,8 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
         WebConsoleImportPhase::Planned if !state.left.is_empty() => {
             page.section(section.form(ask("bring", "Create them", false)))
         }
-        WebConsoleImportPhase::Planned
+        WebConsoleImportPhase::Mapping(_)
+        | WebConsoleImportPhase::Planned
         | WebConsoleImportPhase::Running
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
@@ -139,6 +156,13 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
         }
         page = page.section(section);
     }
+    if state.phase == WebConsoleImportPhase::Planned && state.csv.is_some() {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask("columns", "Change the columns", false)
+        };
+        page = page.section(PageSection::new("Columns").form(form));
+    }
     if state.phase != WebConsoleImportPhase::Running {
         page = page.section(PageSection::new("Another file").form(ask(
             "forget",
@@ -149,7 +173,10 @@ fn of_import(page: WebConsolePage, import: &WebConsoleImportJob) -> WebConsolePa
     WebConsolePage {
         // The web console page of an import is also updated after the import has ended, so that a
         // waiting browser shows the result.
-        is_live: state.phase != WebConsoleImportPhase::Planned,
+        is_live: !matches!(
+            state.phase,
+            WebConsoleImportPhase::Mapping(_) | WebConsoleImportPhase::Planned
+        ),
         ..page
     }
 }

@@ -1,0 +1,108 @@
+//! Times in the visitor's time zone: on pages, and in the pickers of forms.
+
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use quorid_directory::Time;
+
+/// The time zone in which a visitor of the web console reads and enters times.
+#[derive(Debug, Clone)]
+pub(super) struct VisitorTimeZone(TimeZone);
+
+impl VisitorTimeZone {
+    pub(super) const UTC: Self = Self(TimeZone::UTC);
+
+    /// The first of these time zones that exists, such as `Europe/Lisbon`; UTC if none does.
+    pub(super) fn first_of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut zones = names
+            .into_iter()
+            .filter_map(|name| TimeZone::get(name).ok());
+        zones.find(|it| !it.is_unknown()).map_or(Self::UTC, Self)
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.0.iana_name().unwrap_or("UTC")
+    }
+
+    /// Formats a time with a precision of seconds, such as `2026-12-31 19:00:00 CET`.
+    pub(super) fn format(&self, time: Time) -> String {
+        let timestamp = i64::try_from(time.0)
+            .ok()
+            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        timestamp.map_or_else(|| time.to_string(), |it| self.format_timestamp(it))
+    }
+
+    /// Like [`format`](Self::format), for the value of an attribute.
+    pub(super) fn format_value(&self, value: &str) -> String {
+        value
+            .parse()
+            .map_or_else(|_| value.to_owned(), |it| self.format_timestamp(it))
+    }
+
+    fn format_timestamp(&self, timestamp: Timestamp) -> String {
+        timestamp
+            .to_zoned_datetime(self.0.clone())
+            .strftime("%Y-%m-%d %H:%M:%S %Z")
+            .to_string()
+    }
+
+    /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they are 0.
+    pub(super) fn to_picker(&self, value: &str) -> String {
+        // `Timestamp` ends a day before the last time that can be stored. Later times mean "never", and stay in UTC.
+        let local = match value.parse::<Timestamp>() {
+            Ok(timestamp) => Some(self.0.to_datetime(timestamp)),
+            Err(_) => value.trim_end_matches('Z').parse::<DateTime>().ok(),
+        };
+        match local {
+            Some(local) if local.second() == 0 => local.strftime("%Y-%m-%dT%H:%M").to_string(),
+            Some(local) => local.strftime("%Y-%m-%dT%H:%M:%S").to_string(),
+            None => value.to_owned(),
+        }
+    }
+
+    /// Converts the value of a picker to that of an attribute. A text with an offset of its own stays as it is.
+    pub(super) fn of_picker(&self, text: &str) -> String {
+        let local = text
+            .parse::<DateTime>()
+            .ok()
+            .filter(|_| text.parse::<Timestamp>().is_err());
+        let timestamp = local.and_then(|it| self.0.to_timestamp(it).ok());
+        timestamp.map_or_else(|| text.to_owned(), |it| it.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pickers_follow_the_offset_of_their_own_date() {
+        let berlin = VisitorTimeZone::first_of(["", "Mars/Olympus", "Europe/Berlin", "Asia/Tokyo"]);
+        for (stored, picked) in [
+            ("2026-12-31T18:00:00Z", "2026-12-31T19:00"),
+            ("2027-07-01T18:00:30Z", "2027-07-01T20:00:30"),
+            ("", ""),
+        ] {
+            assert_eq!(berlin.to_picker(stored), picked);
+            assert_eq!(berlin.of_picker(picked), stored);
+        }
+        assert_eq!(
+            berlin.to_picker("9999-12-31T23:59:59Z"),
+            "9999-12-31T23:59:59"
+        );
+        for own in ["2026-12-31T18:00:00Z", "2026-12-31T18:00:00+09:00", "soon"] {
+            assert_eq!(berlin.of_picker(own), own);
+        }
+    }
+
+    #[test]
+    fn times_name_their_zone() {
+        let time = Time(1_798_740_000_999);
+        assert_eq!(
+            VisitorTimeZone::first_of(["x"]).format(time),
+            "2026-12-31 18:00:00 UTC"
+        );
+        assert_eq!(
+            VisitorTimeZone::first_of(["Asia/Tokyo"]).format(time),
+            "2027-01-01 03:00:00 JST"
+        );
+    }
+}
