@@ -318,14 +318,7 @@ async fn authenticate(
     };
     let visitor = frontend.service.visitor(&caller, token).await?;
     let visit = visitor.map(|(known, visitor)| {
-        LoggedInConsoleRequest::new(
-            frontend,
-            known,
-            visitor,
-            (text, &parts.headers),
-            path,
-            route,
-        )
+        LoggedInConsoleRequest::new(frontend, known, visitor, text, &parts.headers, path, route)
     });
     Ok((caller, visit))
 }

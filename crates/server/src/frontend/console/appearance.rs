@@ -40,15 +40,29 @@ pub(super) fn show(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Ser
         return Ok(for_operators_only(page));
     }
     let sso = visit.service().sso()?;
+    let cluster = visit.service().cluster().borrow().clone();
+    if let (SsoAvailability::Off, false, Some(leader)) =
+        (&sso, cluster.leads(), cluster.leader_member())
+    {
+        let (name, address) = (&leader.server.name, &leader.server.client_address);
+        let lead = "The appearance is stored with single sign-on, which is not set up yet. Only the leader can set it up.";
+        let to = format!("https://{address}/console/appearance");
+        return Ok(page
+            .link(&format!("Continue at {name}, the leader"), to)
+            .section(PageSection::default().lead(lead)));
+    }
     let mut fields = match &sso {
         SsoAvailability::Ready(sso) => fields(visit, &sso.appearance),
-        SsoAvailability::Off | SsoAvailability::SecretMissing => {
-            fields(visit, &LoginPageAppearance::default())
+        SsoAvailability::Off => fields(visit, &LoginPageAppearance::default()),
+        // The stored values are not available, and saving an empty form would erase them.
+        SsoAvailability::SecretMissing => {
+            let why = "This server does not have the secret of single sign-on yet. Try again in a moment, or at another server.";
+            return Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, why));
         }
     };
     if matches!(sso, SsoAvailability::Off) {
         let help = "The appearance is stored with single sign-on, which saving sets up at this address. Apps store the \
-                    address, so it should stay. Do this at the leader.";
+                    address, so it should stay.";
         let usual = format!("https://{}", visit.frontend.console_address);
         fields.push(HtmlFormField {
             help: help.to_owned(),

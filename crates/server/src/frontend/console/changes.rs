@@ -2,9 +2,9 @@
 //! can undo changes there.
 
 use quorid_directory::{
-    ChangeAuthor, DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord,
-    ObjectSelector, PasswordChangeInHistory, Revision, Schema, SecondFactorKind, SettingValueUnit,
-    TokenPurpose, VisibleAttributes,
+    AttributeSyntax, AttributeValue, ChangeAuthor, DirectoryWideChange, HistoryRecord,
+    ObjectChangeKind, ObjectChangeRecord, ObjectSelector, PasswordChangeInHistory, Revision,
+    Schema, SchemaAttribute, SecondFactorKind, SettingValueUnit, TokenPurpose, VisibleAttributes,
 };
 
 use super::{
@@ -14,7 +14,8 @@ use super::{
     visit::LoggedInConsoleRequest,
 };
 use crate::service::{
-    ChangePageLimits, ClientViewOfChange, ObjectHistoryCursor, ReadConsistency, ServiceError,
+    AccessCheckedDirectoryReader, ChangePageLimits, ClientViewOfChange, ObjectHistoryCursor,
+    ReadConsistency, ServiceError,
 };
 
 /// Size of a page of changes in the web console. Further members of a change are only counted.
@@ -99,6 +100,7 @@ async fn table(
     changes: Vec<ClientViewOfChange>,
 ) -> Result<HtmlTable, ServiceError> {
     let revertible = visit.service().revertible(&visit.caller, &changes).await?;
+    let reading = visit.reading().await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
         let who = match (&stamp.actor, change.actor.as_str()) {
@@ -127,7 +129,7 @@ async fn table(
                         to,
                         ..HtmlTableCell::text(name)
                     },
-                    of_object(&change, record),
+                    of_object(visit, &reading, &change, record)?,
                 )
             }
             HistoryRecord::Directory(record) => (
@@ -143,19 +145,29 @@ async fn table(
         };
         let undo = revertible.contains(&change.revision).then_some(undo);
         let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
-        vec![
+        Ok(vec![
             when,
             who,
             name,
             HtmlTableCell::lines(lines),
             HtmlTableCell::button(undo),
-        ]
+        ])
     });
+    let rows = rows.collect::<Result<Vec<_>, ServiceError>>()?;
     let head = &["Time", "Changed by", "Object", "Change", "Action"];
-    Ok(HtmlTable::new(head, "Nothing was changed.", rows))
+    Ok(HtmlTable::new(
+        head,
+        "Nothing was changed.",
+        rows.into_iter(),
+    ))
 }
 
-fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<String> {
+fn of_object(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    change: &ClientViewOfChange,
+    record: &ObjectChangeRecord,
+) -> Result<Vec<String>, ServiceError> {
     let what = match record.done {
         ObjectChangeKind::Created => "created",
         ObjectChangeKind::Changed => "",
@@ -173,23 +185,15 @@ fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<St
     // The page does not show the attributes of a deleted object, which are only recorded for restoring it.
     let shown = !matches!(record.done, ObjectChangeKind::Deleted);
     for (number, values) in record.attributes.iter().filter(|_| shown) {
-        let text = |values: &[quorid_directory::AttributeValue]| {
-            let values: Vec<_> = values
-                .iter()
-                .map(|value| shortened(&value.to_string(), VALUE_CHARS_MAX))
-                .collect();
-            match values.is_empty() {
-                true => "no value".to_owned(),
-                false => values.join(", "),
-            }
-        };
+        let row = change.schema.by_number(*number);
+        let text = |values| of_values(visit, reading, row, values);
         let name = named(&change.schema, *number);
         lines.push(match values.before.is_empty() {
-            true => format!("{name}: {}", text(&values.after)),
+            true => format!("{name}: {}", text(&values.after)?),
             false => format!(
                 "{name}: {}, before: {}",
-                text(&values.after),
-                text(&values.before)
+                text(&values.after)?,
+                text(&values.before)?
             ),
         });
     }
@@ -235,7 +239,31 @@ fn of_object(change: &ClientViewOfChange, record: &ObjectChangeRecord) -> Vec<St
             }
         });
     }
-    lines
+    Ok(lines)
+}
+
+/// Formats the values of an attribute on one line, with times in the visitor's time zone.
+fn of_values(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    row: Option<&SchemaAttribute>,
+    values: &[AttributeValue],
+) -> Result<String, ServiceError> {
+    let mut texts = Vec::new();
+    for value in values {
+        let text = match row {
+            Some(row) if row.syntax == AttributeSyntax::Time => {
+                visit.zone.format_value(&value.to_string())
+            }
+            Some(row) => fields::shown_value(reading, row, value)?,
+            None => value.to_string(),
+        };
+        texts.push(shortened(&text, VALUE_CHARS_MAX));
+    }
+    Ok(match texts.is_empty() {
+        true => "no value".to_owned(),
+        false => texts.join(", "),
+    })
 }
 
 fn named(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {

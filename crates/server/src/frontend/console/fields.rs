@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValuesEdit, DEPARTMENT,
-    DirectoryObject, LoginRequirement, ObjectId, ObjectKind, Schema, SchemaAttribute,
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
+    DEPARTMENT, DirectoryObject, LoginRequirement, OPENS_APP, ObjectId, ObjectKind, Schema,
+    SchemaAttribute,
 };
 
 use super::{
@@ -89,17 +90,24 @@ pub(super) fn shown(
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
-    let mut lines = Vec::new();
-    for value in object.values(row.number) {
-        let text = value.to_string();
-        let id = text.parse::<ObjectId>().ok();
-        let name = match id.filter(|_| row.syntax == AttributeSyntax::Reference) {
-            Some(id) => reading.name_of(ObjectKind::Person, &id)?,
-            None => None,
-        };
-        lines.push(name.unwrap_or(text));
-    }
-    Ok(lines.join("\n"))
+    let values = object.values(row.number).iter();
+    let lines = values.map(|value| shown_value(reading, row, value));
+    Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
+}
+
+/// Like [`shown`], for one value.
+pub(super) fn shown_value(
+    reading: &AccessCheckedDirectoryReader,
+    row: &SchemaAttribute,
+    value: &AttributeValue,
+) -> Result<String, ServiceError> {
+    let text = value.to_string();
+    let id = text.parse::<ObjectId>().ok();
+    let name = match id.filter(|_| row.syntax == AttributeSyntax::Reference) {
+        Some(id) => reading.name_of(ObjectKind::Person, &id)?,
+        None => None,
+    };
+    Ok(name.unwrap_or(text))
 }
 
 /// Creates the form fields for the attributes that the visitor of the web console may change.
@@ -233,6 +241,8 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let several = row.values_max > 1;
     let help = match row.syntax {
         AttributeSyntax::SshKey => "One key on each line, as in the file id_ed25519.pub.",
+        _ if row.number == OPENS_APP => "Client IDs of apps, one on each line.",
+        AttributeSyntax::Reference if several => "Login names, one on each line.",
         AttributeSyntax::Reference => "A login name.",
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
         AttributeSyntax::Role => "reader, help_desk, user_manager or operator; one on each line.",

@@ -339,7 +339,7 @@ async fn preview(
         Ok(state) => plan(visit, state).await?,
         Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
         Err(why) => WebConsoleImportProgress {
-            phase: WebConsoleImportPhase::Mapping(why),
+            phase: WebConsoleImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
             ..WebConsoleImportProgress::new()
         },
     };

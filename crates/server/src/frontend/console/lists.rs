@@ -33,7 +33,7 @@ pub(super) async fn search(
 ) -> Result<WebConsoleResponse, ServiceError> {
     let query = ListQuery::parse(&visit.query, is_group);
     let reading = visit.reading().await?;
-    let columns = ListColumn::visible(visit, &reading, is_group);
+    let columns = ListColumn::visible(visit, &reading, is_group)?;
     let table = match query.filter(&reading)? {
         Some(filter) => {
             let key = visit.query.get("from").to_owned();
@@ -73,8 +73,8 @@ pub(super) async fn search(
 /// Creates the search form, with a filter for each column that the visitor sees.
 fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
     let label = match columns.contains(&ListColumn::Mail) {
-        true => "Name, mail address, or a part of them",
-        false => "Name, or a part of it",
+        true => "Name, mail address",
+        false => "Name",
     };
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
     let suggested = |name, label, value: &str, kind| HtmlFormField {
@@ -111,7 +111,7 @@ fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
         ));
     }
     if columns.contains(&ListColumn::LastLogin) {
-        let logins = LAST_LOGINS.map(|(value, label, ..)| (value, label));
+        let logins = LAST_LOGINS.map(|(value, label, _)| (value, label));
         fields.push(choice("login", "Last login", &query.last_login, &logins));
     }
     PageForm {

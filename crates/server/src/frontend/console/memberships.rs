@@ -37,8 +37,9 @@ pub(super) fn groups(
         .iter()
         .map(ToString::to_string)
         .collect();
-    let mut rows = Vec::new();
-    for group in reading.memberships(&object.id)? {
+    let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
+    groups.sort_by_cached_key(|it| it.name.to_lowercase());
+    for group in groups {
         let stored = reading.object(&group.id)?;
         let granted: Vec<_> = stored
             .iter()
@@ -168,7 +169,7 @@ fn all_members(
         rows.extend(
             reading
                 .object(&membership.member)?
-                .map(|it| row(group, allowed, &it, true)),
+                .map(|it| row(group, allowed, &it, true, "")),
         );
     }
     let mut table = HtmlTable::new(head(allowed), "It has no members.", rows.into_iter());
@@ -207,7 +208,7 @@ async fn matches(
     found.sort_by_key(|(is_member, _)| !is_member);
     let rows = found
         .iter()
-        .map(|(is_member, object)| row(group, allowed, object, *is_member));
+        .map(|(is_member, object)| row(group, allowed, object, *is_member, text));
     let mut table = HtmlTable::new(head(allowed), "Nothing was found.", rows);
     if is_partial {
         let query = form_urlencoded::Serializer::new(String::new())
@@ -228,23 +229,28 @@ fn head(allowed: &AllowedObjectActions) -> &'static [&'static str] {
     &["Name", "Real name or kind", "Direct member", "Action"][..3 + usize::from(allowed.members)]
 }
 
+/// Creates the row of an account or group. Its button returns to the results of the search for `text`.
 fn row(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     object: &DirectoryObject,
     is_member: bool,
+    text: &str,
 ) -> Vec<HtmlTableCell> {
     let (name, field) = if is_member {
         ("Remove", "remove")
     } else {
         ("Add", "add-object")
     };
-    let button = ButtonForm {
+    let mut button = ButtonForm {
         name,
         about: object.name().to_owned(),
         to: format!("{}/members", path(group.kind, group.id)),
         hidden: vec![(field, path(object.kind, object.id))],
     };
+    if !text.is_empty() {
+        button.hidden.push(("q", text.to_owned()));
+    }
     let about = match object.kind {
         ObjectKind::Person => object.text(REAL_NAME).to_owned(),
         ObjectKind::Group | ObjectKind::Service => object.kind.to_string(),
@@ -311,8 +317,12 @@ async fn save(
         ..ObjectChangeRequest::new(group, Vec::new())
     };
     visit.service().modify(&visit.caller, change).await?;
+    let query = form_urlencoded::Serializer::new(String::new())
+        .append_pair("done", "saved")
+        .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
+        .finish();
     Ok(WebConsoleResponse::To(format!(
-        "{}?done=saved",
+        "{}?{query}",
         path_of(shown)
     )))
 }
@@ -346,29 +356,26 @@ pub(super) async fn find_changeable_group(
     typed: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
     let typed = typed.trim();
-    let is_allowed = match find_group(reading, typed)? {
-        Some(group)
-            if visit
-                .service()
-                .allowed(&visit.caller, &group)
-                .await?
-                .members =>
+    let forbidden = (
+        StatusCode::FORBIDDEN,
+        format!("You may not change the members of \"{typed}\"."),
+    );
+    Ok(match find_group(reading, typed)? {
+        Some(group) => match visit
+            .service()
+            .allowed(&visit.caller, &group)
+            .await?
+            .members
         {
-            return Ok(Ok(ObjectSelector::GroupId(group.id)));
-        }
-        Some(_) => false,
-        None => visit.has(Role::UserManager),
-    };
-    Ok(Err(match is_allowed {
-        true => (
+            true => Ok(ObjectSelector::GroupId(group.id)),
+            false => Err(forbidden),
+        },
+        None if visit.has(Role::UserManager) => Err((
             StatusCode::NOT_FOUND,
             format!("No group is called \"{typed}\"."),
-        ),
-        false => (
-            StatusCode::FORBIDDEN,
-            format!("You may not change the members of \"{typed}\"."),
-        ),
-    }))
+        )),
+        None => Err(forbidden),
+    })
 }
 
 /// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or `group:staff`. Returns a message

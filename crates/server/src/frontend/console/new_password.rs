@@ -51,21 +51,31 @@ pub(super) fn parse(
     account: Option<&DirectoryObject>,
     form: &SubmittedFormValues,
 ) -> Result<Result<ClearTextPassword, String>, ServiceError> {
-    let password = match ClearTextPassword::parse(form.get(NAME)) {
-        Ok(password) => password,
-        Err(why) => return Ok(Err(sentence(&why.to_string()))),
+    let operator = match account {
+        Some(account) if service.is_operator(&account.id)? => Some(account.login_name()),
+        Some(_) | None => None,
     };
-    if let Some(account) = account
-        && service.is_operator(&account.id)?
-    {
-        let strong = password.strength(length_min(service, Some(&account.id))?);
-        if let Err(why) = strong.and_then(|()| password.check_not_predictable(account.login_name()))
-        {
-            return Ok(Err(format!(
-                "{} Stricter rules apply to operators.",
-                sentence(&why.to_string())
-            )));
-        }
+    Ok(parse_for(service, operator, form))
+}
+
+/// Like [`parse`], also for an account that does not exist yet. `operator` is its login name if it is to be an operator.
+pub(super) fn parse_for(
+    service: &DirectoryService,
+    operator: Option<&str>,
+    form: &SubmittedFormValues,
+) -> Result<ClearTextPassword, String> {
+    let password =
+        ClearTextPassword::parse(form.get(NAME)).map_err(|why| sentence(&why.to_string()))?;
+    if let Some(login_name) = operator {
+        password
+            .strength(service.password_length_min().max(NIST_LENGTH_MIN))
+            .and_then(|()| password.check_not_predictable(login_name))
+            .map_err(|why| {
+                format!(
+                    "{} Stricter rules apply to operators.",
+                    sentence(&why.to_string())
+                )
+            })?;
     }
-    Ok(Ok(password))
+    Ok(password)
 }

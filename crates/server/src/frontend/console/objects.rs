@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeSyntax, ClearTextPassword, DirectoryObject, LOGIN_NAME, ObjectKind, ObjectSelector,
-    Rejection, Revision, Role, has_second_factor, is_app,
+    AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectKind, ObjectSelector, Rejection, Revision,
+    Role, has_second_factor, is_app,
 };
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
     memberships, new_password,
     page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage, day},
     problem,
+    suggestions::SuggestionKind,
     visit::LoggedInConsoleRequest,
 };
 use crate::service::{
@@ -116,6 +117,15 @@ pub(super) async fn page(
     if is_app(&object) && visit.has(Role::Operator) {
         page = page.link("App", apps::path(&object.id));
     }
+    if let Some(state) = AccountState::of(&reading, &object)
+        && state != AccountState::Active
+    {
+        page = page.lead(format!("This account is {}.", state.label()));
+    }
+    if object.kind == ObjectKind::Group {
+        page.sections
+            .extend(memberships::members(visit, &reading, &object, &allowed).await?);
+    }
     let fields = fields::fields(
         &reading,
         &visit.zone,
@@ -134,10 +144,6 @@ pub(super) async fn page(
             submit: "Save",
             ..PageForm::default()
         }));
-    }
-    if object.kind == ObjectKind::Group {
-        page.sections
-            .extend(memberships::members(visit, &reading, &object, &allowed).await?);
     }
     page = page.section(memberships::groups(visit, &reading, &object)?);
     page = page.section(facts(visit, &reading, &object, &allowed)?);
@@ -382,6 +388,7 @@ async fn new_page(
         fields.push(HtmlFormField {
             help: "Optional. Names of accounts and groups, one in a line.".to_owned(),
             input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Members),
             ..HtmlFormField::new("members", "Members", visit.form.get("members"))
         });
     } else {
@@ -400,6 +407,7 @@ async fn new_page(
             legend: "Memberships",
             help: "Optional. One name on each line.".to_owned(),
             input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Groups),
             ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))
         });
     }
@@ -462,15 +470,20 @@ pub(super) async fn create(
         }
     }
     drop(reading);
+    let mut operator = None;
+    for group in &groups {
+        if let ObjectSelector::GroupId(id) = group
+            && visit.service().is_operator(id)?
+        {
+            operator = Some(visit.form.get("a-login_name").trim());
+        }
+    }
     let password = match visit.form.get("new-password") {
         "" => Ok(None),
-        text => ClearTextPassword::parse(text).map(Some),
+        _ => new_password::parse_for(visit.service(), operator, &visit.form).map(Some),
     };
     let refused = match password {
-        Err(why) => (
-            StatusCode::UNPROCESSABLE_ENTITY,
-            problem::sentence(&why.to_string()),
-        ),
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
             let service = visit.service();
             let new = ObjectCreationRequest {

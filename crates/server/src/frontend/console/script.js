@@ -16,7 +16,7 @@ function replacePart(html, selector) {
 }
 
 // Returns a function that loads a text from the server. Each call cancels the one before, so that a slow answer cannot
-// replace a newer one. The result is undefined if the call was cancelled or has failed.
+// replace a newer one. The result is undefined if the call was cancelled, and null if it has failed.
 function latestLoader() {
   let running;
   return async (address) => {
@@ -24,24 +24,39 @@ function latestLoader() {
     running = new AbortController();
     try {
       const answer = await fetch(address, { credentials: "same-origin", signal: running.signal });
-      return answer.ok && !answer.redirected ? await answer.text() : undefined;
-    } catch {
-      return undefined;
+      return answer.ok && !answer.redirected ? await answer.text() : null;
+    } catch (error) {
+      return error.name === "AbortError" ? undefined : null;
     }
   };
 }
 
-// Adds a box that selects all rows of a list.
-function addSelectAll() {
+// Adds a box that selects all rows of a list. The form below the list counts the selected rows, and is not sent if its
+// action lacks accounts or a group.
+function enhanceSelection() {
   const boxes = [...document.querySelectorAll("[form=selection]")];
   if (!boxes.length || document.querySelector("th input")) return;
   const all = Object.assign(document.createElement("input"), { type: "checkbox" });
+  const { form } = boxes[0];
+  const { scope, do: action, "to-group": group } = form.elements;
+  const update = () => {
+    const count = boxes.filter((box) => box.checked).length;
+    all.checked = count === boxes.length;
+    all.indeterminate = count > 0 && !all.checked;
+    scope.options[0].text = count === 1 ? "the selected account" : `the ${count || ""} selected accounts`;
+    scope.setCustomValidity(count || scope.value === "all" ? "" : "Select at least one account.");
+    group.required = action.value === "add";
+  };
   all.addEventListener("change", () => boxes.forEach((box) => (box.checked = all.checked)));
+  for (const part of [boxes[0].closest("table"), form]) part.addEventListener("change", update);
+  // A browser restores the boxes of a page in its history without a change event.
+  onpageshow = update;
+  update();
   const label = document.createElement("label");
   label.append(all, Object.assign(document.createElement("span"), { className: "narrow", textContent: "Select all" }));
   boxes[0].closest("table").querySelector("th").replaceChildren(label);
 }
-addSelectAll();
+enhanceSelection();
 
 // Search forms of the web console show their results while the visitor types. An unfinished search is completed.
 for (const form of document.querySelectorAll("[data-search]")) {
@@ -49,7 +64,7 @@ for (const form of document.querySelectorAll("[data-search]")) {
   const load = latestLoader();
   const show = (html) => {
     replacePart(html, results);
-    addSelectAll();
+    enhanceSelection();
   };
   const complete = async () => {
     const link = document.querySelector(results + " [data-complete]");
@@ -59,16 +74,40 @@ for (const form of document.querySelectorAll("[data-search]")) {
   let timer;
   form.addEventListener("input", () => {
     clearTimeout(timer);
-    timer = setTimeout(async () => {
+    document.querySelector(results).ariaBusy = "true";
+    const own = (timer = setTimeout(async () => {
       const address = form.action + "?" + new URLSearchParams(new FormData(form));
       history.replaceState(null, "", address);
       const html = await load(address);
-      if (!html) return;
+      if (own !== timer || html === undefined) return;
+      // The old rows must not pass for the result. The whole page says what is wrong, or asks for a login.
+      if (html === null) return location.replace(address);
       show(html);
+      document.querySelector(results).ariaBusy = null;
       complete();
-    }, 200);
+    }, 200));
   });
   complete();
+}
+
+// Only fields of one line can have suggestions. So a field with a name on each line gets one, which appends to it.
+for (const lines of document.querySelectorAll("textarea[data-suggest]")) {
+  const finder = Object.assign(document.createElement("input"), { id: lines.id + "-finder", autocomplete: "off" });
+  finder.placeholder = finder.ariaLabel = "Find a name to add";
+  finder.dataset.suggest = lines.dataset.suggest;
+  delete lines.dataset.suggest;
+  const append = () => {
+    lines.value = [lines.value.trim(), finder.value.trim()].filter(Boolean).join("\n");
+    lines.rows = Math.max(lines.rows, lines.value.split("\n").length);
+    finder.value = "";
+  };
+  finder.addEventListener("change", append);
+  finder.addEventListener("keydown", (event) => {
+    if (event.key !== "Enter") return;
+    event.preventDefault();
+    append();
+  });
+  lines.after(finder);
 }
 
 // Fields for names suggest values while the visitor types.

@@ -181,7 +181,8 @@ impl LoggedInConsoleRequest {
         frontend: &Arc<SharedFrontendServices>,
         caller: RequestingClient,
         visitor: WebConsoleUser,
-        (session, headers): (&str, &HeaderMap),
+        session: &str,
+        headers: &HeaderMap,
         path: &str,
         route: Option<(WebConsoleRoute, &str)>,
     ) -> Self {

@@ -30,6 +30,8 @@ pub(super) struct ImportColumn {
     automatic: Option<String>,
     /// Value of the choice that is selected. Empty if the visitor has to choose.
     chosen: String,
+    /// Whether the column's name is not recognised, and the visitor has neither mapped nor ignored it.
+    is_undecided: bool,
 }
 
 /// Describes the columns of a file by their names and first values. Empty if they are too many for the form.
@@ -66,6 +68,7 @@ pub(super) fn columns(
                 shortened(&example, EXAMPLE_CHARS_MAX)
             },
             chosen: chosen.to_owned(),
+            is_undecided: rules.fields(&name).is_none() && !rules.ignores(&name),
             name,
             automatic,
         }
@@ -73,6 +76,37 @@ pub(super) fn columns(
     Some(columns.collect::<Vec<_>>())
         .filter(|it| it.len() <= COLUMNS_MAX)
         .unwrap_or_default()
+}
+
+/// Says which choices the columns still need. The messages of the file's reader name options of the command line instead.
+pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
+    let undecided = columns.iter().filter(|it| it.is_undecided);
+    let names: Vec<_> = undecided
+        .map(|it| shortened(&it.name, EXAMPLE_CHARS_MAX))
+        .collect();
+    let fills = |field: &str| {
+        columns
+            .iter()
+            .any(|column| match (column.chosen.as_str(), &column.automatic) {
+                (AUTOMATIC, Some(fields)) => fields.split(", ").any(|it| it == field),
+                (chosen, _) => chosen == field,
+            })
+    };
+    if !names.is_empty() {
+        Some(format!(
+            "Columns not recognised: {}. Choose their fields below, or ignore them.",
+            names.join(", ")
+        ))
+    } else if !fills("login_name") {
+        Some("Choose login_name for the column with the login names.".to_owned())
+    } else if !["real_name", "given_name", "family_name"]
+        .into_iter()
+        .any(fills)
+    {
+        Some("Choose real_name for a column, or given_name and family_name for two.".to_owned())
+    } else {
+        None
+    }
 }
 
 pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
@@ -93,11 +127,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         let names = names.map(|it| (it.name(), it.name()));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
-            help: if column.example.is_empty() {
-                String::new()
-            } else {
-                format!("For example: {}", column.example)
-            },
+            help: help(column),
             is_required: automatic.is_none(),
             ..HtmlFormField::new(
                 &field_name(index),
@@ -113,6 +143,15 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         submit: "Show preview",
         ..PageForm::default()
     }
+}
+
+fn help(column: &ImportColumn) -> String {
+    let example = (!column.example.is_empty()).then(|| format!("For example: {}", column.example));
+    let warning = (column.automatic.is_none() && may_limit_logins(&column.name)).then(|| {
+        "It may say who must not log in: then choose active, disabled or expires.".to_owned()
+    });
+    let parts: Vec<_> = warning.into_iter().chain(example).collect();
+    parts.join(" ")
 }
 
 /// Converts the choices in a form to the values of `--map` and of `--ignore`.

@@ -51,22 +51,14 @@ fn form() -> PageSection {
                 legend: "Optional: for CSV, the next page asks if it does not recognise a column",
                 ..lines(
                     "map",
-                    "Columns with other names (--map)",
+                    "Columns with other names",
                     "One on each line, for example Konto=login_name.",
                 )
             },
-            lines(
-                "ignore",
-                "Columns to ignore (--ignore)",
-                "One on each line.",
-            ),
+            lines("ignore", "Columns to ignore", "One on each line."),
             HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: false },
-                ..HtmlFormField::new(
-                    "ignore-others",
-                    "Ignore all unknown columns (--ignore-others)",
-                    "yes",
-                )
+                ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
             },
         ],
         submit: "Show preview",
@@ -95,13 +87,15 @@ fn of_import(
     let new = || state.left.iter().filter(|it| !it.exists);
     let rejected = format!("{} lines", state.rejected.count());
     let section = match &state.phase {
-WebConsoleImportPhase::Mapping(why) => {
-if !why.is_empty() {
-page = page.error(StatusCode::OK, why);
-}
-let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
-section.lead("Choose the field that each column fills. Nothing was changed yet.").form(mapping::form(schema, columns))
-}
+        WebConsoleImportPhase::Mapping(why) => {
+            if !why.is_empty() {
+                page = page.error(StatusCode::OK, why);
+            }
+            let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
+            section
+                .lead("Choose the field that each column fills. Nothing was changed yet.")
+                .form(mapping::form(schema, columns))
+        }
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
             .fact("Would be created", new().count())
@@ -164,11 +158,11 @@ section.lead("Choose the field that each column fills. Nothing was changed yet."
         page = page.section(PageSection::new("Columns").form(form));
     }
     if state.phase != WebConsoleImportPhase::Running {
-        page = page.section(PageSection::new("Another file").form(ask(
-            "forget",
-            "Choose another file",
-            false,
-        )));
+        let form = PageForm {
+            is_quiet: true,
+            ..ask("forget", "Choose another file", false)
+        };
+        page = page.section(PageSection::new("Another file").form(form));
     }
     WebConsolePage {
         // The web console page of an import is also updated after the import has ended, so that a

@@ -1,8 +1,8 @@
 //! The columns of the lists of accounts and groups: their texts, and the keys by which they sort.
 
 use quorid_directory::{
-    AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, MAIL, REAL_NAME, ROLE,
-    Role,
+    AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
+    REAL_NAME, ROLE, Role,
 };
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
@@ -49,17 +49,19 @@ impl ListColumn {
         visit: &LoggedInConsoleRequest,
         reading: &AccessCheckedDirectoryReader,
         is_group: bool,
-    ) -> Vec<Self> {
+    ) -> Result<Vec<Self>, ServiceError> {
         if is_group {
-            return Self::OF_GROUPS.into();
+            return Ok(Self::OF_GROUPS.into());
         }
+        let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
+            && visit.service().status()?.level >= FeatureLevel::LAST_LOGINS;
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (_, Some(attribute)) => reading.shows_of_persons(attribute),
-            (Self::LastLogin, _) => Role::ALL.into_iter().any(|role| visit.has(role)),
+            (Self::LastLogin, _) => shows_logins,
             (Self::State, _) => reading.shows_of_persons(DISABLED),
             _ => true,
         };
-        Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect()
+        Ok(Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect())
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
@@ -124,22 +126,29 @@ impl ListColumn {
         })
     }
 
-    /// The text by which an object is sorted. Case and accents make no difference, except in login names, which are in
-    /// the order of their index.
+    /// The text by which an object is sorted. Objects with the same value are in the order of their names. Case and
+    /// accents make no difference, except in login names, which are in the order of their index.
     pub(super) fn key(
         self,
         reading: &AccessCheckedDirectoryReader,
         object: &DirectoryObject,
     ) -> Result<String, ServiceError> {
-        let first = self
-            .lines(reading, object)?
-            .into_iter()
-            .next()
-            .unwrap_or_default();
-        if self == Self::LoginName || first.is_ascii() {
-            return Ok(first.to_ascii_lowercase());
+        if self == Self::LoginName {
+            return Ok(object.name().to_ascii_lowercase());
         }
-        let letters = first.nfkd().filter(|it| !is_combining_mark(*it));
+        let mut key = match self.lines(reading, object)?.into_iter().next() {
+            Some(first) => first,
+            // No login is older than any login. Other empty cells follow all values.
+            None if self == Self::LastLogin => String::new(),
+            None => char::MAX.to_string(),
+        };
+        // Two spaces precede any continuation of a value.
+        key.extend(["  ", object.name()]);
+        if key.is_ascii() {
+            key.make_ascii_lowercase();
+            return Ok(key);
+        }
+        let letters = key.nfkd().filter(|it| !is_combining_mark(*it));
         Ok(letters.flat_map(char::to_lowercase).collect())
     }
 }

@@ -23,16 +23,52 @@ const SEARCHED: [&str; 6] = [
     "description",
 ];
 
-/// Choices of the filter by last login: the parameter's value, its label, a number of days, and whether the account has
-/// logged in within them.
-pub(super) const LAST_LOGINS: [(&str, &str, u64, bool); 6] = [
-    ("7", "within 7 days", 7, true),
-    ("30", "within 30 days", 30, true),
-    ("not-30", "not for 30 days", 30, false),
-    ("not-90", "not for 90 days", 90, false),
-    ("not-365", "not for a year", 365, false),
-    ("none", "none recorded", u64::MAX, false),
+/// Choices of the filter by last login: the parameter's value, its label, and its condition.
+pub(super) const LAST_LOGINS: [(&str, &str, LastLoginCondition); 6] = [
+    ("7", "within 7 days", LastLoginCondition::WithinDays(7)),
+    ("30", "within 30 days", LastLoginCondition::WithinDays(30)),
+    (
+        "not-30",
+        "over 30 days ago",
+        LastLoginCondition::OverDaysAgo(30),
+    ),
+    (
+        "not-90",
+        "over 90 days ago",
+        LastLoginCondition::OverDaysAgo(90),
+    ),
+    (
+        "not-365",
+        "over a year ago",
+        LastLoginCondition::OverDaysAgo(365),
+    ),
+    ("none", "none recorded", LastLoginCondition::NoneRecorded),
 ];
+
+/// Condition on the day of an account's last login.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LastLoginCondition {
+    WithinDays(u64),
+    /// Needs a recorded login. An account without one may be new, or may have logged in before logins were recorded.
+    OverDaysAgo(u64),
+    NoneRecorded,
+}
+
+impl LastLoginCondition {
+    fn filter(self, now: Time) -> SearchFilter {
+        let within = |days: u64| {
+            SearchFilter::LoggedInSince(Time(now.0.saturating_sub(days * DAY_MS)).day())
+        };
+        let recorded = SearchFilter::LoggedInSince(Time(0));
+        match self {
+            Self::WithinDays(days) => within(days),
+            Self::OverDaysAgo(days) => {
+                SearchFilter::And(vec![recorded, SearchFilter::Not(Box::new(within(days)))])
+            }
+            Self::NoneRecorded => SearchFilter::Not(Box::new(recorded)),
+        }
+    }
+}
 
 /// The objects that a list shows, and their order. Empty texts are no conditions.
 #[derive(Debug, Clone, Default)]
@@ -154,18 +190,10 @@ impl ListQuery {
                 AttributeValue::Text(self.department.clone()),
             ));
         }
-        if let Some((.., days, is_within)) = LAST_LOGINS
+        let last_login = LAST_LOGINS
             .iter()
-            .find(|(value, ..)| *value == self.last_login)
-        {
-            let day = Time(reading.now().0.saturating_sub(days.saturating_mul(DAY_MS))).day();
-            let since = SearchFilter::LoggedInSince(day);
-            filter.push(if *is_within {
-                since
-            } else {
-                SearchFilter::Not(Box::new(since))
-            });
-        }
+            .find(|(value, ..)| *value == self.last_login);
+        filter.extend(last_login.map(|(.., condition)| condition.filter(reading.now())));
         Ok(Some(SearchFilter::And(filter)))
     }
 

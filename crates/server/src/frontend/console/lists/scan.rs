@@ -67,7 +67,7 @@ pub(super) async fn find(
         .filter(|_| query.sorted_by().is_none())
         .map(|it| it.id);
     let search = reading.search(filter, after_id).await?;
-    let has_index = search.reads_all() && !query.is_descending;
+    let follows_login_names = search.reads_all() && !query.is_descending;
     let scan = ListScan {
         reading,
         query,
@@ -77,7 +77,7 @@ pub(super) async fn find(
     };
     match query.sorted_by() {
         None => scan.by_relevance(after.is_none()).await,
-        Some(ListColumn::LoginName) if has_index => scan.by_login_name(after).await,
+        Some(ListColumn::LoginName) if follows_login_names => scan.by_login_name(after).await,
         Some(column) => scan.by_column(column, after).await,
     }
 }
@@ -99,22 +99,23 @@ impl ListScan<'_> {
     /// Lists the objects whose names begin with the text, and then the other matches in the order of their ids.
     async fn by_relevance(mut self, is_first_page: bool) -> Result<FoundPage, ServiceError> {
         let mut objects = Vec::new();
-        let prefixes = if is_first_page {
-            self.prefixes()
-        } else {
-            Vec::new()
-        };
-        for (attribute, prefix) in prefixes {
+        for (attribute, prefix) in self.prefixes() {
             let found =
                 self.reading
                     .find_by_prefix(&self.search, attribute, &prefix, self.limit)?;
             self.add_new(&mut objects, found);
         }
+        // The scan finds these objects again, but only the first page shows them.
+        let by_prefix: Vec<_> = objects.iter().map(|it| it.id).collect();
+        if !is_first_page {
+            objects.clear();
+        }
         while objects.len() < self.limit && self.goes_on() {
-            let found = self
+            let mut found = self
                 .reading
                 .next(&mut self.search, self.limit - objects.len())
                 .await?;
+            found.retain(|it| !by_prefix.contains(&it.id));
             self.add_new(&mut objects, found);
         }
         // If the prefixes have filled the page, the scan has not begun, and the next page is its first one.

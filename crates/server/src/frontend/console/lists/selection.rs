@@ -159,9 +159,14 @@ pub(in crate::frontend::console) async fn act(
         ));
     }
     let failures = match group {
-        Some(group) => add_to_group(visit, &group, &accounts)
-            .await
-            .map(|()| Vec::new())?,
+        Some(group) => match add_to_group(visit, &group, &accounts).await {
+            Ok(()) => Vec::new(),
+            Err(error) if problem::is_session_ended(&error) => return Err(error),
+            Err(error) => {
+                let page = page.error(problem::status(&error), problem::text(&error));
+                return Ok(WebConsoleResponse::Page(page));
+            }
+        },
         None => change_each(visit, action, &accounts).await,
     };
     Ok(WebConsoleResponse::Page(outcome(
