@@ -76,7 +76,9 @@ hosts-test: build ## Test cut networks, the scripts for hosts and the documentat
 	fi
 	@if python3 --version >/dev/null 2>&1; then \
 		echo "tools/pages/run.py $(PAGES)"; \
-		QUORID=$(TARGET_DIR)/debug/quorid tools/pages/run.py $(PAGES); \
+		QUORID=$(TARGET_DIR)/debug/quorid tools/pages/run.py $(PAGES) && \
+		echo "tools/pages/newcomer.py" && \
+		QUORID=$(TARGET_DIR)/debug/quorid tools/pages/newcomer.py; \
 	else \
 		echo "Skipped: the commands of docs/operations (python3 is not installed)"; \
 	fi

@@ -10,7 +10,7 @@ The commands run on hosts of deploy/hosts/lab.sh. HTML comments in the page say 
         Begins a section with new hosts. The addresses are replaced by those of the lab, and the home directory of `you`,
         the operator's machine, by its directory there. Text that matches a `copied` pattern is replaced by the last match in
         the output, as a reader would copy it. The section is skipped if a program is not installed that it `needs`.
-        `after` first runs the first section of another page, on the same hosts.
+        `after` first runs the first section of a page, on the same hosts.
     <!-- run: s1 s2 -->
         Runs the next code block on these hosts, one after the other.
     <!-- run: s1 & -->
@@ -107,7 +107,7 @@ class Section:
     def __init__(self, name, directory, text):
         self.name = name
         about = PAGE.search(text)
-        self.addresses, self.copied, self.needs, self.after = {}, [], [], None
+        self.addresses, self.copied, self.needs, self.after_page = {}, [], [], None
         for part in about[1].split(";") if about else []:
             first, *rest = part.split()
             if first == "copied":
@@ -115,10 +115,15 @@ class Section:
             elif first == "needs":
                 self.needs += rest
             elif first == "after":
-                self.after = sections(directory / rest[0])[0]
+                self.after_page = directory / rest[0]
             else:
                 self.addresses.update(word.split("=") for word in [first, *rest] if word != HERE)
         self.blocks = [Block(found) for found in BLOCK.finditer(text)]
+
+    @property
+    def after(self):
+        """The section that runs first. It may be in the same page, so it is read only when it is needed."""
+        return sections(self.after_page)[0] if self.after_page else None
 
     def hosts(self):
         """Its hosts, and those of the section before it."""
@@ -197,6 +202,9 @@ class Lab:
             subprocess.run([STAND_INS / "ssh", address, f"ln -s {shlex.quote(str(program))} quorid"], check=True)
         self.addresses["you"] = home
         self.home = home
+        self.program = program
+        # Directory and environment of the commands on `here`.
+        self.clone, self.env_here = ROOT, dict(os.environ)
         path = f"{STAND_INS}:{program.parent}:{os.environ['PATH']}"
         self.env = dict(os.environ, PATH=path, HOME=home, CLONE=str(ROOT))
         # Commands that build the program need Rust.
@@ -232,7 +240,7 @@ class Lab:
             terminal = f"script --quiet --return --command {shlex.quote(shlex.join(command))} /dev/null"
             command = ["bash", "-c", f"{answers} | {terminal}"]
         if host == HERE:
-            running = Running(host, command, ROOT, os.environ)
+            running = Running(host, command, self.clone, self.env_here)
         elif host == "you":
             running = Running(host, command, self.home, self.env)
         else:
@@ -275,14 +283,18 @@ class Lab:
                 self.begin(host, self.script(section, block), block.typed).end()
 
 
-def main():
-    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
-        sys.exit(__doc__)
+def end_commands_on_signals():
     # Ctrl-C has to end the commands, also where this was begun in the background and ignores it.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # So that commands on this machine are ended then, too.
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
+
+
+def main():
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
+        sys.exit(__doc__)
+    end_commands_on_signals()
     asked = [section for page in sys.argv[1:] for section in sections(page)]
     for section in asked:
         if not section.blocks:
