@@ -323,10 +323,12 @@ add() { # args: server
 }
 
 replace() { # args: lost server, its successor
-    local new=${2-${1-}}
+    local new=${2-${1-}} yes=''
     [[ ${1-} ]] || fail 'a server is missing' 'hosts.sh replace LOST [SERVER]'
     known "$new" && need_program && as_operator
-    take_in "$new" "--replace $1" "replace $1 --name $new"
+    # Nobody would see a question of the command. Older versions ask none, and have no --yes.
+    [[ $("$program" cluster replace --help) != *--yes* ]] || yes=--yes
+    take_in "$new" "--replace $1" "replace $1 --name $new $yes"
 }
 
 remove() { # args: server...
