@@ -153,7 +153,10 @@ revision=$("$Q" history ana --limit 1 --output json | jq .revision)
 # The lock is over when the data is used; its records stay.
 for n in 1 2 3; do echo "wrong $n" | "$Q" check-password max --password-stdin >/dev/null 2>&1 || true; done
 
-"$Q" cluster revoke operator gone >/dev/null
+# Older versions ask for no confirmation, and have no --yes.
+yes=()
+[[ $("$Q" cluster revoke --help) != *--yes* ]] || yes=(--yes)
+"$Q" cluster revoke operator gone "${yes[@]}" >/dev/null
 wait_for "$Q" cluster verify
 "$Q" backup golden.backup >/dev/null
 log_is_cut() { "$Q" cluster status --output json | jq -e '.servers[] | select(.name == "s2").purged > 0'; }
