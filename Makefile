@@ -130,6 +130,7 @@ sso-test: build ## Have Gitea, Vault and others log somebody in, while leaders a
 console-test: build ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/try.py
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/factors.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/daily_work.py
 
 # Records with the build that `make test` uses.
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)

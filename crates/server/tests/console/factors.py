@@ -8,7 +8,6 @@
 The tests run $QUORID, or target/debug/quorid. They need what try.py needs, and `zbarimg` (Debian: zbar-tools).
 """
 
-import argparse
 import contextlib
 import importlib
 import itertools
@@ -29,7 +28,6 @@ HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[3]
 
 sys.path[:0] = [str(HERE), str(TOP / "tools"), str(TOP / "tools/integrations/sso")]
-import environment  # noqa: E402
 from authenticator_app import AuthenticatorApp  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Processes  # noqa: E402
@@ -48,17 +46,7 @@ TIMEOUT_MS = 60_000
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--pictures", type=Path, help="folder for screenshots of the pages")
-    parser.add_argument("--can", action="store_true", help="only check whether the tests can run")
-    arguments = parser.parse_args()
-    for needed, package in [("chromium", "chromium"), ("zbarimg", "zbar-tools")]:
-        if not shutil.which(needed):
-            environment.fail(f"{needed} is not installed", f"apt-get install {package}", code=77)
-    environment.enter(environment.target() / "console-venv", HERE / "requirements.txt", (3, 10), arguments.can)
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid"))
-    if not shutil.which(program):
-        sys.exit(f"error: there is no {program}; try: make build")
+    program, pictures = console.prepare(__doc__, {"zbarimg": "zbar-tools"})
 
     from playwright.sync_api import sync_playwright
 
@@ -66,7 +54,7 @@ def main():
         options = ["--no-sandbox"] if os.geteuid() == 0 else []
         chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
         with Cluster(program, processes) as cluster:
-            site = Site(chromium, cluster, arguments.pictures)
+            site = Site(chromium, cluster, pictures)
             for check in CHECKS:
                 check(site)
                 for context in chromium.contexts:
@@ -130,22 +118,6 @@ class FactorBrowser(console.Browser):
     def enter_code(self, code, button="Continue"):
         self.page.locator("input[name=code]").fill(code)
         self.press(button)
-
-    def follow(self, name):
-        with self.page.expect_navigation():
-            self.page.get_by_role("link", name=name, exact=True).click()
-
-    def press_by_keyboard(self, role, name):
-        """Reaches a link or button with the Tab key, and presses Enter."""
-        target = self.page.get_by_role(role, name=name, exact=True)
-        target.wait_for()
-        for _ in range(40):
-            if target.evaluate("it => it === document.activeElement"):
-                with self.page.expect_navigation():
-                    self.page.keyboard.press("Enter")
-                return
-            self.page.keyboard.press("Tab")
-        raise AssertionError(f"the Tab key does not reach {name}")
 
     def type_into_focused(self, field, text):
         """Types into a field that must get the focus without a click."""

@@ -10,6 +10,7 @@ requirements.txt into the virtual environment target/console-venv.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import shutil
@@ -39,6 +40,8 @@ HOSTILE = "<img src=x onerror=alert(1)>"
 BACKWARDS = "\u05e8\u05d5\u05ea \u05db\u05d4\u05df"
 # Host of the address under which apps know all servers. Chromium finds it at this machine.
 ISSUER_HOST = "id.example.test"
+# More controls than any page of the tests has.
+TAB_STOPS_MAX = 200
 LOGO = (
     '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" width="56" height="56">'
     '<circle cx="12" cy="12" r="11" fill="#0b7a5c"/><path d="M7 13l3.5 3.5L17 9" stroke="#fff" stroke-width="2.4" fill="none"/></svg>'
@@ -46,18 +49,34 @@ LOGO = (
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    program, pictures = prepare(__doc__)
+    with chromium_and_cluster(program) as (chromium, cluster):
+        run_tests(chromium, cluster, pictures)
+    print(f"the console works, {time.monotonic() - BEGAN:.0f} s")
+
+
+def prepare(description, packages=None):
+    """Parses the command line and enters the virtual environment. Returns the program and the folder for screenshots.
+
+    `packages` names further programs that the tests need, each with its Debian package.
+    """
+    parser = argparse.ArgumentParser(description=description.splitlines()[0])
     parser.add_argument("--pictures", type=Path, help="folder for screenshots of the pages")
     parser.add_argument("--can", action="store_true", help="only check whether the tests can run")
     arguments = parser.parse_args()
-    if not shutil.which("chromium"):
-        print("error: chromium is not installed", file=sys.stderr)
-        sys.exit(77)
+    for needed, package in {"chromium": "chromium", **(packages or {})}.items():
+        if not shutil.which(needed):
+            environment.fail(f"{needed} is not installed", f"apt-get install {package}", code=77)
     environment.enter(environment.target() / "console-venv", HERE / "requirements.txt", (3, 10), arguments.can)
     program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid"))
     if not shutil.which(program):
         sys.exit(f"error: there is no {program}; try: make build")
+    return program, arguments.pictures
 
+
+@contextlib.contextmanager
+def chromium_and_cluster(program):
+    """Starts Chromium, and three servers with the accounts and groups of `Cluster.fill`."""
     from playwright.sync_api import sync_playwright  # noqa: PLC0415 (installed by environment.enter)
 
     demo = subprocess.Popen([program, "demo", "--output", "json"], stdout=subprocess.PIPE)
@@ -68,12 +87,11 @@ def main():
             options = ["--no-sandbox"] if os.geteuid() == 0 else []
             options.append(f"--host-resolver-rules=MAP {ISSUER_HOST} 127.0.0.1")
             chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
-            run_tests(chromium, cluster, arguments.pictures)
+            yield chromium, cluster
             chromium.close()
     finally:
         demo.send_signal(signal.SIGINT)
         demo.wait()
-    print(f"the console works, {time.monotonic() - BEGAN:.0f} s")
 
 
 class Cluster:
@@ -146,6 +164,25 @@ class Browser:
     def press(self, name):
         with self.page.expect_navigation():
             self.page.get_by_role("button", name=name, exact=True).click()
+
+    def follow(self, name):
+        with self.page.expect_navigation():
+            self.page.get_by_role("link", name=name, exact=True).click()
+
+    def tab_to(self, target):
+        """Presses the Tab key until an element has the focus."""
+        element = target.element_handle()
+        for _ in range(TAB_STOPS_MAX):
+            if element.evaluate("it => it === document.activeElement"):
+                return
+            self.page.keyboard.press("Tab")
+        raise AssertionError(f"the Tab key does not reach {target}")
+
+    def press_by_keyboard(self, role, name):
+        """Reaches a link or button with the Tab key, and presses Enter."""
+        self.tab_to(self.page.get_by_role(role, name=name, exact=True))
+        with self.page.expect_navigation():
+            self.page.keyboard.press("Enter")
 
     def shows(self, text):
         self.page.get_by_text(text).first.wait_for()
@@ -229,7 +266,7 @@ def check_user_managers(chromium, cluster, scripts):
     account = ana.page.url.split("?")[0]
     ana.page.get_by_label("Disabled").select_option("yes")
     ana.press("Save")
-    ana.shows("disabled, expired")
+    ana.shows("This account is disabled.")
 
     ana.open("/accounts")
     for text in [HOSTILE, BACKWARDS]:
@@ -240,7 +277,7 @@ def check_user_managers(chromium, cluster, scripts):
     else:
         ana.press("Search")
     ana.page.get_by_role("link", name=name).click()
-    ana.shows("disabled, expired")
+    ana.shows("This account is disabled.")
 
     ana.open("/groups/new")
     ana.page.get_by_label("Group name").fill(f"team {name}")
@@ -340,11 +377,12 @@ def check_imports(chromium, cluster, scripts):
     ana = Browser(chromium, cluster.followers[0], java_script_enabled=scripts).log_in(path="/accounts")
     ana.page.get_by_role("link", name="Import a file").click()
     fact = ana.page.locator("dl div")
-    for maps, answer in [("", "unknown column"), ("Postbox=mail", "Nothing was changed yet")]:
-        ana.page.get_by_label("File").set_input_files(file)
-        ana.page.get_by_label("Columns with other names").fill(maps)
-        ana.press("Show preview")
-        ana.shows(answer)
+    ana.page.get_by_label("File").set_input_files(file)
+    ana.press("Show preview")
+    ana.shows("Columns not recognised: Postbox.")
+    ana.page.get_by_label("Postbox").select_option("mail")
+    ana.press("Show preview")
+    ana.shows("Nothing was changed yet")
     for text in ["Would be created30", "Would be rejected3"]:
         expect(fact.filter(has_text=text).count() == 1, f"{text}: {fact.all_inner_texts()}")
     for why in [f"{new[0]} is also in line 2", "32", "already belongs to"]:
