@@ -297,7 +297,7 @@ take_in() { # args: server, options of `cluster invite`, words of `cluster add` 
     local name=$1 token invited inviter tries=0 said
     local -a addresses=(--client-address "$(at "$1" "$client_port")" --peer-address "$(at "$1" "$peer_port")")
     put_program "$name"
-    # shellcheck disable=SC2086 # an option and its value, or nothing
+    # shellcheck disable=SC2086 # options, or nothing
     exec {invited}< <(exec "$program" cluster invite "$name" $2)
     inviter=$!
     read -r _ _ token <&"$invited" || fail "$name was not invited" "what is said above"
@@ -322,13 +322,16 @@ add() { # args: server
     take_in "$1" '' "add $1"
 }
 
+# Prints --yes, because nobody would see a question of the command. Older versions ask none, and lack the option.
+yes_for() { # args: subcommand of `cluster`
+    [[ $("$program" cluster "$1" --help) != *--yes* ]] || echo --yes
+}
+
 replace() { # args: lost server, its successor
-    local new=${2-${1-}} yes=''
+    local new=${2-${1-}}
     [[ ${1-} ]] || fail 'a server is missing' 'hosts.sh replace LOST [SERVER]'
     known "$new" && need_program && as_operator
-    # Nobody would see a question of the command. Older versions ask none, and have no --yes.
-    [[ $("$program" cluster replace --help) != *--yes* ]] || yes=--yes
-    take_in "$new" "--replace $1" "replace $1 --name $new $yes"
+    take_in "$new" "--replace $1 $(yes_for invite)" "replace $1 --name $new $(yes_for replace)"
 }
 
 remove() { # args: server...
