@@ -228,7 +228,7 @@ def same(found, wanted, what):
 
 
 def check_filters(browser, directory, team):
-    """lists filter by group, department, state and last login"""
+    """lists filter by group, department, state, last login, and words in any order"""
     browser.as_person(f"{team}.eva").close()
     browser.open("/accounts")
     browser.enter("In group", team[:3])
@@ -257,6 +257,8 @@ def check_filters(browser, directory, team):
         browser.choose("Last login", last_login)
         browser.search()
         browser.lists(team, *names)
+    browser.open(f"/accounts?q=amia {team}")
+    browser.lists(team, "mia")
 
 
 def check_order(browser, _directory, team):

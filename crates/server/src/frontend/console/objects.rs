@@ -117,11 +117,13 @@ pub(super) async fn page(
     if is_app(&object) && visit.has(Role::Operator) {
         page = page.link("App", apps::path(&object.id));
     }
-    if let Some(state) = AccountState::of(&reading, &object)
-        && state != AccountState::Active
-    {
-        page = page.lead(format!("This account is {}.", state.label()));
-    }
+    page.lead = match AccountState::of(&reading, &object) {
+        None | Some(AccountState::Active) => String::new(),
+        // Services log in by tokens.
+        Some(AccountState::WithoutPassword) if object.kind == ObjectKind::Service => String::new(),
+        Some(AccountState::WithoutPassword) => "This account has no password.".to_owned(),
+        Some(state) => format!("This account is {}.", state.label()),
+    };
     if object.kind == ObjectKind::Group {
         page.sections
             .extend(memberships::members(visit, &reading, &object, &allowed).await?);
@@ -133,7 +135,8 @@ pub(super) async fn page(
         &allowed.attributes,
         given.as_ref(),
     )?;
-    if !fields.is_empty() {
+    let has_form = !fields.is_empty();
+    if has_form {
         page = page.section(PageSection::new("Details").form(PageForm {
             to: path(object.kind, object.id),
             hidden: vec![
@@ -145,8 +148,14 @@ pub(super) async fn page(
             ..PageForm::default()
         }));
     }
-    page = page.section(memberships::groups(visit, &reading, &object)?);
-    page = page.section(facts(visit, &reading, &object, &allowed)?);
+    let groups = memberships::groups(visit, &reading, &object)?;
+    let facts = facts(visit, &reading, &object, &allowed)?;
+    // The attributes precede the groups. Without a form, they are among the facts.
+    page.sections.extend(if has_form {
+        [groups, facts]
+    } else {
+        [facts, groups]
+    });
     if object.kind.is_account() && allowed.password {
         page = page.section(PageSection::new("New password").form(PageForm {
             to: format!("{}/password", path(object.kind, object.id)),

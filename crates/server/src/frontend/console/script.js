@@ -16,7 +16,7 @@ function replacePart(html, selector) {
 }
 
 // Returns a function that loads a text from the server. Each call cancels the one before, so that a slow answer cannot
-// replace a newer one. The result is undefined if the call was cancelled, and null if it has failed.
+// replace a newer one. The result is undefined if no answer has arrived, and null if the server has refused.
 function latestLoader() {
   let running;
   return async (address) => {
@@ -25,8 +25,8 @@ function latestLoader() {
     try {
       const answer = await fetch(address, { credentials: "same-origin", signal: running.signal });
       return answer.ok && !answer.redirected ? await answer.text() : null;
-    } catch (error) {
-      return error.name === "AbortError" ? undefined : null;
+    } catch {
+      return undefined;
     }
   };
 }

@@ -13,6 +13,9 @@ use crate::{
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
+/// Number of words of a search that are compared one by one. The last one has the rest of the text.
+const WORDS_MAX: usize = 4;
+
 /// Attributes that a search compares with its text.
 const SEARCHED: [&str; 6] = [
     "login_name",
@@ -74,7 +77,7 @@ impl LastLoginCondition {
 #[derive(Debug, Clone, Default)]
 pub(super) struct ListQuery {
     pub(super) is_group: bool,
-    /// A part of a name or a mail address.
+    /// Parts of names or mail addresses, in any order.
     pub(super) text: String,
     pub(super) group: String,
     pub(super) department: String,
@@ -165,13 +168,18 @@ impl ListQuery {
         reading: &AccessCheckedDirectoryReader,
     ) -> Result<Option<SearchFilter>, ServiceError> {
         let mut filter = vec![SearchFilter::Kinds(self.kinds())];
-        if !self.text.is_empty() {
+        for word in self
+            .text
+            .splitn(WORDS_MAX, ' ')
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+        {
             let rows = SEARCHED
                 .iter()
                 .filter_map(|name| reading.schema().by_name(name).ok());
             let like = rows.map(|row| SearchFilter::Like {
                 attribute: row.number,
-                like: WildcardTextPattern::new("", &[&self.text], ""),
+                like: WildcardTextPattern::new("", &[word], ""),
             });
             filter.push(SearchFilter::Or(like.collect()));
         }
