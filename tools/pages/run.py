@@ -227,12 +227,16 @@ class Lab:
             script = re.sub(rf"(?<![\d.]){re.escape(address[:-1])}(?=\$)", here[:-1], script)
         return script
 
-    def begin(self, host, script, typed):
-        """Runs a script as in an open terminal: it keeps the variables and the directory of the script before."""
+    def begin(self, host, script, typed, in_background=False):
+        """Runs a script as in an open terminal: it keeps the variables and the directory of the script before.
+
+        A script in the background has a terminal of its own, so it leaves nothing for later ones.
+        """
         for line in script.splitlines():
             print(f"{host}$ {line}", flush=True)
         exported = f"{self.home}/.exported" if host == HERE else "~/.exported"
-        again = f'[ ! -e {exported} ] || {{ . {exported}; cd "$PWD"; }}; trap "export -p >{exported}" EXIT; set -a'
+        keep = "" if in_background else f'trap "export -p >{exported}" EXIT; '
+        again = f'[ ! -e {exported} ] || {{ . {exported}; cd "$PWD"; }}; {keep}set -a'
         command = ["bash", "-ec", f"{again}\n{script}"]
         if typed is not None:
             # More lines than there are prompts; the terminal buffers them.
@@ -258,7 +262,7 @@ class Lab:
                 self.last.append((section, block))
                 continue
             for host in block.hosts:
-                running = self.begin(host, self.script(section, block), block.typed)
+                running = self.begin(host, self.script(section, block), block.typed, block.goes_on)
                 if block.goes_on or block.is_interrupted:
                     awaited = section.copied if block.goes_on else []
                     running.until("the first line", lambda it=running: it.has_printed(awaited))
