@@ -21,6 +21,7 @@ use self::inviter::{InviterSession, refused};
 use crate::{
     ClusterClientCommandArgs,
     cluster::{catch_up, members},
+    confirmation::ConfirmationOption,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     options::parse_duration,
@@ -66,6 +67,8 @@ pub(crate) struct InviteServerArgs {
     learner: bool,
     #[command(flatten)]
     invitation: InviteCommandOptions,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
 }
 
 /// Options of all commands that create invitations.
@@ -135,6 +138,9 @@ pub(crate) async fn server(args: InviteServerArgs, context: &CliClientAndOutput)
         name: &args.name,
         hosts: &hosts,
     })?;
+    if let Some(lost) = &args.replace {
+        members::confirm_replacement(lost, &args.confirmation, context).await?;
+    }
     let name = args.name.clone();
     let mut inviter =
         InviterSession::new(Invited::Server(args.name), &args.invitation, &view, context)?;

@@ -35,16 +35,20 @@ pub(super) async fn run(
     context.out.result(&json!({ "level": level }), line)
 }
 
-/// Whether the level of the directory is below the wanted one, and the leader supports that.
+/// Whether the level of the directory is below the wanted one, and the leader supports that. True if that is unknown.
 async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
     let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
         return Ok(true);
     };
-    let status = context
+    // A leader that has just stopped must not fail the command, which then waits for the next one.
+    let Ok(status) = context
         .client
         .server_status(&leader.client_address, false, 0)
-        .await?;
+        .await
+    else {
+        return Ok(true);
+    };
     Ok((status.level + 1..=status.supported_level)
         .contains(&wanted.unwrap_or(status.supported_level)))
 }

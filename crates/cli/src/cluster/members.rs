@@ -153,10 +153,7 @@ pub(super) async fn replace(
     args: ReplaceServerArgs,
     context: &CliClientAndOutput,
 ) -> CommandResult {
-    if !args.confirmation.yes && is_working(&args.lost, context).await? {
-        let consequence = format!("{} is not lost but running, and stops for good", args.lost);
-        args.confirmation.require(&consequence, context).await?;
-    }
+    confirm_replacement(&args.lost, &args.confirmation, context).await?;
     let request = ReplaceServerRequest {
         server_name: args.lost,
         new_server_name: args.name.unwrap_or_default(),
@@ -167,6 +164,19 @@ pub(super) async fn replace(
         &catch_up::replace(request, context.timeout, context).await?,
         context,
     )
+}
+
+/// Requires a confirmation if the server that is to be replaced is still running.
+pub(crate) async fn confirm_replacement(
+    lost: &str,
+    confirmation: &ConfirmationOption,
+    context: &CliClientAndOutput,
+) -> CommandResult {
+    if confirmation.yes || !is_working(lost, context).await? {
+        return Ok(());
+    }
+    let consequence = format!("{lost} is not lost but running, and stops for good");
+    confirmation.require(&consequence, context).await
 }
 
 /// Whether a voter of this name answers under its server id. An empty server that waits at the same address does not.

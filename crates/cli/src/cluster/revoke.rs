@@ -27,7 +27,7 @@ Examples:
   quorid cluster revoke server s2 --except certs/s2.crt  once s2 runs with that one
 
 Every server refuses the certificates of this name that were made until now, or before the one of --except. Later
-ones are valid. A server whose own certificate is revoked stops, so the command asks first without --except. Needs an
+ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Needs an
 operator's certificate.";
 
 #[derive(Args, Debug)]
@@ -65,8 +65,12 @@ pub(super) async fn run(
 ) -> CommandResult {
     let revoked = match (args.role, args.name) {
         (Some(role), Some(name)) => {
-            if role == RevokedHolderRoleOption::Server && args.except.is_none() {
-                let consequence = format!("{name} stops until it has a new certificate");
+            if args.except.is_none() {
+                let effect = match role {
+                    RevokedHolderRoleOption::Server => "stops",
+                    RevokedHolderRoleOption::Operator => "is locked out",
+                };
+                let consequence = format!("{name} {effect} until it has a new certificate");
                 args.confirmation.require(&consequence, context).await?;
             }
             let issued_until_ms = match &args.except {

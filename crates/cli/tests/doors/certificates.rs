@@ -85,7 +85,7 @@ async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
     let thief = directory.client_of(&stolen);
     thief.settings().await.expect("an operator");
 
-    let told = directory.succeed(&["cluster", "revoke", "operator", "ana"]);
+    let told = directory.succeed(&["cluster", "revoke", "operator", "ana", "--yes"]);
     assert!(told.contains("operator  ana"), "{told}");
     let until = told.split_whitespace().last().expect("a time");
     let until = until.trim_end_matches('Z');

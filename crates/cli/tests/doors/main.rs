@@ -7,6 +7,7 @@ mod balancer;
 mod bench;
 mod certificates;
 mod changes;
+mod confirmations;
 mod deleted;
 mod destinations;
 mod directory;
