@@ -188,11 +188,18 @@ pub(crate) fn dir_of(file: &Path) -> &Path {
 /// Hint for an authority that cannot sign. It advises a new authority only to a user who has none, because the cluster
 /// would refuse its certificates.
 fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
-    match own {
-_ if has_authority(tried) => "run this where the authority's ca.key is, or name its directory with --ca".to_owned(),
-Some(own) => format!("the same without --ca: your authority is in {}", own.display()),
-None => "--ca DIR, with the directory of your cluster's ca.crt and ca.key; only for a new cluster, quorid cert ca".to_owned(),
-}
+    if has_authority(tried) {
+        return "run this where the authority's ca.key is, or name its directory with --ca"
+            .to_owned();
+    }
+    let Some(own) = own else {
+        let hint = "--ca DIR, with the directory of your cluster's ca.crt and ca.key";
+        return format!("{hint}; only for a new cluster, quorid cert ca");
+    };
+    format!(
+        "the same without --ca: your authority is in {}",
+        own.display()
+    )
 }
 
 fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {

@@ -60,6 +60,13 @@ impl LocalServerInstallation {
         };
         let http = match http_listen.as_str() {
             "" => String::new(),
+            // This port has no TLS, so it is never opened to more networks than at the other server.
+            theirs if listen.would_widen(theirs) => format!(
+                "# The other servers have a port for reverse proxies. Enter this machine's address for it.\n\
+                 # http_listen = {}\n# http_proxies = {}\n",
+                quoted(theirs),
+                toml::Value::from(http_proxies.clone())
+            ),
             theirs => format!(
                 "http_listen = {}\nhttp_proxies = {}\n",
                 quoted(&listen.like(theirs)),

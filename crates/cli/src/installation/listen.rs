@@ -36,6 +36,12 @@ impl ListenAddresses {
         }
     }
 
+    /// Whether the counterpart of an address on one interface would be open on all, because this machine's own is unknown.
+    pub(super) fn would_widen(&self, theirs: &str) -> bool {
+        let own = self.like(theirs);
+        own != theirs && own.starts_with(self.any)
+    }
+
     /// Like [`like`](Self::like) for a list, without duplicates.
     pub(super) fn like_all(&self, theirs: &[String]) -> Vec<String> {
         let mut all = Vec::new();
@@ -86,6 +92,7 @@ mod tests {
             ("192.0.2.1", "10.0.0.1:636", "0.0.0.0:636", "0.0.0.0:1"),
         ] {
             assert_eq!(at(own).like(theirs), optional, "{own} {theirs}");
+            assert_eq!(at(own).would_widen(theirs), own == "192.0.2.1");
             assert_eq!(
                 at(own).reachable_like(theirs, 1),
                 reachable,
