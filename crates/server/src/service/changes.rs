@@ -40,9 +40,6 @@ const PAGE_BYTES_MAX: u64 = 512 * 1024;
 /// Number of changed members above which a change counts as long work, so that other requests run before it is read.
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
-/// Number of revisions in which the latest changes are searched. Not every revision has a change.
-const LATEST_REVISIONS: u64 = 1_000;
-
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
 /// these clients reads every change.
 const WATCHERS_MAX: usize = 256;
@@ -195,15 +192,11 @@ impl DirectoryService {
             member_names: limits.member_names,
             ..self.change_sight(&view, &principal)?
         };
-        let Revision(last) = view.revision()?;
-        let mut changes = Vec::new();
-        for revision in (last.saturating_sub(LATEST_REVISIONS)..=last)
-            .rev()
-            .map(Revision)
+        let (mut changes, mut until) = (Vec::new(), view.revision()?);
+        while changes.len() < limits.changes
+            && let Some(revision) = view.last_change_until(until)?
         {
-            if changes.len() == limits.changes {
-                break;
-            }
+            until = Revision(revision.0 - 1);
             if let Some(record) = view.recorded(revision)? {
                 yield_if_large(&record, caller.source()).await;
                 changes.push(shown(&view, sight, revision, record)?);

@@ -126,22 +126,31 @@ pub(super) fn find(
     rows.get(&TABLE, &revision.0.to_be_bytes(), decode)
 }
 
+/// The revision of the last change at or before the revision `until`.
+pub(super) fn last_until(
+    rows: &impl StateTableReader,
+    until: Revision,
+) -> Result<Option<Revision>, Fault> {
+    // Tables are read forwards only, so a binary search finds the last row.
+    let (mut last, mut upper) = (0, until.0);
+    while last < upper {
+        let after = last + (upper - last) / 2;
+        let key = |key: &[u8], _: &[u8]| revision_of(key);
+        match first_rows(rows, &TABLE, Some(&after.to_be_bytes()), 1, key)?.pop() {
+            Some(Revision(found)) if found <= upper => last = found,
+            Some(_) | None => upper = after,
+        }
+    }
+    Ok((last > 0).then_some(Revision(last)))
+}
+
 /// The revision of the last change in `own`, if `other` has a history of that revision without this change.
 pub(super) fn last_missing_in(
     own: &StateReadView,
     other: &StateReadView,
 ) -> Result<Option<Revision>, Fault> {
     let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
-    // Tables are read forwards only, so a binary search finds the last row.
-    let (mut last, mut upper) = (0, applied(own)?);
-    while last < upper {
-        let after = last + (upper - last) / 2;
-        let key = |key: &[u8], _: &[u8]| revision_of(key);
-        match first_rows(own, &TABLE, Some(&after.to_be_bytes()), 1, key)?.pop() {
-            Some(Revision(found)) => last = found,
-            None => upper = after,
-        }
-    }
+    let last = last_until(own, Revision(applied(own)?))?.map_or(0, |it| it.0);
     if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
         return Ok(None);
     }

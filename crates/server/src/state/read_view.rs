@@ -105,6 +105,11 @@ impl DirectoryReadView {
         change::scan(&*self.rows, after, row)
     }
 
+    /// The revision of the last change in the history at or before the revision `until`. Not every revision has a change.
+    pub fn last_change_until(&self, until: Revision) -> Result<Option<Revision>, Fault> {
+        change::last_until(&*self.rows, until)
+    }
+
     /// One page of the changes of an account or group, the newest first. The page ends after `limit` changes, or once
     /// their stored size exceeds `bytes_max`. `from` is the end of the previous page, or `None` for the newest changes.
     /// Also works for a deleted object, as long as its last change is stored.
