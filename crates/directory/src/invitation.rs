@@ -19,7 +19,7 @@ const INVITED_REAL_NAME: &str = "New operator";
 const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
 /// Whether an account was created for a new operator, and nobody can use it any more: it has its first names and
-/// password, has never logged in, and its link has expired or was revoked.
+/// password, has never logged in, was not just restored, and its link has expired or was revoked.
 pub fn is_unused_invitation<V: DirectoryStateReader>(
     view: &V,
     account: &DirectoryObject,
@@ -42,6 +42,9 @@ pub fn is_unused_invitation<V: DirectoryStateReader>(
     Ok(has_ended
         && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
         && view.last_login(&account.id)?.is_none()
+        && view
+            .change(account.version)?
+            .is_none_or(|it| it.done != ObjectChangeKind::Restored)
         && view
             .change(password_version)?
             .is_some_and(|it| it.done == ObjectChangeKind::Created))

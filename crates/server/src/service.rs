@@ -144,6 +144,8 @@ pub struct DirectoryService {
     guard: Arc<PasswordGuessThrottle>,
     logins: VerifiedLoginCache,
     noted_tokens: TokenLastUseTimes,
+    /// Time until which logins are not stored, because the cluster was too slow to store one.
+    last_logins_paused_until: Mutex<Option<tokio::time::Instant>>,
     asked_for_mail: PasswordResetRateLimiter,
     invitations: OpenClusterInvitations,
     /// Number of clients that subscribe to changes of the directory at this server.
@@ -179,6 +181,7 @@ impl DirectoryService {
             passwords,
             logins,
             noted_tokens: TokenLastUseTimes::default(),
+            last_logins_paused_until: Mutex::default(),
             asked_for_mail: PasswordResetRateLimiter::default(),
             invitations: OpenClusterInvitations::default(),
             watchers: Arc::default(),

@@ -134,7 +134,10 @@ impl RandomRaftLogEntryGenerator {
             ];
             return Operation::Configure(settings.map(|it| self.change_of(it)).to_vec());
         }
-        match self.chance.in_range(0..=29) {
+        match self.chance.in_range(0..=30) {
+            30 => Operation::DeleteUnusedInvitation {
+                account: self.made_lately(),
+            },
             29 => Operation::NoteLogin {
                 account: self.made_lately(),
             },

@@ -189,6 +189,7 @@ impl ExpectedDirectoryState {
             + directory.outcomes().len()
             + directory.revoked().len()
             + 2 * directory.tokens().len()
+            + directory.last_logins().len()
             + usize::from(sso.is_some())
             + directory.logout_notices().count();
         match rows == expected {

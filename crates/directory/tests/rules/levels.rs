@@ -271,6 +271,18 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
             change(by_login("gitea"), vec![set("needs_second_factor", "true")]),
             FeatureLevel(9),
         ),
+        (
+            Operation::NoteLogin {
+                account: account_id(1),
+            },
+            FeatureLevel(12),
+        ),
+        (
+            Operation::DeleteUnusedInvitation {
+                account: account_id(1),
+            },
+            FeatureLevel(12),
+        ),
         (raise(FeatureLevel::SUPPORTED), FeatureLevel::BASE),
         (raise(NEWER), FeatureLevel::BASE),
     ]

@@ -8,6 +8,8 @@ mod filters;
 mod groups;
 mod history;
 mod invariants;
+mod invitations;
+mod last_logins;
 mod levels;
 mod locks;
 mod numbers;

@@ -15,7 +15,7 @@ use crate::support::{
     verifier, with_token,
 };
 
-const DAY_MS: u64 = 86_400_000;
+pub(crate) const DAY_MS: u64 = 86_400_000;
 
 /// Creates a directory with the account `gitea`, which has token 1, and the account `ana`, which has a password.
 fn log() -> CommandExecutingTestDirectory {
@@ -65,7 +65,7 @@ pub(crate) fn ask_at(
     })
 }
 
-fn session(number: u8) -> NewTokenSpec {
+pub(crate) fn session(number: u8) -> NewTokenSpec {
     NewTokenSpec {
         purpose: TokenPurpose::Session,
         ..new_token(number, TokenScope::Write)

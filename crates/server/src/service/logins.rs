@@ -145,8 +145,9 @@ impl DirectoryService {
         }?;
         self.check_password_is_enough(caller, &principal)?;
         // A login in a browser counts when its session begins, because a second factor may still fail.
+        // An LDAP connection may stay logged in for weeks, so each of its requests counts.
         if let Principal::Account { id, .. } = principal
-            && !remembered
+            && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
             && !caller.checks_second_factor
         {
             self.record_login(caller, id).await?;
