@@ -52,10 +52,12 @@ use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, all_groups_of};
 use crate::model::Time;
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation};
+use crate::privacy::VisibleAttributes;
 use crate::rejection::Rejection;
 use crate::schema::{
     AttributeNumberAndName, AttributeWriteAccessLevel, LOGIN_NAME, MAIL, ROLE, Schema,
 };
+use crate::settings::DirectorySetting;
 use crate::sso::is_app;
 use crate::token::TokenPurpose;
 use crate::value::AttributeValue;
@@ -396,12 +398,12 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
             let privileged = was_privileged(objects, gone)?;
             let Ok(level) = asking.level_of(gone, || Ok::<_, Infallible>(privileged));
             match level {
-                ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
-                    Err(role_needed(match privileged {
+                ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => Err(role_needed(
+                    match privileged && asking.may_learn_roles(objects)? {
                         true => Role::Operator,
                         false => Role::UserManager,
-                    }))
-                }
+                    },
+                )),
                 ObjectAccessLevel::Owner
                 | ObjectAccessLevel::Manager
                 | ObjectAccessLevel::Operator => Ok(()),
@@ -499,6 +501,17 @@ impl ClientWithRoles {
         target: &DirectoryObject,
     ) -> Result<ObjectAccessLevel, O::Error> {
         self.level_of(target, || is_privileged(objects, target))
+    }
+
+    /// Whether a refusal may reveal that its target has a role, and so is in a group that the client may not see.
+    fn may_learn_roles<O: DirectoryObjectReader>(&self, objects: &O) -> Result<bool, O::Error> {
+        Ok(match self {
+            Self::Account(_, roles) if roles.is_empty() => {
+                VisibleAttributes(objects.setting(DirectorySetting::VisibleAttributes)?)
+                    .includes_all_groups()
+            }
+            Self::Anyone | Self::Operator | Self::Account(..) => true,
+        })
     }
 
     fn level_of<E>(
@@ -608,10 +621,12 @@ fn refused<O: DirectoryObjectReader>(
             Rejection::PasswordNeeded { account },
         ));
     }
-    Ok(match is_privileged(objects, target)? {
-        true => role_needed(Role::Operator),
-        false => role_needed(role),
-    })
+    Ok(
+        match asking.may_learn_roles(objects)? && is_privileged(objects, target)? {
+            true => role_needed(Role::Operator),
+            false => role_needed(role),
+        },
+    )
 }
 
 fn role_needed<E>(role: Role) -> OperationExecutionError<E> {

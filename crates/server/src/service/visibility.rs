@@ -168,7 +168,7 @@ impl Visibility {
         Ok(groups)
     }
 
-    /// The day of an account's last login. Only staff and the account itself see it.
+    /// The day of an account's last login. In a closed directory, only staff and the account itself see it.
     pub(super) fn last_login(
         &self,
         view: &DirectoryReadView,
@@ -208,7 +208,7 @@ impl Visibility {
         Ok((visible, has_more))
     }
 
-    /// Rewrites a search filter so that it decides as if hidden groups and last logins did not exist.
+    /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides nothing about hidden data.
     pub(super) fn restrict(
         &self,
         view: &DirectoryReadView,
@@ -235,16 +235,56 @@ impl Visibility {
                 nothing
             }
             (SearchFilter::InAnyGroup, Some(groups)) => SearchFilter::InAnyOf(groups.clone()),
-            (filter @ SearchFilter::HasMember { member, .. }, Some(_)) => {
-                match view
+            (
+                SearchFilter::HasMember {
+                    member,
+                    at_any_depth,
+                },
+                Some(visible),
+            ) => {
+                let member = view
                     .object(&member)?
-                    .is_some_and(|it| self.shows_object(it.kind, &member))
-                {
-                    true => filter,
-                    false => nothing,
-                }
+                    .filter(|it| self.shows_object(it.kind, &it.id));
+                let groups = match (member, at_any_depth) {
+                    (None, _) => Vec::new(),
+                    (Some(member), true) => view.all_groups_of(&member.id)?,
+                    (Some(member), false) => view.groups_of(&member.id)?,
+                };
+                SearchFilter::Ids(
+                    groups
+                        .into_iter()
+                        .filter(|it| visible.contains(it))
+                        .collect(),
+                )
             }
+            (
+                filter @ (SearchFilter::Equal { attribute, .. }
+                | SearchFilter::Like { attribute, .. }
+                | SearchFilter::Between { attribute, .. }
+                | SearchFilter::Present { attribute }),
+                _,
+            ) if self.hides_by_setting(attribute) => self.undefined_for_other_persons(filter),
             (filter, _) => filter,
         })
+    }
+
+    fn hides_by_setting(&self, attribute: AttributeNumber) -> bool {
+        self.schema.by_number(attribute).is_some_and(|row| {
+            row.kinds.contains(&ObjectKind::Person) && !self.of_persons.includes(row)
+        })
+    }
+
+    /// Makes a condition undefined for other persons. If a hidden attribute counted as absent, a search for persons who are
+    /// not disabled would find the disabled ones too.
+    fn undefined_for_other_persons(&self, condition: SearchFilter) -> SearchFilter {
+        let not = |filter| SearchFilter::Not(Box::new(filter));
+        let other_persons = SearchFilter::And(vec![
+            SearchFilter::Kinds(ObjectKind::PERSONS),
+            not(SearchFilter::Ids(self.own.into_iter().collect())),
+        ]);
+        SearchFilter::Or(vec![
+            condition,
+            SearchFilter::And(vec![other_persons, SearchFilter::Undefined]),
+        ])
     }
 }
