@@ -226,7 +226,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a CSV file and reads its header.
     pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
         let mut reader = CsvReader::open(input, C::LIMIT).map_err(|error| error.to_string())?;
-        let names = read_header(&mut reader, columns)?;
+        let (names, _) = read_header(&mut reader, columns)?;
         Ok(Self::with(FormatSpecificImportReader::Csv {
             reader,
             header: columns.of_header(&names)?,
@@ -308,12 +308,9 @@ pub fn csv_columns(
     columns: &ImportColumnRules<'_>,
 ) -> Result<Vec<(String, String)>, String> {
     let mut reader = CsvReader::open(input, ACCOUNT_LINE).map_err(|error| error.to_string())?;
-    let names = read_header(&mut reader, columns)?;
-    let first = reader
-        .next_record()
-        .ok()
-        .flatten()
-        .and_then(|it| it.fields.ok())
+    let (names, following) = read_header(&mut reader, columns)?;
+    let first = following
+        .or_else(|| reader.next_record().ok()??.fields.ok())
         .unwrap_or_default();
     let text = |cell: Option<&Vec<u8>>| {
         cell.map_or_else(String::new, |it| {
@@ -345,13 +342,17 @@ fn read_entries<R: BufRead>(
     }
 }
 
+/// The cells of a CSV record.
+type CsvCells = Vec<Vec<u8>>;
+
 /// Reads the CSV record with the column names: the first one with a known name. Titles, empty rows and lines such as
-/// `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first record with several names.
+/// `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first record with several names,
+/// and the record after it, which was read too.
 fn read_header<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
     columns: &C,
-) -> Result<Vec<Vec<u8>>, String> {
-    let mut unknown: Vec<Vec<Vec<u8>>> = Vec::new();
+) -> Result<(CsvCells, Option<CsvCells>), String> {
+    let mut unknown: Vec<CsvCells> = Vec::new();
     let names = |cells: &[Vec<u8>]| {
         let names = cells
             .iter()
@@ -372,17 +373,16 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         let may_be_other = of_line.len() == 1
             || known == 1 && unknown.iter().any(|it| names(it).len() >= of_line.len());
         if known > 0 && !(may_be_other && columns.of_header(&cells).is_err()) {
-            return Ok(cells);
+            return Ok((cells, None));
         }
         unknown.push(cells);
     }
-    let first = unknown
-        .iter()
-        .find(|it| names(it).len() > 1)
-        .or(unknown.first());
-    first
-        .cloned()
-        .ok_or_else(|| "the file ends before a line names its columns".to_owned())
+    let at = unknown.iter().position(|it| names(it).len() > 1);
+    let mut records = unknown.into_iter().skip(at.unwrap_or(0));
+    let header = records
+        .next()
+        .ok_or("the file ends before a line names its columns")?;
+    Ok((header, records.next()))
 }
 
 fn unreadable(error: CsvReadError, limit: ImportLineLengthLimit) -> ImportReadError {

@@ -171,7 +171,7 @@ member: cn=Ana,dc=org
     let why = read(text, &["sAMAccountName=login_name"]).err();
     let why = why.expect("unknown attributes");
     assert!(why.contains("`jpegphoto`, `ou`, `owner`"), "{why}");
-    assert!(why.ends_with("--ignore-others all"), "{why}");
+    assert!(why.ends_with("(--ignore, --ignore-others)"), "{why}");
     let options = [
         "samaccountname=login_name",
         "ou=department",
