@@ -319,6 +319,8 @@ impl RunningQuoridServer {
         // This server has stopped as a cluster member, so connections from other servers have no
         // use any more.
         self.peers.abort();
+        // The port for other servers is free once its task has ended.
+        drop((&mut self.peers).await);
         let ended = async {
             for port in self.other_ports.iter_mut().chain([&mut self.clients]) {
                 // An error means that the task of a port has failed. That port has no open
