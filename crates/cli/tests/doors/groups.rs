@@ -267,13 +267,15 @@ async fn an_invalid_change_of_a_group_is_refused_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_operators_change_groups_and_everybody_who_reads_sees_them() {
+async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
     let directory = directory(&["staff"]).await;
     let password = directory.file("password");
     std::fs::write(&password, "open sesame").expect("written");
     let password = password.to_string_lossy();
     directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
     let as_eve = |words: &[&str]| directory.run_as("eve", "open sesame", words);
+    assert_eq!(as_eve(&["group", "show", "staff"]).status.code(), Some(3));
+    directory.succeed(&["cluster", "settings", "--set", "visible_attributes=groups"]);
     let shown = as_eve(&["group", "show", "staff"]);
     assert!(shown.status.success(), "{shown:?}");
     for words in [

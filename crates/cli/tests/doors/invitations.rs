@@ -4,6 +4,7 @@ use std::{
     io::{BufRead as _, BufReader, Read as _},
     path::{Path, PathBuf},
     process::{Child, ChildStdout, Command, Output, Stdio},
+    time::SystemTime,
 };
 
 use quorid_api::{
@@ -469,4 +470,60 @@ async fn an_invited_server_gets_the_rules_for_new_passwords() {
         config.contains("[password]\nnist = true\nlength_min = 20\n"),
         "{config}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invited_server_listens_only_on_the_interface_that_the_first_one_uses() {
+    let directory = CliTestCluster::start().await;
+    let inviting = InviteCommandTestProcess::begin(&directory, &["cluster", "invite", "s2"]);
+    let machine = JoiningTestServerFixture::new(directory.file("joined"));
+    let joined = machine.command(&["join", &inviting.token, "--no-start"]);
+    told(&{ joined }.output().expect("run")).expect("joined");
+    inviting.end();
+
+    let config = std::fs::read_to_string(machine.config()).expect("a configuration");
+    for (setting, port) in ["client_listen", "peer_listen"].iter().zip(&machine.ports) {
+        assert!(
+            config.contains(&format!("{setting} = \"127.0.0.1:{port}\"")),
+            "{config}"
+        );
+    }
+}
+
+#[test]
+fn certificates_come_from_the_authority_that_init_has_made() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let machine = JoiningTestServerFixture::new(directory.path().join("first"));
+    let cert = |options: &[&str]| {
+        let mut command = quorid(&machine.dir);
+        command
+            .current_dir(directory.path())
+            .args(["cert", "operator", "olga"])
+            .args(options);
+        command.output().expect("run")
+    };
+    let errors = |options: &[&str]| String::from_utf8(cert(options).stderr).expect("text");
+    assert!(errors(&[]).contains("quorid cert ca"), "{}", errors(&[]));
+
+    let mut init = machine.command(&["init", "s1", "--host", "127.0.0.1", "--no-start"]);
+    told(&init.output().expect("run")).expect("made");
+    let elsewhere = errors(&["--ca", "certs"]);
+    assert!(
+        elsewhere.contains("your authority is in") && !elsewhere.contains("cert ca"),
+        "{elsewhere}"
+    );
+    told(&cert(&[])).expect("signed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_for_a_new_operator_that_nobody_uses_leaves_no_account() {
+    let directory = CliTestCluster::start().await;
+    let began = SystemTime::now();
+    directory.succeed(&["password-link", "--new-operator", "--expires", "1s"]);
+    let expired = directory
+        .cluster
+        .wait_event(began, PATIENCE, |event| event.is("invitation_expired"));
+    expired.await.expect("deleted");
+    let listed = directory.succeed(&["get", "users"]);
+    assert!(!listed.contains("operator-"), "{listed}");
 }

@@ -29,6 +29,8 @@ impl MigrationTestClusters {
             .setting("ldap.base", "dc=example,dc=org");
         let cluster = cluster.start().await.expect("a cluster");
         let from = CliTestCluster { cluster };
+        // The migration logs in as a person without a role.
+        from.succeed(&["cluster", "settings", "--set", "visible_attributes=all"]);
         let to = CliTestCluster::start().await;
         Self {
             address: format!("ldap://127.0.0.1:{port}"),

@@ -40,11 +40,11 @@ async fn a_user_manager_makes_and_changes_accounts_and_groups() {
     let ben = directory.lookup("ben");
     let mona = directory.lookup("mona");
     let by_mona = format!("account {}", mona["id"].as_str().expect("an id"));
-    assert_eq!(ben["update_actor"], Value::from(by_mona.clone()));
+    assert_eq!(ben["update_actor"], Value::from(by_mona));
     let created_by = ben["create_actor"].as_str().expect("an actor");
     assert!(created_by.starts_with("operator "), "{created_by}");
     let text = directory.succeed(&["lookup", "ben"]);
-    assert!(text.contains(&format!(" by {by_mona} from ")), "{text}");
+    assert!(text.contains(" by mona from "), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -43,7 +43,7 @@ async fn log_in(server: &TestServer, password: &str) -> Option<String> {
     log_in_as(server, "ana", password).await
 }
 
-async fn log_in_as(server: &TestServer, name: &str, password: &str) -> Option<String> {
+pub(crate) async fn log_in_as(server: &TestServer, name: &str, password: &str) -> Option<String> {
     let form = format!("name={name}&password={password}&next=https://evil.example");
     let answer = server.post("/console/login", &[OWN], &form).await;
     let cookie = header(&answer, "set-cookie").split(';').next()?;

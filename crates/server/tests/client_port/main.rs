@@ -9,6 +9,7 @@ mod changes;
 mod console;
 mod exchange;
 mod guessing;
+mod last_logins;
 mod ldap;
 mod monitoring;
 mod public_name;

@@ -2,6 +2,7 @@
 //! anonymous access.
 
 mod asking;
+pub(crate) mod privacy;
 
 use std::collections::BTreeSet;
 
@@ -98,6 +99,14 @@ const TABLE: &[(&str, &str)] = &[
     ("Take an invitation", EVERYBODY),
 ];
 
+/// Whether a request of a table names a group that the setting `visible_attributes` hides from the caller. Such a request
+/// may fail because the group is not found. The caller `x` is only in the group `team`.
+pub(crate) fn is_hidden(target: &str, caller: char, visible: &str) -> bool {
+    (caller, visible) == ('x', "none")
+        && target.to_lowercase().contains("groups")
+        && !target.contains("team")
+}
+
 fn person(login_name: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
@@ -170,6 +179,7 @@ pub(crate) async fn fill(operator: &Channel) {
         ("managers", "mona"),
         ("desk", "hedy"),
         ("readers", "rita"),
+        ("team", "xena"),
     ] {
         let joined = groups.change_members(join(group, member)).await;
         joined.expect("joined");

@@ -37,7 +37,7 @@ pub(crate) struct ScimTestResponse {
 }
 
 impl<'s> ScimTestClient<'s> {
-    fn new(servers: &'s [TestServer], login: Option<&'static str>) -> Self {
+    pub(crate) fn new(servers: &'s [TestServer], login: Option<&'static str>) -> Self {
         Self {
             servers,
             asked: 0,
@@ -128,7 +128,7 @@ impl<'s> ScimTestClient<'s> {
 }
 
 /// Returns the URL path of a SCIM search with a filter.
-fn filtered(path: &str, filter: &str) -> String {
+pub(crate) fn filtered(path: &str, filter: &str) -> String {
     let filter = utf8_percent_encode(filter, NON_ALPHANUMERIC);
     format!("{path}?filter={filter}")
 }

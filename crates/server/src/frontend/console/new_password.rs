@@ -68,7 +68,8 @@ pub(super) fn parse_for(
         ClearTextPassword::parse(form.get(NAME)).map_err(|why| sentence(&why.to_string()))?;
     if let Some(login_name) = operator {
         password
-            .strength(service.password_length_min().max(NIST_LENGTH_MIN))
+            .check_without_login_name(login_name)
+            .and_then(|()| password.strength(service.password_length_min().max(NIST_LENGTH_MIN)))
             .and_then(|()| password.check_not_predictable(login_name))
             .map_err(|why| {
                 format!(

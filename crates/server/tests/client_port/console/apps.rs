@@ -107,7 +107,7 @@ async fn the_page_of_an_app_changes_the_lifetime_and_algorithm_of_its_tokens() {
     let (_, link) = created.split_once("href=\"/console/apps/").expect("a link");
     let path = format!("/console/apps/{}", link.split('"').next().expect("an id"));
     let page = server.get_with(&path, &[&cookie]).await;
-    assert!(page.contains("<option value=\"ES256\">"), "{page}");
+    assert!(page.contains(">ES256</option>"), "{page}");
     let version = hidden(&page, "version").replace("&#34;", "\"");
     let form = |lifetime| {
         let fields = format!("a-id_token_lifetime={lifetime}&a-signing_algorithm=ES256");
@@ -120,7 +120,7 @@ async fn the_page_of_an_app_changes_the_lifetime_and_algorithm_of_its_tokens() {
     let saved = server.post(&path, &headers, &form("480m")).await;
     assert!(header(&saved, "location").starts_with(&path), "{saved}");
     let page = server.get_with(&path, &[&cookie]).await;
-    for text in ["value=\"8h\"", "<option value=\"ES256\" selected>"] {
+    for text in ["value=\"8h\"", " selected>ES256<"] {
         assert!(page.contains(text), "{text} in {page}");
     }
 }

@@ -162,7 +162,7 @@ async fn a_new_operator_chooses_a_login_name_in_the_browser() {
     let ask = async |login_name: &str| {
         let (path, code) = link.rsplit_once('/').expect("a code");
         let form = format!(
-            "code={code}&name=ana&login_name={login_name}&real_name=Olga&new-password=four+words&again=four+words"
+            "code={code}&name=ana&login_name={login_name}&real_name=Olga&new-password=four+words+at+dawn&again=four+words+at+dawn"
         );
         server.post(path, &[OWN], &form).await
     };

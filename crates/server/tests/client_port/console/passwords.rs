@@ -100,6 +100,7 @@ async fn every_interface_refuses_a_password_with_the_login_name() {
         hidden(&page, "seal"),
         format!("accounts/{}/password", olga.id),
     );
+
     let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];
     for (path, form) in [
         ("password", "password=sesame&new-password=Ana".to_owned()),
@@ -169,7 +170,10 @@ async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
         let names = with("autocomplete=\"username\"");
         let value = format!("value=\"{username}\"");
         assert!(names.len() == 1 && names[0].contains(&value), "{page}");
-        let rules = "minlength=\"5\" passwordrules=\"minlength: 5; allowed: unicode;\"";
+        let length = if username == "ana" { 15 } else { 5 };
+        let rules = &format!(
+            "minlength=\"{length}\" passwordrules=\"minlength: {length}; allowed: unicode;\""
+        );
         assert!(!with(rules).is_empty(), "{page}");
         assert_eq!(with("autocomplete=\"new-password\""), with(rules));
     }

@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 
 use super::{OWN, header, hidden, log_in_as, status};
 use crate::{
-    rights::{CALLERS, READERS, fill},
+    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::{TestServer, accounts},
 };
 
@@ -41,6 +41,22 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     ("POST", "accounts/{gitea}/tokens", "password=secret", "oOm"),
     ("POST", "accounts/{otto}/tokens", "password=secret", "oO"),
     ("GET", "accounts/{otto}/history", "", "oOm"),
+    (
+        "POST",
+        "accounts/{doomed{n}}/groups",
+        "add=doomed{n}",
+        "oOm",
+    ),
+    ("POST", "accounts/{rita}/groups", "add=readers", "oO"),
+    ("POST", "accounts/selection", "scope=all&do=export", "oOm"),
+    (
+        "POST",
+        "accounts/selection",
+        "scope=all&do=enable&list=q%3Dotto&confirmed=yes",
+        "oOm",
+    ),
+    ("GET", "suggestions?kind=members&q=o", "", READERS),
+    ("GET", "appearance", "", "oO"),
     ("GET", "apps", "", READERS),
     ("GET", "apps/all", "", "oO"),
     ("GET", "apps/new", "", "oO"),
@@ -136,9 +152,17 @@ async fn known(operator: &Channel) -> BTreeMap<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_and_form_is_allowed_as_in_the_table() {
+    for visible in ["all", "none"] {
+        walk_table(visible).await;
+    }
+}
+
+/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+async fn walk_table(visible: &str) {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     fill(&operator).await;
+    set_visible_attributes(&operator, visible).await;
     for (number, (column, login)) in CALLERS.into_iter().enumerate().skip(1) {
         let (mut cookie, mut seal) = ("X-Nothing: said".to_owned(), String::new());
         if let Some((name, password)) = login.and_then(|it| it.split_once(':')) {
@@ -155,6 +179,7 @@ async fn every_page_and_form_is_allowed_as_in_the_table() {
                 let found = names.find(|(name, _)| text.contains(name.as_str()));
                 found.map_or(text.clone(), |(name, path)| text.replace(name, path))
             };
+            let is_hidden = is_hidden(path, column, visible);
             let (path, form) = (told(path), told(form));
             let answer = match *method {
                 "GET" => {
@@ -173,6 +198,7 @@ async fn every_page_and_form_is_allowed_as_in_the_table() {
             let expected = match (may.contains(column), *method) {
                 (true, _) => ["200", "303"].contains(&status(&answer)) && !to_login,
                 (false, "GET") if login.is_none() => to_login,
+                (false, _) if is_hidden => ["403", "404"].contains(&status(&answer)),
                 (false, _) => status(&answer) == "403",
             };
             assert!(expected, "{method} {path} {form} by {column}: {answer}");

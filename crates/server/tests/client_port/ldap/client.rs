@@ -186,7 +186,7 @@ impl LdapTestClient {
     }
 
     /// Returns the sorted names of the entries that an LDAP filter finds, such as `ana ben`.
-    pub(super) async fn found(&mut self, filter: &str) -> String {
+    pub(crate) async fn found(&mut self, filter: &str) -> String {
         let answer = self.search(LDAP_BASE, filter).await;
         let own = |entry: &LdapSearchResultEntry| {
             let own = entry.dn.split(',').next().unwrap_or_default();

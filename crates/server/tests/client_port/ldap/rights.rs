@@ -5,7 +5,7 @@ use quorid_server::access::AnonymousAccessMode;
 
 use super::client::LdapTestClient;
 use crate::{
-    rights::{CALLERS, READERS, fill},
+    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::{LDAP_BASE, TestServer},
 };
 
@@ -54,8 +54,17 @@ const TABLE: &[(&str, &str, (&str, &str), &str)] = &[
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_is_allowed_as_in_the_table() {
+    for visible in ["all", "none"] {
+        walk_table(visible).await;
+    }
+}
+
+/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+async fn walk_table(visible: &str) {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
-    fill(&server.connect_as_operator().await).await;
+    let operator = server.connect_as_operator().await;
+    fill(&operator).await;
+    set_visible_attributes(&operator, visible).await;
     for (number, (column, login)) in CALLERS.into_iter().enumerate() {
         let mut client = match column {
             'o' => LdapTestClient::operator(&server).await,
@@ -89,6 +98,12 @@ async fn every_request_is_allowed_as_in_the_table() {
             };
             let expected = match may.contains(column) {
                 true => LdapResultCode::Success,
+                false
+                    if code == LdapResultCode::NoSuchObject
+                        && is_hidden(entry, column, visible) =>
+                {
+                    continue;
+                }
                 false => LdapResultCode::InsufficentAccessRights,
             };
             assert_eq!(code, expected, "{operation} {dn} {change:?} by {column}");

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled, filtered, with_program};
 use crate::{
-    rights::{CALLERS, READERS, fill},
+    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::TestServer,
 };
 
@@ -53,8 +53,17 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_is_allowed_as_in_the_table() {
+    for visible in ["all", "none"] {
+        walk_table(visible).await;
+    }
+}
+
+/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+async fn walk_table(visible: &str) {
     let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
-    fill(&servers[0].connect_as_operator().await).await;
+    let channel = servers[0].connect_as_operator().await;
+    fill(&channel).await;
+    set_visible_attributes(&channel, visible).await;
     let mut operator = ScimTestClient::operator(&servers);
     for (number, (column, login)) in CALLERS.into_iter().enumerate() {
         let mut asking = match column {
@@ -100,6 +109,9 @@ async fn every_request_is_allowed_as_in_the_table() {
             let expected = match (may.contains(column), column) {
                 (true, _) => (200..300).contains(&answer.status),
                 (false, 'a') => answer.status == 401,
+                (false, _) if is_hidden(path, column, visible) => {
+                    [403, 404].contains(&answer.status)
+                }
                 (false, _) => answer.status == 403,
             };
             assert!(

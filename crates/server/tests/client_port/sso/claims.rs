@@ -6,6 +6,7 @@ use http::header;
 use serde_json::{Value, json};
 
 use super::testbed::{SsoTestbed, document, encoded, verified};
+use crate::rights::privacy::set_visible_attributes;
 
 /// Claims about the login, which every ID token has.
 const OF_LOGIN: [&str; 12] = [
@@ -126,4 +127,21 @@ async fn userinfo_accepts_an_access_token_in_the_header_or_in_a_form_and_not_in_
     testbed.pass_s(601);
     let (status, expired) = http.user_info(&Value::from(good)).await;
     assert_eq!((status, &expired["error"]), (401, &json!("invalid_token")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_claims_about_a_person_do_not_depend_on_what_others_see_of_it() {
+    let testbed = SsoTestbed::start().await;
+    testbed.create_group("engineers", None, "ana").await;
+    let mut browser = testbed.browser_of_ana().await;
+    let scopes = [("scope", "openid profile email phone groups")];
+    let tokens = testbed.tokens(&testbed.gitea, &mut browser, &scopes).await;
+    let mut answers = Vec::new();
+    for setting in ["all", "none"] {
+        set_visible_attributes(&testbed.operator, setting).await;
+        answers.push(testbed.http().user_info(&tokens["access_token"]).await);
+    }
+    assert_eq!(answers[0], answers[1]);
+    assert!(answers[1].1["phone_number"].is_string(), "{answers:?}");
+    assert_eq!(answers[1].1["groups"], json!(["engineers"]));
 }

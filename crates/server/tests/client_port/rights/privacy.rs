@@ -1,0 +1,465 @@
+//! Tests of the setting `visible_attributes`: what each caller sees of another person, on every interface.
+
+use quorid_api::proto::{
+    AddAttributeRequest, AttributeDefinition, ChangeMembersRequest, ChangeSettingsRequest,
+    CreatePasswordLinkRequest, DeleteGroupRequest, GetAccountRequest, GetGroupRequest,
+    GetSettingsRequest, ListAccountsRequest, ListGroupsRequest, ListMembersRequest,
+    RaiseLevelRequest, SettingChange, groups_client::GroupsClient, schema_client::SchemaClient,
+    tokens_client::TokensClient,
+};
+use quorid_directory::{FeatureLevel, VisibleAttributes};
+use quorid_server::access::AnonymousAccessMode;
+use tonic::transport::Channel;
+
+use super::{group, join, person};
+use crate::{
+    changes::set,
+    console::log_in_as,
+    ldap::client::LdapTestClient,
+    scim::{ScimTestClient, filtered},
+    support::{LDAP_BASE, TestServer, accounts, cluster, metadata, refusal, with_login},
+};
+
+const SSH_KEY: &str =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
+
+/// The attributes of the person otto: the categories that show one, its name, its value, and the interfaces that have it
+/// (`g` gRPC, `l` LDAP, `s` SCIM, `c` console).
+const ATTRIBUTES: &[(&str, &str, &str, &str)] = &[
+    ("mail", "mail", "otto@private.example", "glsc"),
+    ("phone", "phone", "+15550100177", "glsc"),
+    ("title", "title", "Treasurer", "glsc"),
+    ("department", "department", "Payroll", "glsc"),
+    ("description", "description", "Sabbatical", "glsc"),
+    ("locale", "locale", "mi-NZ", "glsc"),
+    ("zone", "zone", "Pacific/Auckland", "glsc"),
+    ("ssh_public_key", "ssh_public_key", SSH_KEY, "glsc"),
+    ("posix", "shell", "/bin/tcsh", "glsc"),
+    ("state ssh_public_key posix", "expires", "2091-06-15", "gsc"),
+    ("custom", "badge", "Marigold", "glsc"),
+];
+
+/// Searches that find otto only if the caller may see the data: its categories, the interface, and the filter.
+const SEARCHES: &[(&str, char, &str)] = &[
+    ("mail", 'g', "mail=otto@private.example"),
+    ("mail", 'g', "mail=otto@*"),
+    ("title", 'g', "title=Treasurer"),
+    ("phone", 'g', "phone=*"),
+    ("mail", 'l', "(mail=otto@private.example)"),
+    ("mail", 'l', "(mail=*private*)"),
+    ("title", 'l', "(&(uid=otto)(title=Tre*))"),
+    (
+        "groups",
+        'l',
+        "(memberOf=cn=union,ou=groups,dc=example,dc=org)",
+    ),
+    (
+        "state ssh_public_key posix",
+        'l',
+        "(&(uid=otto)(!(nsAccountLock=TRUE)))",
+    ),
+    (
+        "state ssh_public_key posix",
+        's',
+        "userName eq \"otto\" and active eq true",
+    ),
+    ("mail", 's', "emails.value eq \"otto@private.example\""),
+    ("title", 's', "title sw \"Tre\""),
+    ("mail", 'c', "accounts?q=private"),
+    ("department", 'c', "accounts?department=Payroll"),
+    ("groups", 'c', "accounts?group=union"),
+];
+
+/// Callers that see everything, whatever the setting says: accounts with a role, a service, and otto.
+const UNRESTRICTED: [&str; 6] = [
+    "opal:secret",
+    "mona:secret",
+    "hedy:secret",
+    "rita:secret",
+    "gitea:secret",
+    "otto:secret",
+];
+/// The only caller without a role who is another person.
+const XENA: &str = "xena:secret";
+
+pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str) {
+    let categories: VisibleAttributes = categories.parse().expect("categories");
+    let request = ChangeSettingsRequest {
+        changes: vec![SettingChange {
+            name: "visible_attributes".to_owned(),
+            value: Some(categories.0),
+        }],
+        request_id: String::new(),
+    };
+    cluster(operator)
+        .change_settings(request)
+        .await
+        .expect("changed");
+}
+
+/// Creates the callers and otto's attributes. Otto is in the group `union`, which is a member of xena's group `chess`.
+/// Returns the ids of otto and of `chess`.
+async fn fill(operator: &Channel) -> [String; 2] {
+    let (mut people, mut groups) = (accounts(operator), GroupsClient::new(operator.clone()));
+    let mut otto = String::new();
+    for name in ["opal", "mona", "hedy", "rita", "xena", "gitea", "otto"] {
+        let mut request = person(name, "secret");
+        if let Some(account) = request.account.as_mut().filter(|_| name == "gitea") {
+            account.kind = "service".to_owned();
+            account.real_name.clear();
+        }
+        otto = people
+            .create_account(request)
+            .await
+            .expect("made")
+            .into_inner()
+            .id;
+    }
+    let mut chess = String::new();
+    for (name, role, member) in [
+        ("operators", Some("operator"), "opal"),
+        ("managers", Some("user_manager"), "mona"),
+        ("desk", Some("help_desk"), "hedy"),
+        ("readers", Some("reader"), "rita"),
+        ("union", None, "otto"),
+        ("chess", None, "xena"),
+    ] {
+        chess = groups
+            .create_group(group(name, role))
+            .await
+            .expect("made")
+            .into_inner()
+            .id;
+        groups
+            .change_members(join(name, member))
+            .await
+            .expect("joined");
+    }
+    let nested = ChangeMembersRequest {
+        add: vec!["groups/name:union".to_owned()],
+        ..join("chess", "")
+    };
+    groups.change_members(nested).await.expect("joined");
+    let badge = AddAttributeRequest {
+        attribute: Some(AttributeDefinition {
+            name: "badge".to_owned(),
+            kinds: vec!["account".to_owned()],
+            syntax: "line".to_owned(),
+            ..AttributeDefinition::default()
+        }),
+        ..AddAttributeRequest::default()
+    };
+    SchemaClient::new(operator.clone())
+        .add_attribute(badge)
+        .await
+        .expect("added");
+    for (_, attribute, value, _) in ATTRIBUTES {
+        set(operator, "otto", attribute, value).await;
+    }
+    [otto, chess]
+}
+
+/// One caller's connections to all interfaces. They stay open while the setting changes.
+struct AllInterfacesTestClient<'s> {
+    server: &'s TestServer,
+    login: &'static str,
+    grpc: Channel,
+    ldap: LdapTestClient,
+    scim: ScimTestClient<'s>,
+    /// Cookie of the session in the web console. `None` for a service.
+    cookie: Option<String>,
+}
+
+impl<'s> AllInterfacesTestClient<'s> {
+    async fn log_in(servers: &'s [TestServer; 1], login: &'static str) -> Self {
+        let [server] = servers;
+        let (name, password) = login.split_once(':').expect("a login");
+        let mut ldap = LdapTestClient::stranger(server).await;
+        ldap.bind(&format!("uid={name},{LDAP_BASE}"), password)
+            .await;
+        Self {
+            server,
+            login,
+            grpc: server.connect_without_certificate().await,
+            ldap,
+            scim: ScimTestClient::new(servers, Some(login)),
+            cookie: match name {
+                "gitea" => None,
+                _ => Some(log_in_as(server, name, password).await.expect("logged in")),
+            },
+        }
+    }
+
+    async fn page(&self, path: &str) -> String {
+        let cookie = self.cookie.as_deref().expect("a session");
+        self.server
+            .get_with(&format!("/console/{path}"), &[cookie])
+            .await
+    }
+
+    /// The answers of an interface to all requests that show otto or groups.
+    async fn read_everything(&mut self, interface: char, [otto, chess]: &[String; 2]) -> String {
+        match interface {
+            'g' => self.read_by_grpc().await,
+            'l' => {
+                let entries = self.ldap.search(LDAP_BASE, "(objectClass=*)").await.entries;
+                let attributes = entries.iter().flat_map(|it| &it.attributes);
+                let values = attributes
+                    .flat_map(|it| &it.vals)
+                    .map(|it| String::from_utf8_lossy(it));
+                values.collect::<Vec<_>>().join(" ")
+            }
+            's' => {
+                let mut text = String::new();
+                for path in [
+                    "/Users",
+                    &format!("/Users/{otto}"),
+                    "/Groups",
+                    &format!("/Groups/{chess}"),
+                ] {
+                    text += &self.scim.get(path).await.body.to_string();
+                }
+                text
+            }
+            _ => {
+                let mut text = String::new();
+                for path in [
+                    "accounts",
+                    "accounts?sort=mail",
+                    &format!("accounts/{otto}"),
+                    "groups",
+                    &format!("groups/{chess}"),
+                    "suggestions?kind=members&q=uni",
+                    "suggestions?kind=departments&q=P",
+                ] {
+                    text += &self.page(path).await;
+                }
+                text
+            }
+        }
+    }
+
+    async fn read_by_grpc(&self) -> String {
+        let (mut people, mut groups) = (accounts(&self.grpc), GroupsClient::new(self.grpc.clone()));
+        let otto = GetAccountRequest {
+            name: "accounts/login:otto".to_owned(),
+            with_groups: true,
+            read: None,
+        };
+        let otto = people
+            .get_account(with_login(self.login, otto))
+            .await
+            .expect("read");
+        let all = people
+            .list_accounts(with_login(self.login, ListAccountsRequest::default()))
+            .await
+            .expect("read");
+        let listed = groups
+            .list_groups(with_login(self.login, ListGroupsRequest::default()))
+            .await
+            .expect("read");
+        let members = ListMembersRequest {
+            name: "groups/name:chess".to_owned(),
+            ..ListMembersRequest::default()
+        };
+        let members = groups
+            .list_members(with_login(self.login, members))
+            .await
+            .expect("read");
+        let union = GetGroupRequest {
+            name: "groups/name:union".to_owned(),
+            ..GetGroupRequest::default()
+        };
+        let union = groups.get_group(with_login(self.login, union)).await.ok();
+        format!("{otto:?} {all:?} {listed:?} {members:?} {union:?}")
+    }
+
+    async fn finds_otto(&mut self, interface: char, filter: &str) -> bool {
+        match interface {
+            'g' => {
+                let request = ListAccountsRequest {
+                    filter: filter.to_owned(),
+                    ..ListAccountsRequest::default()
+                };
+                let found = accounts(&self.grpc)
+                    .list_accounts(with_login(self.login, request))
+                    .await;
+                found
+                    .expect("read")
+                    .into_inner()
+                    .accounts
+                    .iter()
+                    .any(|it| it.login_name == "otto")
+            }
+            'l' => self.ldap.found(filter).await.contains("otto"),
+            's' => self.scim.get(&filtered("/Users", filter)).await.body["totalResults"] == 1,
+            _ => self
+                .page(filter)
+                .await
+                .split_once("<tbody")
+                .is_some_and(|(_, rows)| rows.contains(">otto<")),
+        }
+    }
+
+    /// Checks that each interface shows and finds exactly the data whose category `is_visible` accepts.
+    async fn check(&mut self, setting: &str, ids: &[String; 2], is_visible: impl Fn(&str) -> bool) {
+        let interfaces = if self.cookie.is_some() { "glsc" } else { "gls" };
+        for interface in interfaces.chars() {
+            let case = format!("{} on interface {interface} with {setting}", self.login);
+            let text = self.read_everything(interface, ids).await;
+            assert!(
+                text.contains("otto") && text.contains("chess"),
+                "{case}: {text}"
+            );
+            assert_eq!(
+                text.contains("union"),
+                is_visible("groups"),
+                "groups: {case}: {text}"
+            );
+            for (categories, attribute, value, interfaces) in ATTRIBUTES {
+                let expected =
+                    interfaces.contains(interface) && categories.split(' ').any(&is_visible);
+                assert_eq!(
+                    text.contains(value),
+                    expected,
+                    "{attribute}: {case}: {text}"
+                );
+            }
+            for (categories, _, filter) in SEARCHES.iter().filter(|it| it.1 == interface) {
+                assert_eq!(
+                    self.finds_otto(interface, filter).await,
+                    categories.split(' ').any(&is_visible),
+                    "{filter}: {case}"
+                );
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let operator = servers[0].connect_as_operator().await;
+    let ids = fill(&operator).await;
+    let mut xena = AllInterfacesTestClient::log_in(&servers, XENA).await;
+    xena.check("the default", &ids, |_| false).await;
+
+    let categories = ATTRIBUTES.iter().filter_map(|it| it.0.split(' ').next());
+    for setting in categories.chain(["groups", "all", "none"]) {
+        set_visible_attributes(&operator, setting).await;
+        xena.check(setting, &ids, |category| {
+            [category, "all"].contains(&setting)
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn staff_services_and_the_person_itself_are_not_restricted() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let ids = fill(&servers[0].connect_as_operator().await).await;
+    for login in UNRESTRICTED {
+        let mut client = AllInterfacesTestClient::log_in(&servers, login).await;
+        client.check("the default", &ids, |_| true).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it() {
+    let server = TestServer::start_at_level(FeatureLevel(11)).await;
+    fill(&server.connect_as_operator().await).await;
+    let server = server.upgraded().await;
+    let (operator, stranger) = (
+        server.connect_as_operator().await,
+        server.connect_without_certificate().await,
+    );
+    let sees_mail = async || {
+        let otto = GetAccountRequest {
+            name: "accounts/login:otto".to_owned(),
+            ..GetAccountRequest::default()
+        };
+        let otto = accounts(&stranger)
+            .get_account(with_login(XENA, otto))
+            .await;
+        otto.expect("read")
+            .into_inner()
+            .attributes
+            .iter()
+            .any(|it| it.name == "mail")
+    };
+    assert!(sees_mail().await);
+
+    cluster(&operator)
+        .raise_level(RaiseLevelRequest::default())
+        .await
+        .expect("raised");
+    assert!(sees_mail().await);
+    let settings = cluster(&operator)
+        .get_settings(GetSettingsRequest {})
+        .await
+        .expect("read")
+        .into_inner()
+        .settings;
+    let confirmations = settings.iter().find(|it| it.name == "confirmations");
+    assert_eq!(
+        confirmations.map(|it| (it.value, it.default_value)),
+        Some((0, 1))
+    );
+
+    set_visible_attributes(&operator, "none").await;
+    assert!(!sees_mail().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refusal_does_not_tell_a_person_who_has_a_role() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    fill(&server.connect_as_operator().await).await;
+    let mut tokens = TokensClient::new(server.connect_without_certificate().await);
+    for name in ["otto", "opal"] {
+        let request = CreatePasswordLinkRequest {
+            account: format!("accounts/login:{name}"),
+            ..CreatePasswordLinkRequest::default()
+        };
+        let refused = tokens.create_password_link(with_login(XENA, request)).await;
+        assert_eq!(metadata(refused)["role"], "user_manager", "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    fill(&server.connect_as_operator().await).await;
+    let mut groups = GroupsClient::new(server.connect_without_certificate().await);
+    let mut answers = Vec::new();
+    for group_name in ["union", "nowhere"] {
+        let name = format!("groups/name:{group_name}");
+        let get = GetGroupRequest {
+            name: name.clone(),
+            ..GetGroupRequest::default()
+        };
+        let members = ListMembersRequest {
+            name: name.clone(),
+            ..ListMembersRequest::default()
+        };
+        let delete = DeleteGroupRequest {
+            name,
+            ..DeleteGroupRequest::default()
+        };
+        answers.push([
+            refusal(groups.get_group(with_login(XENA, get)).await),
+            refusal(groups.list_members(with_login(XENA, members)).await),
+            refusal(groups.delete_group(with_login(XENA, delete)).await),
+            refusal(
+                groups
+                    .change_members(with_login(XENA, join(group_name, "xena")))
+                    .await,
+            ),
+            refusal(
+                groups
+                    .create_group(with_login(XENA, group(group_name, None)))
+                    .await,
+            ),
+        ]);
+    }
+    assert_eq!(answers[0], answers[1]);
+}
