@@ -63,7 +63,12 @@ def fill(program, said, accounts):
     run("create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
     run("group", "create", "admins", "--set", "role=operator")
     run("group", "add", "admins", "ana")
-    run("bench", "create", "--count", str(accounts), "--clients", "64", "--connections", "4", "--output", "json")
+    names = [f"u{number:07}" for number in range(accounts)]
+    rows = (f"{name},Person {n * 7919 % accounts},{name}@example.org,Unit {n % 200}\n" for n, name in enumerate(names))
+    run("import", "-", typed="login_name,real_name,mail,department\n" + "".join(rows))
+    run("group", "create", "all")
+    for start in range(0, accounts, 1_000):
+        run("group", "add", "all", *names[start : start + 1_000])
 
 
 class Console:
@@ -91,12 +96,25 @@ class Console:
     def pages(self):
         _, listed, _ = self.ask("GET", "/accounts")
         path, name = re.findall(r'href="/console(/accounts/[0-9a-f-]{36})"><bdi>([^<]+)', listed)[-1]
+        _, groups, _ = self.ask("GET", "/groups?q=all")
+        group = re.findall(r'href="/console(/groups/[0-9a-f-]{36})"', groups)[0]
         return [
             ("list of accounts", "/accounts"),
             ("search by a whole login name", f"/accounts?{urlencode({'q': name})}"),
             ("search by the beginning of one", f"/accounts?{urlencode({'q': name[:3]})}"),
             ("search for what nobody has", "/accounts?q=xyzzy"),
+            ("sorted by login name", "/accounts?sort=login_name"),
+            ("sorted by name", "/accounts?sort=real_name"),
+            ("sorted by last login", "/accounts?sort=last_login&order=descending"),
+            ("of one department, sorted by name", "/accounts?department=Unit+7&sort=real_name"),
+            ("of the group with all accounts", "/accounts?group=all"),
+            ("disabled ones, of which there are none", "/accounts?state=disabled"),
+            ("logged in within 7 days", "/accounts?login=7"),
+            ("suggestions for a name", "/suggestions?kind=members&q=u00"),
+            ("suggestions for what nobody has", "/suggestions?kind=members&q=xyzzy"),
             ("one account", path),
+            ("the group with all accounts", group),
+            ("changes", "/changes"),
             ("cluster", "/cluster"),
         ]
 
