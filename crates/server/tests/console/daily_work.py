@@ -130,11 +130,7 @@ class ModeBrowser(console.Browser):
             self.mirror.open("/login")
 
     def as_person(self, name):
-        return ModeBrowser(self.chromium, self.server, self.mode, self.pictures).log_in(name)
-
-    def close(self):
-        for browser in filter(None, [self, self.mirror]):
-            browser.context.close()
+        return console.Browser(self.chromium, self.server, java_script_enabled=self.has_scripts).log_in(name)
 
     def field(self, label):
         return self.page.get_by_label(label, exact=True)
@@ -229,7 +225,7 @@ def same(found, wanted, what):
 
 def check_filters(browser, directory, team):
     """lists filter by group, department, state, last login, and words in any order"""
-    browser.as_person(f"{team}.eva").close()
+    browser.as_person(f"{team}.eva").context.close()
     browser.open("/accounts")
     browser.enter("In group", team[:3])
     browser.suggests("In group", team, "group")
@@ -285,11 +281,12 @@ def check_privacy(browser, _directory, team):
     eva = browser.as_person(f"{team}.eva")
     eva.open(f"/accounts?group={team}&sort=department")
     same(eva.page.locator("th").all_text_contents(), ["Login name", "Name"], "the columns")
-    same([it for it in eva.column("Login name") if "eva" not in it], team_of(team, "ben ivo leo mia"), "the order")
+    others = eva.page.locator("tbody a").filter(has_not_text="eva")
+    same(others.all_text_contents(), team_of(team, "ben ivo leo mia"), "the order")
     eva.open(f"/accounts?department=Finance {team}")
-    eva.lists(team)
+    same(others.count(), 0, "the rows of a department")
     same(eva.open("/suggestions?kind=departments&q=Fin").text(), "", "the suggestions")
-    eva.close()
+    eva.context.close()
 
 
 def team_of(team, names):

@@ -40,8 +40,11 @@ HOSTILE = "<img src=x onerror=alert(1)>"
 BACKWARDS = "\u05e8\u05d5\u05ea \u05db\u05d4\u05df"
 # Host of the address under which apps know all servers. Chromium finds it at this machine.
 ISSUER_HOST = "id.example.test"
-# More controls than any page of the tests has.
-TAB_STOPS_MAX = 200
+# Number of controls from the focused one to an element, negative if the element precedes it.
+FOCUS_DISTANCE = """element => {
+    const controls = [...document.querySelectorAll("a, button, input, select, textarea")].filter((it) => it.checkVisibility());
+    return element === document.activeElement ? 0 : controls.indexOf(element) - controls.indexOf(document.activeElement) || 1;
+}"""
 LOGO = (
     '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" width="56" height="56">'
     '<circle cx="12" cy="12" r="11" fill="#0b7a5c"/><path d="M7 13l3.5 3.5L17 9" stroke="#fff" stroke-width="2.4" fill="none"/></svg>'
@@ -170,12 +173,15 @@ class Browser:
             self.page.get_by_role("link", name=name, exact=True).click()
 
     def tab_to(self, target):
-        """Presses the Tab key until an element has the focus."""
-        element = target.element_handle()
-        for _ in range(TAB_STOPS_MAX):
-            if element.evaluate("it => it === document.activeElement"):
+        """Presses Tab or Shift+Tab until an element has the focus."""
+        target.wait_for()
+        # A date picker has several tab stops, so the distance is only an estimate.
+        for _ in range(40):
+            distance = target.evaluate(FOCUS_DISTANCE)
+            if distance == 0:
                 return
-            self.page.keyboard.press("Tab")
+            for _ in range(abs(distance)):
+                self.page.keyboard.press("Tab" if distance > 0 else "Shift+Tab")
         raise AssertionError(f"the Tab key does not reach {target}")
 
     def press_by_keyboard(self, role, name):
