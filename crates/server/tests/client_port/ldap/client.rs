@@ -99,7 +99,7 @@ pub(crate) struct LdapTestResponse {
     /// LDAP controls of the answer as pairs of name and value, including the controls of entries.
     pub(super) controls: Vec<(String, Vec<u8>)>,
     /// Cookie for the next page, if the LDAP search uses paged results.
-    pub(super) cookie: Option<Vec<u8>>,
+    pub(crate) cookie: Option<Vec<u8>>,
 }
 
 impl LdapTestClient {

@@ -1,5 +1,9 @@
 //! Tests of the setting `visible_attributes`: what each caller sees of another person, on every interface.
 
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{LdapOp, LdapSearchScope},
+};
 use quorid_api::proto::{
     AddAttributeRequest, AttributeDefinition, ChangeMembersRequest, ChangeSettingsRequest,
     CreatePasswordLinkRequest, DeleteGroupRequest, GetAccountRequest, GetGroupRequest,
@@ -15,7 +19,7 @@ use super::{group, join, person};
 use crate::{
     changes::set,
     console::log_in_as,
-    ldap::client::LdapTestClient,
+    ldap::client::{LdapTestClient, search},
     scim::{ScimTestClient, filtered},
     support::{LDAP_BASE, TestServer, accounts, cluster, metadata, refusal, with_login},
 };
@@ -462,4 +466,27 @@ async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
         ]);
     }
     assert_eq!(answers[0], answers[1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_groups() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    fill(&servers[0].connect_as_operator().await).await;
+    let mut ldap = AllInterfacesTestClient::log_in(&servers, XENA).await.ldap;
+    assert!(!ldap.found("(memberOf=*)").await.contains("opal"));
+
+    // The account opal is only in a hidden group, and gitea is in none.
+    let mut has_next_page = Vec::new();
+    for member in ["uid=opal,ou=people", "uid=gitea,ou=services"] {
+        let filter = format!("(|(uid=xena)(member={member},{LDAP_BASE}))");
+        let request =
+            LdapOp::SearchRequest(search(LDAP_BASE, LdapSearchScope::Subtree, &filter, &[]));
+        let page = LdapControl::SimplePagedResults {
+            size: 1,
+            cookie: Vec::new(),
+        };
+        let answer = ldap.ask_with(request, vec![page]).await;
+        has_next_page.push(answer.cookie.is_some_and(|it| !it.is_empty()));
+    }
+    assert_eq!(has_next_page[0], has_next_page[1]);
 }
