@@ -425,7 +425,11 @@ async fn a_refusal_does_not_tell_a_person_who_has_a_role() {
             ..CreatePasswordLinkRequest::default()
         };
         let refused = tokens.create_password_link(with_login(XENA, request)).await;
-        assert_eq!(metadata(refused)["role"], "user_manager", "{name}");
+        assert_eq!(
+            metadata(refused.map(drop))["role"],
+            "user_manager",
+            "{name}"
+        );
     }
 }
 
@@ -472,7 +476,17 @@ async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
 async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_groups() {
     let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
     fill(&servers[0].connect_as_operator().await).await;
-    let mut ldap = AllInterfacesTestClient::log_in(&servers, XENA).await.ldap;
+    let AllInterfacesTestClient {
+        mut ldap, mut scim, ..
+    } = AllInterfacesTestClient::log_in(&servers, XENA).await;
+    let union = ScimTestClient::operator(&servers)
+        .get(&filtered("/Groups", "displayName eq \"union\""))
+        .await;
+    let by_id = format!("groups.value eq {}", union.body["Resources"][0]["id"]);
+    assert_eq!(
+        scim.get(&filtered("/Users", &by_id)).await.body["totalResults"],
+        0
+    );
     assert!(!ldap.found("(memberOf=*)").await.contains("opal"));
 
     // The account opal is only in a hidden group, and gitea is in none.
