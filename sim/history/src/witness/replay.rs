@@ -276,6 +276,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::LastLoginStored { .. }
+            | StateChangeEvent::LastLoginRemoved { .. }
             | StateChangeEvent::TokenRemoved { .. }
             | StateChangeEvent::TombstoneStored(_)
             | StateChangeEvent::TombstoneRemoved { .. }

@@ -96,6 +96,8 @@ impl DirectoryModelFromCommittedLog {
             | Asks::Revoke(_)
             | Asks::RevokeTokens { .. }
             | Asks::NoteTokenUse { .. }
+            | Asks::NoteLogin { .. }
+            | Asks::DeleteUnusedInvitation { .. }
             | Asks::ReplaceRefreshToken { .. }
             | Asks::ConfigureSso(_)
             | Asks::ForgetLogoutNotices(_)

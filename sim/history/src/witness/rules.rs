@@ -47,6 +47,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::LastLoginStored { .. }
+            | StateChangeEvent::LastLoginRemoved { .. }
             | StateChangeEvent::TombstoneStored(_)
             | StateChangeEvent::TombstoneRemoved { .. }
             | StateChangeEvent::FormerMembershipStored { .. }
