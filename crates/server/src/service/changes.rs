@@ -40,6 +40,9 @@ const PAGE_BYTES_MAX: u64 = 512 * 1024;
 /// Number of changed members above which a change counts as long work, so that other requests run before it is read.
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
+/// Number of changed members, in all changes of a list together, up to which their reversal is tried.
+const TRIED_MEMBERS_MAX: usize = 2_000;
+
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
 /// these clients reads every change.
 const WATCHERS_MAX: usize = 256;
@@ -283,7 +286,8 @@ impl DirectoryService {
         Ok(proposed.answer(shown(&view, sight, made, record)?))
     }
 
-    /// Returns the revisions of those changes that the client could undo now.
+    /// Returns the revisions of those changes that the client could undo now. Of many large changes of members, only the
+    /// first ones are tried, because each try costs as much as the change.
     pub async fn revertible(
         &self,
         caller: &RequestingClient,
@@ -291,6 +295,7 @@ impl DirectoryService {
     ) -> Result<BTreeSet<Revision>, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let (view, mut revertible) = (self.node.read()?, BTreeSet::new());
+        let mut members_left = TRIED_MEMBERS_MAX;
         for ClientViewOfChange {
             revision, record, ..
         } in changes
@@ -298,6 +303,10 @@ impl DirectoryService {
             let Some(record) = record.object().filter(|it| it.may_be_reverted()) else {
                 continue;
             };
+            let Some(left) = members_left.checked_sub(record.members.len()) else {
+                continue;
+            };
+            members_left = left;
             turn(&SEARCHES, caller.source()).await;
             let operation = Operation::Revert {
                 revision: *revision,
