@@ -41,7 +41,7 @@ async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> Comman
     let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
         return Ok(true);
     };
-    // A leader that has just stopped must not fail the command, which then waits for the next one.
+    // The leader may have just stopped. That is no error: raising the level waits for the next leader.
     let Ok(status) = context
         .client
         .server_status(&leader.client_address, false, 0)

@@ -41,7 +41,7 @@ impl Invitations for GrpcApiServices {
         let service = &self.0.service;
         let taken = service.submit_invitation_request(&caller, &id, asked.request)?;
         let shared = &self.0.shared;
-        // Any client may ask, so only a machine with an answer learns where the servers listen.
+        // This call needs no login, so the listening addresses are sent only with the answer to an invitation.
         let listening = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {
