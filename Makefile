@@ -29,6 +29,9 @@ TIMING ?= --gaps 50 --calm 60
 HOSTS_TIMING ?= --gaps 10
 HOSTS_SETTINGS ?=
 
+# Build that `make package-test` packs: dev, which shares its crates with `make build`, or release.
+PACKAGE_PROFILE ?= dev
+
 # Documentation pages whose commands `make hosts-test` runs. They are marked with a comment, and need no containers.
 DOCKER_PAGES := docs/operations/docker.md
 PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/operations/*.md docs/integrations/README.md))
@@ -37,7 +40,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
 	scim-test sso-test console-test golden-test upgrade-test surface sim-build sim torture hosts-torture flips old-passwords timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
-	whitepaper video video-short video-check docs deb tarball package-test reproducible kubernetes-test clean help
+	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
 release: ## Build the release: target/release/quorid (the default)
 	$(CARGO) build --release
@@ -184,14 +187,18 @@ deb: ## Build a Debian package of a static release: target/packages
 tarball: ## Build an archive of a static release for any Linux: target/packages
 	deploy/packages/build.sh tarball
 
-# `package-test` uses the unoptimised build, which shares its crates with `make build`.
-package-test: ## Install, upgrade, remove and purge packages, where systemd runs (needs root)
+packages: ## Build both, and a container image as a file for `docker load`: target/packages (needs buildah)
+	deploy/packages/build.sh deb tarball image
+
+package-test: ## Test the packages under systemd and Docker, with an upgrade from the released version and back (needs root)
 	rm -rf $(TARGET_DIR)/package-test
-	deploy/packages/build.sh deb tarball --profile dev --out $(TARGET_DIR)/package-test
-	deploy/packages/build.sh deb --profile dev --out $(TARGET_DIR)/package-test --revision 2 \
-		--program $(TARGET_DIR)/static/dev/quorid
-	python3 deploy/packages/try.py $(TARGET_DIR)/package-test/*-1_*.deb $(TARGET_DIR)/package-test/*-2_*.deb \
-		$(TARGET_DIR)/package-test/*.tar.gz
+	deploy/packages/build.sh deb tarball image --profile $(PACKAGE_PROFILE) --out $(TARGET_DIR)/package-test
+	released=$$(compatibility/released.sh --deb) && python3 deploy/packages/try.py $$released \
+		$(TARGET_DIR)/package-test/*.deb $(TARGET_DIR)/package-test/*-linux-*.tar.gz
+	deploy/docker/demo.sh --image $(TARGET_DIR)/package-test/*-image-*.tar.gz || [ $$? = 77 ]
+
+install-test: ## Install the program by cargo and the Python library by pip from Git, and use them (needs Python 3.11)
+	python3 deploy/packages/from_git.py
 
 reproducible: ## Build the packages twice, in two directories, and compare them
 	deploy/packages/reproducible.sh

@@ -2,6 +2,7 @@
 # Builds the program of the released version from this repository's history, and prints its path.
 #
 #   released.sh          builds it, unless it is there; if $QUORID_RELEASED names a program, that is the one
+#   released.sh --deb    also makes its Debian package, by that version's own script, and prints the package's path
 #   released.sh --can    ends with 77 and the reason if there is nothing to build it from
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -9,7 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # The last commit of the released version.
 commit=d7c6f7ed5373a1b84dae2cedaa001d75943195e9
 
-if [ -n "${QUORID_RELEASED:-}" ]; then
+if [ -n "${QUORID_RELEASED:-}" ] && [ "${1:-}" != --deb ]; then
     realpath -e -- "$QUORID_RELEASED"
     exit
 fi
@@ -34,4 +35,15 @@ if [ ! -x "$program" ]; then
     (cd "$released" && CARGO_BUILD_BUILD_DIR=$target CARGO_TARGET_DIR=$released \
         cargo build --locked --features quorid/as-tested >&2)
 fi
-echo "$program"
+if [ "${1:-}" != --deb ]; then
+    echo "$program"
+    exit
+fi
+
+# The script for packages needs the workspace as it was released.
+workspace=$(mktemp -d)
+trap 'rm -rf "$workspace"' EXIT
+git archive "$commit" | tar x -C "$workspace"
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct "$commit") "$workspace/deploy/packages/build.sh" deb --profile dev \
+    --program "$program" --out "$released" >&2
+echo "$released"/quorid_*.deb

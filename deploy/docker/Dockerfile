@@ -1,5 +1,5 @@
-# Container image of quorid, with the program and its directories only. image.sh creates the files that are copied
-# here.
+# Container image of quorid, with the program and its directories only. context.sh creates the files that are
+# copied here.
 FROM scratch
 
 # Directories for data (var/lib/quorid), certificates (etc/quorid) and a client's state (home/quorid). All have the

@@ -7,6 +7,7 @@ usage() {
     cat <<'END'
 Usage: demo.sh                   runs the demonstration
        demo.sh --record FILE     the same, and writes what it showed to this file, as JSON
+       demo.sh --image FILE      the same with the image in this file, such as a release's, instead of a new build
        demo.sh --check           says whether this machine can run it, and runs nothing
        demo.sh --shell           makes its containers and waits for Ctrl-C, to try by hand
        demo.sh --remove STAGE    removes what a demonstration left that was killed by SIGKILL
@@ -85,6 +86,17 @@ check() {
     done
 }
 
+# Loads an image under the stage's tag. The tag in the file afterwards names what it named before, or nothing.
+load_image() { # args: file
+    local images tag previous
+    images=$(docker image ls --format '{{.Repository}}:{{.Tag}} {{.ID}}')
+    tag=$(docker load --quiet --input "$1" | sed -n 's/^Loaded image: //p')
+    [[ -n $tag ]] || fail "$1 contains no image with a tag" "make packages"
+    docker tag "$tag" "quorid:$stage"
+    previous=$(awk -v tag="$tag" '$1 == tag { print $2 }' <<<"$images")
+    if [[ -n $previous ]]; then docker tag "$previous" "$tag"; else docker image rm "$tag" >/dev/null; fi
+}
+
 # Chooses a subnet that does not collide with another one of this machine. Docker finds it for a temporary network.
 choose_addresses() {
     local first
@@ -98,7 +110,7 @@ choose_addresses() {
 
 case ${1-} in
     '' | --shell) ;;
-    --record) [[ ${2-} && $# == 2 ]] || { usage >&2; exit 2; } ;;
+    --record | --image) [[ ${2-} && $# == 2 ]] || { usage >&2; exit 2; } ;;
     --check) check; exit 0 ;;
     --remove)
         [[ ${2-} =~ ^quorid-demo-[0-9]+-[0-9a-f]+$ ]] || { usage >&2; exit 2; }
@@ -136,8 +148,12 @@ trap 'exit 129' HUP
 
 echo "The stage is $stage. If this is killed by SIGKILL, remove what it leaves by"
 echo "  ${here#"$PWD/"}/demo.sh --remove $stage"
-profile=${QUORID_PROFILE:-dev}
-"$here/image.sh" --profile "$profile" --tag "quorid:$stage"
+if [[ ${1-} == --image ]]; then
+    load_image "$2"
+    shift 2
+else
+    "$here/image.sh" --profile "${QUORID_PROFILE:-dev}" --tag "quorid:$stage"
+fi
 "$here/certs.sh" --image "quorid:$stage" --volumes "$stage-certs" \
     --label "quorid.stage=$stage" >/dev/null
 choose_addresses
@@ -158,9 +174,9 @@ set +a
 said=$(compose up --no-start 2>&1) || fail "compose could not make the containers:"$'\n'"$said"
 said=$(docker start "$stage-client" 2>&1) || fail "the client could not be started: $said"
 
-# Copy the operator's certificate out of the container, because the demonstration connects from outside.
-for file in ca.crt operator.crt operator.key; do
-    docker cp "$stage-client:/etc/quorid/$file" "$dir/" >/dev/null 2>&1 ||
+# Copy the program and the operator's certificate out of the container, because the demonstration connects from outside.
+for file in /quorid /etc/quorid/{ca.crt,operator.crt,operator.key}; do
+    docker cp "$stage-client:$file" "$dir/" >/dev/null 2>&1 ||
         fail "$file could not be copied from the client's container"
 done
 {
@@ -184,13 +200,12 @@ END
     done
 } >"$dir/stage.toml"
 
-target=${CARGO_TARGET_DIR:-$top/target}
 if [[ ${1-} == --shell ]]; then
     echo "driver: $here/docker.sh --stage $dir/stage.env"
     echo "stage:  $dir/stage.toml"
     program=(tail -f /dev/null)
 else
-    program=("$target/static/$profile/quorid" demo --tour --stage "$dir/stage.toml"
+    program=("$dir/quorid" demo --tour --stage "$dir/stage.toml"
         --samples "$top/samples/accounts.csv" "$@")
 fi
 # Run the program in the background, so that this script can react to signals meanwhile. The program ends when the

@@ -94,17 +94,10 @@ if [[ $headers == *INTERP* ]]; then
 fi
 [[ $image == yes ]] || exit 0
 
-# Files for the image. New named volumes take over the mode and owner of its directories.
 context=$(mktemp -d)
-install -m 0755 "$static" "$context/quorid"
-install -d -m 0755 "$context"/directories/{,var,var/lib,etc,home}
-install -d -m 0700 "$context"/directories/{var/lib,etc,home}/quorid
-version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' "$top/Cargo.toml")
-revision=$(git -C "$top" rev-parse HEAD 2>/dev/null || echo unknown)
+"$here/context.sh" "$static" "$context"
 # Print docker's output only on failure, because the older builder always prints a warning.
-said=$(docker build --quiet --file "$here/Dockerfile" --tag "$tag" \
-    --label "org.opencontainers.image.version=$version" \
-    --label "org.opencontainers.image.revision=$revision" "$context" 2>&1) || {
+said=$(docker build --quiet --tag "$tag" "$context" 2>&1) || {
     printf '%s\n' "$said" >&2
     fail "docker could not build the image $tag; its reason stands above"
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Builds packages of quorid in target/packages: a Debian package, or an archive for any Linux. Both contain the static
-# program from image.sh, the manual, shell completions, the unit file, and a list of all linked libraries (SBOM) with
-# their licences. The same commit gives the same bytes wherever it is built, which reproducible.sh checks.
+# Builds packages of quorid in target/packages: a Debian package, an archive for any Linux, or a container image. All
+# contain the static program from image.sh, and a list of all linked libraries (SBOM) with their licences. The first two
+# also contain the manual, shell completions and the unit file. The same commit gives the same bytes wherever it is
+# built, which reproducible.sh checks.
 set -euo pipefail
 
 usage() {
     cat <<'END'
-Usage: build.sh deb|tarball... [--profile dev|release] [--program FILE] [--revision N] [--out DIR]
+Usage: build.sh deb|tarball|image... [--profile dev|release] [--program FILE] [--revision N] [--out DIR]
 
   --profile   dev (no optimisation, nothing is compressed) or release; release, or $QUORID_PROFILE, unless given
   --program   a static quorid that is there already, in place of a new build
@@ -31,7 +32,7 @@ revision=1
 out=$target/packages
 while (($#)); do
     case $1 in
-        deb | tarball) kinds+=("$1") ;;
+        deb | tarball | image) kinds+=("$1") ;;
         --profile) profile=${2-} && shift ;;
         --program) program=${2-} && shift ;;
         --revision) revision=${2-} && shift ;;
@@ -45,6 +46,8 @@ done
 licences=/usr/share/common-licenses # Texts of licences that must be included.
 command -v dpkg-deb >/dev/null && [[ -e $licences/MPL-2.0 ]] ||
     fail "packages are made on Debian, or a system derived from it: there is no dpkg-deb, or no $licences"
+[[ ${kinds[*]} != *image* ]] || command -v buildah >/dev/null ||
+    fail "the image is made by buildah, which is not installed" "apt-get install buildah"
 
 # All times in the packages are the time of the commit, so that a build can be reproduced.
 if [[ -z ${SOURCE_DATE_EPOCH-} ]]; then
@@ -60,9 +63,10 @@ if [[ -z $program ]]; then
 fi
 read -r _ version _ < <("$program" --version)
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+# The image's files belong to other user ids, which only buildah can remove for a user who is not root.
+trap 'rm -rf "$work" 2>/dev/null || buildah unshare rm -rf "$work"' EXIT
 
-# Files that both kinds of packages contain.
+# Files that several kinds of packages contain.
 common=$work/common
 mkdir -p "$common/completions" "$out"
 "$program" man-pages "$common/man1"
@@ -134,6 +138,23 @@ make_tarball() {
     tar --create --directory "$work/tarball" --sort name --owner 0 --group 0 --numeric-owner --format gnu \
         --mode 'u=rwX,go=rX' "$name" | gzip "$level" >"$out/$name.tar.gz"
     echo "$out/$name.tar.gz: $(stat -c %s "$out/$name.tar.gz") bytes"
+}
+
+# Writes the image as a file for `docker load`. buildah builds it, because `docker build` records the current time.
+make_image() {
+    local name=quorid-$version-image-$(uname -m).tar.gz context=$work/image level=-9n
+    local buildah=(buildah --root "$work/storage" --runroot "$work/run" --storage-driver vfs)
+    [[ $profile == release ]] || level=-1n
+    mkdir "$context"
+    "$top/deploy/docker/context.sh" "$program" "$context"
+    install -D -m 0644 -t "$context/directories/usr/share/doc/quorid" \
+        "$common/licences.txt" "$common/sbom.cdx.json" "$top"/{LICENSE-APACHE,LICENSE-MIT}
+    # Only Docker's format has a health check.
+    "${buildah[@]}" build --quiet --format docker --isolation chroot --identity-label=false \
+        --timestamp "$SOURCE_DATE_EPOCH" --tag quorid "$context" >/dev/null
+    "${buildah[@]}" push --quiet quorid "docker-archive:$work/image.tar:quorid:$version"
+    gzip "$level" <"$work/image.tar" >"$out/$name"
+    echo "$out/$name: $(stat -c %s "$out/$name") bytes"
 }
 
 for kind in "${kinds[@]}"; do

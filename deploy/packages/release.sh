@@ -46,7 +46,7 @@ case ${1-} in
 esac
 
 rm -rf "$out"
-"$here/build.sh" deb tarball --profile "$profile" --out "$out"
+"$here/build.sh" deb tarball image --profile "$profile" --out "$out"
 name=quorid-$version
 archive=$out/$name-linux-$(uname -m).tar.gz
 tar --extract --gzip --file "$archive" --to-stdout --wildcards '*/sbom.cdx.json' >"$out/$name.cdx.json"

@@ -12,7 +12,7 @@ rm -rf "$work"
 for clone in one another/directory; do
     git clone --quiet --shared --no-checkout "$top" "$work/$clone"
     git -C "$work/$clone" checkout --quiet --detach "$commit"
-    "$work/$clone/deploy/packages/build.sh" deb tarball
+    "$work/$clone/deploy/packages/build.sh" deb tarball image
 done
 cd "$work"
 sums() { (cd "$1/target/packages" && sha256sum ./*); }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the Debian package (install, upgrade, remove, purge) on a separate machine that is made of namespaces and runs systemd.
+"""Tests the Debian package (install, upgrade, go back, remove, purge) on a separate machine that is made of namespaces and runs systemd.
 
     sudo deploy/packages/try.py FIRST.deb SECOND.deb ARCHIVE.tar.gz      SECOND.deb is the later version
     deploy/packages/try.py --can                                         only checks whether the test can run here
@@ -70,10 +70,22 @@ def shown(begin):
     return textwrap.dedent(found["block"] or found["command"]).strip()
 
 
-def install(there, package):
-    command = re.sub(r"quorid_\S+", package.name, shown("apt install \\./"))
+def install(there, package, begin="apt install"):
+    command = re.sub(r"quorid_\S+", package.name, shown(f"{begin} \\./"))
     there.put(package, f"/root/{package.name}")
     return there.run(f"{command} && rm {package.name}")
+
+
+def change_version(there, package, begin="apt install"):
+    """Installs a package of another version over the running server's, and checks that no account is lost."""
+    process, version = server(there), there.run("dpkg-query --show quorid")
+    accounts = there.run("quorid get users")
+    install(there, package, begin)
+    holds("the version is another one", there.run("dpkg-query --show quorid") != version)
+    holds("the server was restarted", server(there) not in ("0", process))
+    holds("it runs the package's program", program(there) == "/usr/bin/quorid")
+    soon("all servers have the same directory", lambda: there.ends_well("quorid cluster verify"))
+    holds(f"all accounts are there: {' '.join(accounts.split())}", there.run("quorid get users") == accounts)
 
 
 def program(there):
@@ -110,7 +122,6 @@ def attempt(there, first, second, archive):
 
     print("# the first cluster")
     there.run("quorid init s1 --host 10.0.0.1")
-    process = server(there)
     holds(
         "quorid init starts the package's unit",
         there.run("systemctl show --property FragmentPath --value quorid").endswith(
@@ -118,20 +129,23 @@ def attempt(there, first, second, archive):
         )
         and there.ends_well("systemctl is-enabled quorid"),
     )
-    holds("the server runs as quorid", there.run(f"ps -o user= {process}").strip() == "quorid")
+    holds("the server runs as quorid", there.run(f"ps -o user= {server(there)}").strip() == "quorid")
     join(there, "s2", 2)
     join(there, "s3", 3)
     there.run("quorid create ana 'Ana Lima'")
     holds("s1 leads", leader(there) == "s1")
 
     print("# upgrade")
-    before = there.run("dpkg-query --show quorid")
-    install(there, second)
-    holds("the version is another one", there.run("dpkg-query --show quorid") != before)
-    holds("the server was restarted", server(there) not in ("0", process))
-    soon("leadership was handed over", lambda: leader(there) != "s1")
-    soon("all servers have the same directory", lambda: there.ends_well("quorid cluster verify"))
-    holds("the account is there", "Ana Lima" in there.run("quorid lookup ana"))
+    change_version(there, second)
+    holds("leadership was handed over", leader(there) != "s1")
+    there.run("quorid create ben 'Ben Okri'")
+
+    print("# go back")
+    change_version(there, first, "apt install --allow-downgrades")
+    there.run("quorid create eva 'Eva Novak'")
+
+    print("# upgrade again")
+    change_version(there, second)
 
     print("# from a server that was installed by hand")
     by_hand(there)
@@ -164,7 +178,7 @@ def attempt(there, first, second, archive):
     print("# the archive")
     there.put(archive, f"/root/{archive.name}")
     there.run(shown("tar xf"))
-    holds("the program runs", there.run("/usr/local/bin/quorid --version").startswith("quorid "))
+    holds("its program passes the demonstration", "checks held" in there.run("/usr/local/bin/quorid demo --tour"))
     there.run("rm -r /root/quorid-* /usr/local/bin/quorid")
 
     # Find all files with `quorid` in their names that were written since the machine started.
