@@ -50,9 +50,8 @@ pub enum Read {
     /// The read sees every change that was acknowledged before the call. The leader answers.
     #[default]
     Linearizable,
-    /// The read sees every change that this client and its clones have read or made, up to
-    /// [`Client::session_revision`](crate::Client::session_revision). Any server answers, once it
-    /// has applied that revision.
+    /// The read sees every change up to the given revision. Any server answers, once it has applied
+    /// that revision.
     AtLeast(u64),
     /// The read sees every change that this client and its clones have read or made, up to
     /// [`Client::session_revision`](crate::Client::session_revision). Any server answers.
@@ -129,7 +128,7 @@ pub struct NewAccount {
     /// Whether to assign the directory's next POSIX number to the account. Only for operators.
     pub assign_posix_number: bool,
     /// Initial password of the account. If the servers have `access = "open"`, every client can
-    /// change an account that has neither a password nor a role.
+    /// change the account of a person that has neither a password nor a role.
     pub password: Option<Password>,
     /// Hash of the account's password from another program, instead of `password`. Only for
     /// operators.
@@ -147,8 +146,7 @@ pub enum PasswordChange {
     Keep,
     /// The account gets this new password.
     Set(Password),
-    /// The account gets the password of which another program computed this hash. Only for
-    /// operators.
+    /// The account gets this password hash, which another program computed. Only for operators.
     SetHash(Password),
     /// The account's password is removed.
     Remove,
@@ -170,7 +168,8 @@ pub struct UpdateAccount {
     pub edits: Vec<AttributeEdit>,
     /// Change of the account's password.
     pub password: PasswordChange,
-    /// Present password of the account. Operators may omit it.
+    /// Current password of the account. Not needed if the client is an operator, has a role that
+    /// allows the change, or is logged in with this password.
     pub current_password: Option<Password>,
     /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
     /// share. With `None`, the library generates one.
@@ -237,7 +236,8 @@ pub struct DeleteAccount {
     /// Expected etag of the account. The call fails with `ETAG_MISMATCH` if the account has another
     /// etag.
     pub etag: Option<String>,
-    /// Password of the account. Operators may omit it.
+    /// Current password of the account. Not needed if the client is an operator, has a role that
+    /// allows the deletion, or is logged in with this password.
     pub current_password: Option<Password>,
     /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
     /// share. With `None`, the library generates one.

@@ -20,12 +20,13 @@ use crate::{
     server::ServerConnectionPool,
 };
 
-/// The account or group whose history is requested.
+/// Names an account or a group in a call that reads its history, restores it or purges it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryOf {
-    /// The history of an account. A deleted account is named by its id.
+    /// An account. A deleted account is found by its id, and by its login name as long as it can be
+    /// restored.
     Account(AccountName),
-    /// The history of a group. A deleted group is named by its id.
+    /// A group. A deleted group is found by its id, and by its name as long as it can be restored.
     Group(GroupName),
 }
 

@@ -122,12 +122,14 @@ impl Client {
         self.dry_run
     }
 
-    /// Returns an account without its groups.
+    /// Returns an account without its groups and its last login. Attributes that the client may not
+    /// see are omitted.
     pub async fn get_account(&self, name: &AccountName, read: Read) -> Result<Account, Error> {
         self.account(name, false, read).await
     }
 
-    /// Returns an account with the names of the groups that it is a member of.
+    /// Returns an account with the names of the groups that it is a member of, and the day of its
+    /// last login. Data that the client may not see is omitted.
     pub async fn get_account_with_groups(
         &self,
         name: &AccountName,
@@ -280,7 +282,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Deletes an account.
+    /// Deletes an account. For a limited time, [`restore`](Self::restore) can restore it.
     pub async fn delete_account(&self, removal: DeleteAccount) -> Result<(), Error> {
         let request = DeleteAccountRequest {
             name: removal.account.to_string(),
@@ -308,7 +310,8 @@ impl Client {
     }
 
     /// Highest revision in any response to this client and its clones; 0 before the first response.
-    /// At this revision, the directory contains everything that they have read or written.
+    /// The revision is a number that grows with every change of the directory. At this revision,
+    /// the directory contains everything that they have read or written.
     pub fn session_revision(&self) -> u64 {
         self.session.revision()
     }

@@ -95,9 +95,9 @@ impl Client {
     }
 
     /// Streams the newest view of the cluster, and a new view after every change of leader, term or
-    /// members. Changes in quick succession may arrive as one. The stream never ends: it changes to
-    /// another server when one fails, and waits while no server can be reached. Must be polled in a
-    /// tokio runtime.
+    /// members. Changes in quick succession may arrive as one. The stream never ends: it switches
+    /// to another server when one fails, and waits while no server can be reached. Must be polled
+    /// in a tokio runtime.
     pub fn watch_cluster(&self) -> impl Stream<Item = ClusterView> + Send + use<> {
         let mut views = self.inner.caller.finder.views();
         views.mark_changed();

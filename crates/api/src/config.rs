@@ -27,15 +27,15 @@ pub struct ClientConfig {
     /// Time limit for the answer to an HTTP/2 ping. After that time, the connection counts as
     /// broken. Default: 1 s.
     pub keep_alive_timeout: Duration,
-    /// Number of HTTP/2 connections to each server. Default: 1. More connections help only above
-    /// some ten thousand calls per second.
+    /// Number of HTTP/2 connections to each server. Default: 1. More connections help only at tens
+    /// of thousands of calls per second.
     pub connections_per_server: usize,
     /// Whether to use only the configured `servers` and send every call to any of them; a follower
     /// then asks the leader. For servers behind a load balancer. With the default, false, the
     /// client finds the other servers and sends calls directly to the leader, which is faster.
     pub any_server: bool,
-    /// Account with which the client authenticates. `None`: the client is the operator in its
-    /// certificate, or unauthenticated without a certificate.
+    /// Account with which the client authenticates. With `None`, the client authenticates as the
+    /// operator that its certificate names, or is unauthenticated if it has no certificate.
     pub credentials: Option<Credentials>,
     /// Opens the connections to servers. `None`: TCP.
     pub connector: Option<Arc<dyn Connector>>,

@@ -9,7 +9,7 @@ use crate::{Reason, tls::TlsError};
 /// Error of a call to the cluster.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// A server refused the request. A server would refuse the same call again.
+    /// A server refused the request. The library does not retry it.
     #[error(transparent)]
     Rejected(#[from] Rejected),
     /// No server answered in time. The same call may succeed later.
@@ -40,7 +40,8 @@ impl Error {
     }
 }
 
-/// Final refusal of a request by a server. A retry would be refused too.
+/// Refusal of a request by a server. The library does not retry it, because an immediate retry
+/// would be refused too.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Rejected {
@@ -72,8 +73,8 @@ impl Rejected {
     }
 }
 
-/// Reason why no server executed or finally refused a call. The variants are ordered from the least
-/// to the most informative.
+/// Reason why a call got no definitive response from any server. The variants are ordered from the
+/// least to the most informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Obstacle {
     /// No server accepted a connection from the client.
@@ -121,7 +122,7 @@ pub struct FailedTry {
 /// Error when no server answered within the deadline.
 #[derive(Clone, Debug)]
 pub struct Unavailable {
-    /// Reason why no server executed or finally refused the call, as far as the responses show.
+    /// Reason why the call got no definitive response, as far as the failed tries show.
     pub obstacle: Obstacle,
     /// The last failure at each server, in the order in which the servers were first tried.
     pub tries: Vec<FailedTry>,
@@ -129,7 +130,9 @@ pub struct Unavailable {
     pub waited: Duration,
     /// Whether the requested change may have been made or may still be made, because a server may
     /// have received the request and its response is missing. Always false for reads. To learn the
-    /// outcome, repeat the call with the same request id.
+    /// outcome, repeat the call with the same request id. This needs an id from
+    /// [`Client::new_request_id`](crate::Client::new_request_id): the error does not contain an id
+    /// that the library generated.
     pub outcome_unknown: bool,
 }
 

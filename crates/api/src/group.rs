@@ -71,7 +71,7 @@ pub struct NewGroup {
     pub group_name: String,
     /// Other attributes of the group; docs/reference/attributes.md lists them.
     pub attributes: Vec<Attribute>,
-    /// Whether to assign the directory's next POSIX number to the group.
+    /// Whether to assign the directory's next POSIX number to the group. Only for operators.
     pub assign_posix_number: bool,
     /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
     /// share. With `None`, the library generates one.
@@ -138,7 +138,8 @@ fn names(members: &[MemberName]) -> Vec<String> {
 }
 
 impl Client {
-    /// Returns a group with the names of the groups that it is a member of.
+    /// Returns a group with the names of the groups that it is a member of. A group that the client
+    /// may not see is not found.
     pub async fn get_group(&self, name: &GroupName, read: Read) -> Result<Group, Error> {
         let request = GetGroupRequest {
             name: name.to_string(),
@@ -165,8 +166,8 @@ impl Client {
         self.read(read, request).await
     }
 
-    /// Streams all groups in the order of their names. The stream reads page by page, with the
-    /// client's deadline for each page, and ends at the first error.
+    /// Streams all groups that the client may see, in the order of their names. The stream reads
+    /// page by page, with the client's deadline for each page, and ends at the first error.
     pub fn groups(&self, read: Read) -> impl Stream<Item = Result<Group, Error>> + Send + use<> {
         pages(self.clone(), move |client, token| async move {
             let page = client.list_groups(0, &token, read).await?;
@@ -308,7 +309,8 @@ impl Client {
         self.write(request).await
     }
 
-    /// Deletes a group. Its members are not deleted.
+    /// Deletes a group, but not its members. For a limited time, [`restore`](Self::restore) can
+    /// restore the group.
     pub async fn delete_group(&self, removal: DeleteGroup) -> Result<(), Error> {
         let request = DeleteGroupRequest {
             name: removal.group.to_string(),

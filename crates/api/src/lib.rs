@@ -2,8 +2,8 @@
 //!
 //! A [`Client`] is configured with some servers of a cluster and learns the others from them. It
 //! finds the leader, follows elections while it is connected, and retries a call until a server has
-//! decided it or its deadline is over. All retries of a change carry the same request id, so the
-//! change is made only once.
+//! executed or refused it, or the deadline has passed. All retries of a change carry the same
+//! request id, so the change is made only once.
 //!
 //! ```no_run
 //! use std::path::PathBuf;
@@ -121,9 +121,9 @@ pub mod proto {
     tonic::include_proto!("quorid.v1");
 }
 
-/// Name of the request header that determines how a follower handles a call for the leader. With
-/// the value `refuse`, the follower returns the error `NOT_LEADER` with the leader's address.
-/// Otherwise it forwards the call to the leader.
+/// Name of the request header that determines how a follower handles a call that needs the leader.
+/// With the value `refuse`, the follower returns the error `NOT_LEADER` with the leader's address.
+/// Otherwise the follower serves the call with the help of the leader.
 pub const IF_NOT_LEADER_HEADER: &str = "quorid-if-not-leader";
 
 /// Compiled protobuf descriptors of the API, for gRPC server reflection.

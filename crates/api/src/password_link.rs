@@ -25,7 +25,8 @@ pub struct NewPasswordLink {
     /// Meant for new accounts.
     pub with_names: bool,
     /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// share. With `None`, the library generates one. If an earlier call with this id has created
+    /// the link, the call fails with `REQUEST_REUSED`: the link cannot be returned again.
     pub request_id: Option<Uuid>,
 }
 
@@ -62,8 +63,9 @@ impl Client {
     }
 
     /// Creates the account of a new operator, and a link to a page on which that person enters a
-    /// login name, real name and password. Only for operators. The servers delete the account if the
-    /// link expires unused.
+    /// login name, real name and password. Only for operators. The account becomes a member of the
+    /// group `operators`, which is created if necessary. From feature level 12 on, the servers
+    /// delete the account if the link expires unused.
     pub async fn create_operator_link(
         &self,
         lifetime: Option<Duration>,

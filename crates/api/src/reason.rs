@@ -9,7 +9,8 @@ macro_rules! reasons {
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Reason {
             $($(#[$doc])+ $reason,)+
-            /// The error response contains no reason, so it does not come from a Quorid server.
+            /// The error has no reason. It comes from a proxy or from this library, or the server
+            /// does not have the requested method.
             Unstated,
             /// A reason that this version of the library does not know.
             Other(String),
@@ -78,12 +79,13 @@ reasons! {
     LevelTooLow = "LEVEL_TOO_LOW",
     /// The account or group was changed after the client read it.
     EtagMismatch = "ETAG_MISMATCH",
-    /// Reading the directory requires a login or an operator's certificate.
+    /// Reading the directory requires a login or an operator's certificate, or the header
+    /// `authorization` is malformed.
     LoginNeeded = "LOGIN_NEEDED",
     /// The request needs the password of the account.
     PasswordNeeded = "PASSWORD_NEEDED",
-    /// The password is wrong. If login names are not public, the reason can also be that the
-    /// account does not exist.
+    /// The password is wrong, or the account may not log in. In a closed directory, an account that
+    /// does not exist gives this reason too.
     WrongPassword = "WRONG_PASSWORD",
     /// The client's token is invalid, expired or revoked, or its account is disabled, expired or
     /// not valid yet.
@@ -92,7 +94,7 @@ reasons! {
     OutOfScope = "OUT_OF_SCOPE",
     /// The account needs a second factor, so its password alone is not enough. A token works instead.
     SecondFactorNeeded = "SECOND_FACTOR_NEEDED",
-    /// Only operators can make this request.
+    /// The request needs an operator, or a login with a role.
     OperatorNeeded = "OPERATOR_NEEDED",
     /// The client's certificate was revoked.
     CertificateRevoked = "CERTIFICATE_REVOKED",
@@ -118,8 +120,9 @@ reasons! {
     AttributeExists = "ATTRIBUTE_EXISTS",
     /// A custom attribute cannot have the requested name, syntax or number of values.
     InvalidAttribute = "INVALID_ATTRIBUTE",
-    /// The request would remove the last value of a required attribute, or give an attribute too
-    /// many values.
+    /// The request would remove the last value of a required attribute, give an attribute too many
+    /// values, change a read-only one, or combine a POSIX number with a name that is not valid on
+    /// POSIX systems.
     SchemaViolation = "SCHEMA_VIOLATION",
     /// The requested value of the attribute refers to an account that does not exist.
     ReferenceInvalid = "REFERENCE_INVALID",
@@ -139,7 +142,7 @@ reasons! {
     InvalidGroupName = "INVALID_GROUP_NAME",
     /// The token id does not consist of 16 hexadecimal digits.
     InvalidTokenId = "INVALID_TOKEN_ID",
-    /// The request id is not a UUID of version 8.
+    /// The request id is not a UUID of version 8 or 7.
     InvalidRequestId = "INVALID_REQUEST_ID",
     /// The page token does not come from this directory.
     InvalidPageToken = "INVALID_PAGE_TOKEN",
@@ -171,16 +174,17 @@ reasons! {
     NotLeader = "NOT_LEADER",
     /// The leader cannot reach a majority of the servers, or the server is still starting.
     NoQuorum = "NO_QUORUM",
-    /// The requested change may have been made or not. A retry with the same request id returns the
-    /// outcome.
+    /// The requested change may or may not have been made. A retry with the same request id returns
+    /// the outcome.
     OutcomeUnknown = "OUTCOME_UNKNOWN",
     /// The server has not yet applied the requested revision.
     Behind = "BEHIND",
     /// The server is shutting down.
     ShuttingDown = "SHUTTING_DOWN",
-    /// The time limit of the call was exceeded. A requested change may have been made or not.
+    /// The time limit of the call was exceeded. A requested change may or may not have been made.
     DeadlineExceeded = "DEADLINE_EXCEEDED",
-    /// Another change of the cluster's membership is in progress.
+    /// Another change of the cluster's membership, or of the configuration of single sign-on, is in
+    /// progress.
     ChangeInProgress = "CHANGE_IN_PROGRESS",
     /// No member of the cluster has the requested server name.
     ServerNotFound = "SERVER_NOT_FOUND",

@@ -26,7 +26,8 @@ use crate::{
 /// leaves room for the message that contains the request.
 const STREAM_REQUEST_BYTES_MAX: usize = 60 * 1024;
 
-/// Maximum page size of `ListAccounts` on the request stream. Larger pages need a separate call.
+/// Maximum page size of `ListAccounts` on the stream `Requests/Exchange`, which many requests
+/// share. The client fetches larger pages by separate gRPC calls.
 pub const SHORT_PAGE: i32 = 16;
 
 /// Request type of an API call with a single response.

@@ -19,8 +19,8 @@ pub struct NewAttribute {
 }
 
 impl Client {
-    /// Returns all attributes: the built-in ones and those that operators have added. For a server
-    /// of the first released version the list is empty, because its accounts only have names.
+    /// Returns all attributes: the built-in ones and those that operators have added. The list is
+    /// empty if the server is too old to have a schema; its accounts have only names.
     pub async fn list_attributes(&self, read: Read) -> Result<Vec<AttributeDefinition>, Error> {
         let request = ListAttributesRequest {
             read: Some(read.options(self.session_revision())),

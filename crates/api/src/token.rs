@@ -29,12 +29,13 @@ pub struct NewToken {
     /// Time until the token expires, in whole seconds. With `None`, it does not expire.
     pub lifetime: Option<Duration>,
     /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// share. With `None`, the library generates one. If an earlier call with this id has created
+    /// the token, the call fails with `REQUEST_REUSED`: its text cannot be returned again.
     pub request_id: Option<Uuid>,
 }
 
 impl NewToken {
-    /// Creates the parameters of a read-only token without a description that does not expire.
+    /// Creates the parameters of a read-only token that has no label and does not expire.
     #[must_use]
     pub fn of(account: AccountName) -> Self {
         Self {
@@ -117,8 +118,9 @@ impl Client {
         self.tokens_for(CLIENT_SECRET, of, read)
     }
 
-    /// Streams the logins of one account or of all accounts to apps, like [`tokens`](Self::tokens). The
-    /// label is the client id of the app.
+    /// Streams the grants of one account or of all accounts, like [`tokens`](Self::tokens). A grant
+    /// is the access that an app got by a login with single sign-on. Its label is the client id of
+    /// the app.
     pub fn app_grants(
         &self,
         of: Option<&AccountName>,
