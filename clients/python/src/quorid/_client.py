@@ -74,10 +74,11 @@ class Client:
     """A client of one cluster.
 
     The client is configured with some servers and learns the others from them. It finds the leader and retries a call
-    until a server has decided it or the deadline is over. All retries of a change carry the same request id, so the
-    change is made only once.
+    until a server has executed or refused it, or the deadline has passed. All retries of a change carry the same
+    request id, so the change is made only once.
 
-    Accounts and groups are given by name or id. Resource names from responses, such as `accounts/{id}`, work too.
+    Accounts and groups are given by name or id. Resource names from responses, such as `accounts/{id}`, work too. A
+    group name that contains a slash must be given as a resource name: `groups/name:sales/north`.
 
     The client connects at the first call and belongs to the event loop of that call.
     """
@@ -150,8 +151,9 @@ class Client:
         """Returns a client that changes nothing, with the same connections.
 
         Its methods that create, change or delete accounts and groups raise the same errors as the change itself, or
-        return the object as it would be, without an etag, and without the id of a new object. Other changes raise
-        `NotImplementedError`. Servers of version 0.1 cannot validate changes and refuse them.
+        return the object as it would be, without an etag, and without the id of a new object. `reset_factors` is
+        validated too. Other changes raise `NotImplementedError`. Servers of version 0.1 cannot validate changes and
+        refuse them.
         """
         other = copy.copy(self)
         other._calls = dataclasses.replace(self._calls, dry_run=True)
@@ -161,26 +163,33 @@ class Client:
     def session_revision(self) -> int:
         """The highest revision in any response to this client so far.
 
-        At this revision, the directory contains everything that this client has read or written.
+        The revision is a number that grows with every change of the directory. At this revision, the directory
+        contains everything that this client has read or written.
         """
         return self._calls.cluster.revision
 
     def raise_session_revision(self, revision: int) -> None:
-        """Raises the session's revision to one that another client has seen, for example in another process."""
+        """Raises `session_revision` to a revision that another client has seen, for example in another process.
+
+        Later reads with `Read.SESSION` see at least that revision.
+        """
         self._calls.cluster.note_revision(revision)
 
     def new_request_id(self) -> str:
         """Creates a request id for a later change.
 
-        A program can store it first and repeat the change after a crash without making it twice. The id contains the
-        session's revision: read something first in a new session, or a server may refuse the id as expired.
+        A program can store it first and repeat the change after a crash without making it twice. The id contains
+        `session_revision`, so a new client must read something first, or a server may refuse the id as expired.
         """
         return new_request_id(self.session_revision)
 
     # Methods for accounts
 
     async def get_account(self, account: str, *, with_groups: bool = False, read: Read = Read.LINEARIZABLE) -> Account:
-        """Returns an account, with the names of its groups if `with_groups` is true."""
+        """Returns an account, without the data that the client may not see.
+
+        with_groups: also return the names of its groups and the day of its last login.
+        """
         request = GetAccountRequest(name=account_name(account), with_groups=with_groups)
         return await self._calls.read(read, "Accounts/GetAccount", request, Account)
 
@@ -249,7 +258,8 @@ class Client:
 
         attributes: new values, which replace all present ones; `[]` removes the attribute.
         add, remove: single values to add to or remove from attributes.
-        current_password: not needed by operators and by clients that are logged in as the account.
+        current_password: not needed if the client is an operator, has a role that allows the change, or is logged in
+        with this password.
         etag: expected etag of the account; if it has another one, the call raises `EtagMismatch`.
         """
         if sum([remove_password, new_password is not None, new_password_hash is not None]) > 1:
@@ -297,7 +307,7 @@ class Client:
         return await self._calls.read(read, "Groups/GetGroup", request, Group)
 
     async def groups(self, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Group, None]:
-        """Yields all groups in the order of their names."""
+        """Yields all groups that the client may see, in the order of their names."""
         request = ListGroupsRequest()
         async for page in self._calls.pages(read, "Groups/ListGroups", request, ListGroupsResponse):
             for group in page.groups:
@@ -381,7 +391,11 @@ class Client:
         etag: str | None = None,
         request_id: str | None = None,
     ) -> Group:
-        """Adds members to a group and removes others: all of these changes are made, or none. Returns the group."""
+        """Adds members to a group and removes others: all of these changes are made, or none. Returns the group.
+
+        add, remove: login names or ids of accounts.
+        add_groups, remove_groups: names or ids of groups.
+        """
         request = ChangeMembersRequest(
             name=group_name(group),
             add=[*map(account_name, listed(add)), *map(group_name, listed(add_groups))],
@@ -453,7 +467,7 @@ class Client:
                 yield change
 
     async def group_history(self, group: str, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[Change, None]:
-        """Yields the changes of a group and of its members, newest first."""
+        """Yields the changes of a group, including added and removed members, newest first."""
         request = ListHistoryRequest(name=group_name(group))
         async for page in self._calls.pages(read, "Changes/ListHistory", request, ListHistoryResponse):
             for change in page.changes:

@@ -29,7 +29,7 @@ def group_name(group: str) -> str:
 
 
 def _name(text: str, collection: str, by: str) -> str:
-    # Login names and group names contain no slash and do not have the form of a UUID.
+    # A text with a slash is treated as a resource name. No login name or group name has the form of a UUID.
     if "/" in text:
         return text
     try:

@@ -52,7 +52,7 @@ class Unavailable(QuoridError):
 
 
 class Rejected(QuoridError):
-    """A server refused the request. A server would refuse the same call again."""
+    """A server refused the request. The library does not retry it, because an immediate retry would fail too."""
 
     def __init__(
         self,
@@ -64,7 +64,7 @@ class Rejected(QuoridError):
     ) -> None:
         super().__init__(message)
         self.reason = reason
-        """Reason of the refusal, such as `LOGIN_NAME_TAKEN`. Empty if the response is not from a Quorid server."""
+        """Reason of the refusal, such as `LOGIN_NAME_TAKEN`. Empty for errors of proxies and unknown methods."""
         self.metadata = dict(metadata or {})
         """Details of the refusal, such as `account_id`."""
         self.code = code
@@ -144,7 +144,7 @@ class PasswordNeeded(Unauthenticated):
 
 
 class WrongPassword(Unauthenticated):
-    """The password is wrong, or the account may not log in. If login names are not public, it may also not exist."""
+    """The password is wrong, or the account may not log in. In a closed directory, it may also not exist."""
 
 
 class CertificateRevoked(Unauthenticated):
@@ -158,7 +158,7 @@ class PermissionDenied(Rejected):
 
 
 class OperatorNeeded(PermissionDenied):
-    """Only operators can make this request."""
+    """The request needs an operator, or a login with a role."""
 
     hint = "an operator's cert= and key=, or the login of an account with a role"
 
