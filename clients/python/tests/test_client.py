@@ -88,6 +88,13 @@ async def test_groups_have_accounts_and_groups(cluster: Cluster) -> None:
         assert [member async for member in client.members("everybody")] == []
 
 
+async def test_a_group_is_found_by_a_name_with_a_slash(cluster: Cluster) -> None:
+    async with cluster.operator() as client:
+        created = await client.create_group("sales/north")
+        for name in ["sales/north", "groups/name:sales/north", f"groups/{created.id}"]:
+            assert (await client.get_group(name)).id == created.id
+
+
 async def test_a_session_reads_its_own_writes_at_any_server(cluster: Cluster) -> None:
     async with cluster.operator() as client:
         await client.create_account("own", "0")

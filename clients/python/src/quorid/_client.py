@@ -78,7 +78,7 @@ class Client:
     request id, so the change is made only once.
 
     Accounts and groups are given by name or id. Resource names from responses, such as `accounts/{id}`, work too. A
-    group name that contains a slash must be given as a resource name: `groups/name:sales/north`.
+    group whose name begins with `groups/` must be given by its id or resource name.
 
     The client connects at the first call and belongs to the event loop of that call.
     """

@@ -20,18 +20,17 @@ def attributes_of(thing: Account | Group) -> dict[str, list[str]]:
 
 def account_name(account: str) -> str:
     """Converts a login name or id to the resource name of an account."""
-    return _name(account, "accounts", "login")
+    return account if "/" in account else _name(account, "accounts", "login")
 
 
 def group_name(group: str) -> str:
     """Converts a group name or id to the resource name of a group."""
-    return _name(group, "groups", "name")
+    # Unlike a login name, a group name may contain a slash.
+    return group if group.startswith("groups/") else _name(group, "groups", "name")
 
 
 def _name(text: str, collection: str, by: str) -> str:
-    # A text with a slash is treated as a resource name. No login name or group name has the form of a UUID.
-    if "/" in text:
-        return text
+    # No login name or group name has the form of a UUID.
     try:
         is_id = str(UUID(text)) == text.lower()
     except ValueError:
