@@ -65,7 +65,7 @@ Examples:
 const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid app remove gitea                    nobody can log in to it any more
-  quorid restore gitea                       brings it back, without its client secrets";
+  quorid restore gitea                       restores it, without its client secrets";
 
 const SECRET_EXAMPLES: &str = "\
 Examples:
@@ -79,13 +79,13 @@ pub(crate) enum SsoAppSubcommand {
     /// Registers an app, and prints the settings to paste into it
     #[command(after_help = ADD_EXAMPLES)]
     Add(Box<ClusterClientCommandArgs<AddAppArgs>>),
-    /// Registers and changes the apps of a TOML or JSON file
+    /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ClusterClientCommandArgs<ApplyAppsArgs>),
     /// Lists all apps with the groups that may open them
     #[command(after_help = LIST_EXAMPLES)]
     List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
-    /// Shows an app and its client secrets, without their text
+    /// Shows an app and lists its client secrets, without their values
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClusterClientCommandArgs<ShowAppArgs>),
     /// Deletes an app with its service account

@@ -49,7 +49,7 @@ pub(crate) struct InitialAttributeCliOptions {
     /// Set an attribute of the new account or group; may be given more than once
     #[arg(long = "set", value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     set: Vec<AttributeAssignment>,
-    /// Assign the directory's next user or group number for POSIX systems
+    /// Assign the next free POSIX user or group id (UID or GID)
     #[arg(long)]
     pub(crate) posix: bool,
 }
@@ -79,7 +79,7 @@ pub(crate) struct AttributeChangeCliOptions {
     /// Remove all values of an attribute
     #[arg(long, value_name = "ATTRIBUTE", value_parser = attribute_name)]
     clear: Vec<String>,
-    /// Assign the directory's next user or group number for POSIX systems, unless the account or group has a number
+    /// Assign the next free POSIX user or group id (UID or GID), unless the account or group has one
     #[arg(long)]
     posix: bool,
 }

@@ -37,9 +37,9 @@ Examples:
   quorid backup verify monday.backup
   quorid restore monday.backup --server-config s1.toml
 
-A backup has ids, password hashes, groups and history, but no private keys of servers. Only an encrypted one has the
-cluster secret, which decrypts the keys of single sign-on. The cluster continues to work meanwhile. A follower sends
-the backup, if one is available.";
+A backup contains ids, password hashes, groups and history, but no private keys of servers. Only an encrypted backup
+contains the cluster secret, which decrypts the keys of single sign-on. The cluster keeps serving requests during a
+backup. A follower sends the backup, if one is available.";
 
 const VERIFY_EXAMPLES: &str = "\
 Examples:
@@ -47,8 +47,8 @@ Examples:
   quorid backup verify monday.backup --identity key.txt
   quorid backup verify - < monday.backup
 
-Reads all of it and changes nothing. The digest is that of `quorid check` and of a server at the same
-revision.";
+Reads the whole backup and changes nothing. The printed digest equals the one that `quorid check` or a server reports
+at the same revision.";
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]

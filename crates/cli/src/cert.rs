@@ -43,7 +43,7 @@ const CA_EXAMPLES: &str = "\
 Examples:
   quorid cert ca --out certs                 certs/ca.crt and certs/ca.key
 
-Keep ca.key away from the servers: whoever has it can make certificates for servers and operators.";
+Keep ca.key away from the servers: anyone who has it can issue certificates for servers and operators.";
 const SERVER_EXAMPLES: &str = "\
 Examples:
   quorid cert server s1 --host s1.example --host 10.0.0.1 --ca certs --out certs

@@ -24,10 +24,10 @@ use super::{
 
 pub(crate) const CHANGES_EXAMPLES: &str = "\
 Examples:
-  quorid changes                             all that are kept, one a line, the oldest first
-  quorid changes --since 4711 --output json  one JSON object a line
-  quorid changes --follow                    those from now on, until it is interrupted
-  quorid changes --since 4711 --follow       continues at another server if one ends";
+  quorid changes                             all retained changes, one per line, oldest first
+  quorid changes --since 4711 --output json  one JSON object per line
+  quorid changes --follow                    new changes, until Ctrl-C
+  quorid changes --since 4711 --follow       continues at another server if one stops";
 
 pub(crate) const HISTORY_EXAMPLES: &str = "\
 Examples:
@@ -39,7 +39,7 @@ Examples:
 pub(crate) const REVERT_EXAMPLES: &str = "\
 Examples:
   quorid history ana                         shows the revisions of her changes
-  quorid revert 4711                         undoes this change, and prints the new one";
+  quorid revert 4711                         undoes this change, and prints the reverting change";
 
 #[derive(Args, Debug)]
 pub(crate) struct ListChangesArgs {

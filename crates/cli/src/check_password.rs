@@ -15,7 +15,7 @@ use super::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid check-password ana                  asks for it; exit code 0 if it is right, else 4
+  quorid check-password ana                  asks for the password; exit code 0 if correct, 4 if not
   quorid check-password ana --password-stdin < ana.pw";
 
 #[derive(Args, Debug)]

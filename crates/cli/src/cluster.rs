@@ -32,7 +32,7 @@ pub(crate) enum ClusterCliCommand {
     /// Invites a new server to the cluster, and prints the `join` command for it
     #[command(after_help = invite::SERVER_EXAMPLES)]
     Invite(ClusterClientCommandArgs<invite::InviteServerArgs>),
-    /// Removes a server from the cluster for good
+    /// Permanently removes a server from the cluster
     #[command(after_help = members::REMOVE_EXAMPLES)]
     Remove(ClusterClientCommandArgs<members::RemoveServerArgs>),
     /// Replaces a lost server by a new one
@@ -53,7 +53,7 @@ pub(crate) enum ClusterCliCommand {
     /// Revokes certificates of servers and operators, and shows which ones are revoked
     #[command(after_help = revoke::EXAMPLES)]
     Revoke(ClusterClientCommandArgs<revoke::RevokeCertificatesArgs>),
-    /// Raises the feature level of the directory, so that changes can use new features
+    /// Raises the feature level after an upgrade, which enables the new version's features
     #[command(after_help = level::EXAMPLES)]
     RaiseLevel(ClusterClientCommandArgs<level::RaiseFeatureLevelArgs>),
 }

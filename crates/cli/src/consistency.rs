@@ -24,10 +24,10 @@ pub(crate) struct ReadConsistencyCliOptions {
 enum ReadConsistencyCliValue {
     /// The answer contains every change acknowledged before the request; the leader must confirm this
     Linearizable,
-    /// The answer contains every change that earlier commands of this user on this machine saw or made; any server
-    /// sends it
+    /// The answer contains every change that earlier commands of this user on this machine saw or made; any server can
+    /// answer
     Session,
-    /// The answer contains the changes that the asked server has applied; any server sends it, without waiting
+    /// The answer may lack recent changes; any server can answer, without waiting
     Stale,
 }
 

@@ -34,20 +34,20 @@ Examples:
 
   quorid restore /var/lib/quorid --server-config s1.toml
 
-The last three make, of a backup or of a data directory of format version 1, the data directory of the first
-server of a new cluster. Servers of the old one cannot join it with their data.";
+The last three examples create the data directory for the first server of a new cluster, from a backup or from a data
+directory of format version 1. Servers of the old cluster can join the new one only with an empty data directory.";
 
 pub(crate) const PURGE_EXAMPLES: &str = "\
 Examples:
   quorid delete ana && quorid purge ana      asks for a confirmation
   quorid purge group:staff --yes
 
-A purged object cannot be restored, and its names are free. Older logs and backups still have it.";
+A purged object cannot be restored, and its names can be used again. Older logs and backups still contain it.";
 
 pub(crate) const FREE_NAME_EXAMPLES: &str = "\
 Examples:
   quorid get reserved                        lists the names that are reserved
-  quorid free-name ana                       anybody may have it from now on";
+  quorid free-name ana                       any account can use the name from now on";
 
 #[derive(Args, Debug)]
 pub(crate) struct RestoreObjectOrBackupArgs {

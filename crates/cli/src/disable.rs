@@ -22,7 +22,8 @@ Examples:
   quorid disable ana                         from the printed revision on, every server refuses ana
   quorid disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
-The account stays, with its groups and files. `quorid enable ana` lets it log in again.";
+The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
+`quorid enable ana` lets it log in again.";
 
 pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:

@@ -27,11 +27,11 @@ Examples:
   quorid export > accounts.csv
   quorid export --out accounts.jsonl         the file appears when it is complete
   quorid export --for-spreadsheet            no value is run as a formula
-  quorid export --consistency stale          does not load the leader
+  quorid export --consistency stale          any server answers, not only the leader
   quorid export --out all.ldif --base dc=example,dc=org
 
-LDIF has the groups, too, and other LDAP servers load it.
-Passwords are not exported: nobody, not even a server, knows them. Second factors are only in backups.";
+An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and second factors are not
+exported: only `quorid backup` saves them.";
 
 /// Options of the commands that export accounts or groups to a file.
 #[derive(Args, Debug)]

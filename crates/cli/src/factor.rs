@@ -33,12 +33,13 @@ Examples:
   quorid factor reset ana --dry-run
   quorid factor reset ana
 
-First make sure that it is the owner who asks: afterwards, the password alone opens the account. The owner's sessions
-end, and the owner gets a mail. The help desk resets accounts without a role, operators all accounts.";
+First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
+The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
+reset all accounts.";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:
-  quorid factor require --group staff --dry-run      lists whom it affects
+  quorid factor require --group staff --dry-run      lists the affected persons
   quorid factor require --group staff                asks first, if somebody is affected
   quorid factor require --roles --yes
   quorid factor require --app vault --fresh-login

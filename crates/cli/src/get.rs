@@ -18,12 +18,12 @@ use super::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid get users                           the login names, one a line
+  quorid get users                           the login names, one per line
   quorid get users --where mail=ana@example.org
   quorid get all --where 'department=Sales and not (title=head* or phone=*)'
   quorid get uuids | wc -l
-  quorid get all --output json               one JSON object a line
-  quorid get groups                          the names of the groups, one a line
+  quorid get all --output json               one JSON object per line
+  quorid get groups                          the names of the groups, one per line
   quorid get deleted                         what can be restored, and until when
   quorid get reserved                        reserved login names";
 

@@ -39,7 +39,7 @@ Examples:
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid group show staff                    with the members that it has itself
+  quorid group show staff                    with its direct members
   quorid group show staff --output json | jq -r '.members[].login_name'";
 
 const MODIFY_EXAMPLES: &str = "\
@@ -71,19 +71,19 @@ pub(crate) enum GroupCliCommand {
     /// Renames a group; its UUID and its members stay
     #[command(after_help = RENAME_EXAMPLES)]
     Rename(ClusterClientCommandArgs<RenameGroupArgs>),
-    /// Changes a group's attributes and members: all of them, or none
+    /// Changes a group's attributes and members atomically
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(ClusterClientCommandArgs<ModifyGroupArgs>),
-    /// Deletes a group; its members stay
+    /// Deletes a group, but not its members
     #[command(after_help = DELETE_EXAMPLES)]
     Delete(ClusterClientCommandArgs<DeleteGroupArgs>),
     /// Shows a group and its members
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClusterClientCommandArgs<ShowGroupArgs>),
-    /// Adds members to a group: all of them, or none
+    /// Adds members to a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
     Add(ClusterClientCommandArgs<AddOrRemoveGroupMembersArgs>),
-    /// Removes members from a group: all of them, or none
+    /// Removes members from a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
     Remove(ClusterClientCommandArgs<AddOrRemoveGroupMembersArgs>),
     /// Writes all groups and their members to a CSV or JSON lines file
@@ -157,7 +157,7 @@ pub(crate) struct AddOrRemoveGroupMembersArgs {
     /// Login names or UUIDs of accounts
     #[arg(value_name = "LOGIN_NAME", required_unless_present = "groups")]
     accounts: Vec<String>,
-    /// Name or UUID of a group as a member; may be given more than once
+    /// Name or UUID of a nested group to add or remove; may be given more than once
     #[arg(long = "group", value_name = "GROUP_NAME")]
     groups: Vec<String>,
     #[command(flatten)]

@@ -16,9 +16,9 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid health --config /etc/quorid/quorid.toml
 
-Takes the settings of the server on this machine (QUORID_* variables, file, flags) and asks it at
-its client port, as /readyz would be asked. Exit code 0: it knows a leader and serves clients. 5:
-not now, and why. It is meant for health checks of containers and service managers.";
+A health check for containers and service managers. Reads the same settings as `quorid serve` (flags, QUORID_*
+variables, file) and runs the /readyz check at the server's client port. Exit code 0 if the server knows a leader and
+serves clients; otherwise the command prints the reason and exits with 5.";
 
 /// Whether the server with this configuration file is a member of its cluster, knows a leader and serves clients.
 pub(crate) async fn is_ready(config: &Path) -> bool {

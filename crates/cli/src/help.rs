@@ -6,7 +6,7 @@ use clap::Command;
 
 /// Headings in the output of `quorid --help`, each with the names of the commands below it.
 const PARTS: &[(&str, &str)] = &[
-    ("Begin", "init join demo"),
+    ("Getting started", "init join demo"),
     (
         "Accounts",
         "create lookup reverse-lookup get modify disable enable delete check-password password-link ssh-keys",
@@ -17,19 +17,19 @@ const PARTS: &[(&str, &str)] = &[
     ),
     ("Single sign-on", "sso app factor"),
     (
-        "What was changed or deleted",
+        "History and deleted objects",
         "changes history revert restore purge free-name",
     ),
-    ("Files and other servers", "import export migrate backup"),
+    ("Import, export and backup", "import export migrate backup"),
     ("The cluster", "cluster operator cert bench"),
     (
         "The server on this machine",
         "serve health check recover salvage",
     ),
-    ("The command line itself", "completions man-pages help"),
+    ("Help and shell completion", "completions man-pages help"),
 ];
 
-const OPTIONS: &str = "  -h, --help      Print help; behind a command, its options and examples
+const OPTIONS: &str = "  -h, --help      Print help; after a command, its options and examples
   -V, --version   Print version";
 
 /// Changes the text of `quorid --help`: commands are listed under headings, and paragraphs fill the width of the

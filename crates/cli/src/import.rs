@@ -68,28 +68,32 @@ Examples:
   quorid export | quorid import - --servers other:7400 --ca other/ca.crt
 
 A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and
-attributes such as mail, in any order. Several values of an attribute are lines of one quoted field. Semicolons or
-tabs may separate the columns. A JSON file has one object a line, or an array of objects, with login_name,
-real_name, password and attributes. Files are UTF-8 or UTF-16.
+attributes such as mail, in any order. Write several values of an attribute on separate lines within one quoted field.
+Commas, semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with
+login_name, real_name, password and attributes. Files are UTF-8 or UTF-16.
 
---map reads columns with other names, without regard to case and surrounding spaces. Without a column for it,
-the real name consists of the given and the family name. The column posix_number has the account's number for POSIX
-systems, or auto for the directory's next one. The column password_hash has hashes that another program made:
-argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like. The column groups has the account's groups, separated by
-semicolons; missing ones are created. The column active, Enabled or Status says who may log in.
-The read-only columns of an export are ignored. So is second_factors: only a backup restores second factors.
-Usual names such as E-mail and First Name are known. Any other column is an error without --map, --ignore or
---ignore-others.
+Special columns:
+  real_name                 if it is missing, the given and family name are used
+  posix_number              the POSIX user id (UID), or auto for the next free one
+  password_hash             argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like
+  groups                    names separated by semicolons; missing groups are created
+  active, Enabled, Status   whether the account may log in
+
+Common column names such as E-mail and First Name are recognised. The read-only columns of an export are ignored. So is
+second_factors: only a backup restores second factors. Any other column is an error without --map, --ignore or
+--ignore-others. --map compares column names without regard to case and surrounding spaces.
 
 An LDIF file has the entries of an LDAP server. Its people become accounts, and its groups become groups with their
-members. Other entries are ignored. Attributes have the names of LDAP.
+members. Other entries are ignored. Attributes use their LDAP names.
 
 With --update, a line changes the account with its id, or else with its login name. Empty fields do not change the
-account, and only an account without a password gets the one of the line.
---dry-run changes nothing: servers validate each line, and the command prints what would be done and ends with the
-same exit code.
-An invalid telephone number or another value that only describes a person is left out, and the account imported.
-Exit code 7 if lines were rejected or values left out; what was accepted stays.";
+account, and a password is set only if the account has none.
+
+With --dry-run, the servers validate each line and change nothing. The command prints what an import would do, and
+exits with the same code.
+
+An invalid descriptive value, such as a telephone number, is left out, and the account is imported without it. Exit
+code 7 if lines were rejected or values left out; the rest is imported.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportAccountsArgs {
@@ -118,7 +122,8 @@ pub(crate) struct AccountImportOptions {
     /// Ignore this column, JSON key or LDAP attribute; may be given more than once
     #[arg(long = "ignore", value_name = "COLUMN")]
     ignored: Vec<String>,
-    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may say who must not log in
+    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may mark an account as disabled or
+    /// locked
     #[arg(long)]
     ignore_others: bool,
     /// Change nothing, and print what would be done for each line

@@ -24,10 +24,11 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid init s1 --host 10.0.0.1             as root, on the first server
-  quorid cluster invite s2                   prints what to run on the next one
+  quorid cluster invite s2                   prints the command to run on the second server
 
-Makes the cluster's authority, a server that is started now and with the machine, and you its operator. The
-authority's key, ca.key, is in ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
+Creates the cluster's certificate authority (CA), installs and starts the first server, and makes you an operator
+(administrator) of the cluster. As root on a machine with systemd, the server also starts at boot. The CA's private
+key, ca.key, is written to ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
 
 /// Name of the operator that `quorid init` creates.
 const OPERATOR: &str = "admin";
@@ -37,7 +38,7 @@ pub(crate) struct InitClusterArgs {
     /// Name of the new server
     name: String,
     /// A host name or IP address under which clients and other servers reach this machine; may be given more than once:
-    /// the first is announced to them, and the server's certificate has all
+    /// the first is advertised to them, and all are in the server's certificate
     #[arg(long = "host", value_name = "HOST", required = true)]
     hosts: Vec<String>,
     /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in

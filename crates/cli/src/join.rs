@@ -39,11 +39,11 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid join quorid1-...                    as root on a new server, or as yourself if you are to be an operator
-  quorid join <token                         reads the token from a file: command lines can be seen by others
+  quorid join quorid1-...                    as root for a new server, as yourself for an operator
+  quorid join < token.txt                    hides the token from other users of this machine
 
-`quorid cluster invite` and `quorid operator invite` print the whole command. They have to go on running until
-it ends. If it is interrupted, run it again.";
+`quorid cluster invite` and `quorid operator invite` print the whole command. Keep the inviting command running until
+`quorid join` has finished. If `quorid join` is interrupted, run it again.";
 
 /// Interval at which the invited machine asks for the answer to its request.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -56,8 +56,8 @@ const MISSING_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct JoinClusterArgs {
     /// Invitation token; read from standard input if it is not given
     token: Option<String>,
-    /// For a server: a host name or IP address under which others reach this machine; the first is announced to them
-    /// [default: the address by which this machine reaches the cluster]
+    /// For a server: a host name or IP address under which others reach this machine; the first is advertised to them
+    /// [default: the address from which this machine reaches the cluster]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]

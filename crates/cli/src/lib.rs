@@ -80,14 +80,14 @@ use terminal::{CliOutputFormat, CliOutputWriter, ColorMode};
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  done
+  0  success
   1  rejected by the directory's rules
   2  wrong usage, configuration or input file
   3  not found
-  4  not allowed: login, operator's certificate, or a wrong password
+  4  not allowed: wrong password, missing login or rights, untrusted server
   5  unavailable: try again; the message says if a change may have been made
   6  a fault of the program, a server or the system
-  7  partly done: an import with rejected lines, or from a file that is cut off
+  7  partial success, such as an import with rejected lines
 
 Try `quorid <command> --help` for a command's options and examples.";
 
@@ -126,7 +126,7 @@ enum CliCommand {
     /// Prints a link to set a new password in a browser
     #[command(after_help = password_link::EXAMPLES)]
     PasswordLink(ClusterClientCommandArgs<password_link::CreatePasswordResetLinkArgs>),
-    /// Keeps an account from logging in, and lists its apps
+    /// Disables an account and ends its sessions
     #[command(after_help = disable::DISABLE_EXAMPLES)]
     Disable(ClusterClientCommandArgs<disable::DisableOrEnableAccountArgs>),
     /// Lets a disabled account log in again
@@ -150,7 +150,7 @@ enum CliCommand {
     /// Restores a deleted account or group, or a backup
     #[command(after_help = deleted::RESTORE_EXAMPLES)]
     Restore(Box<ClusterClientCommandArgs<deleted::RestoreObjectOrBackupArgs>>),
-    /// Erases a deleted account or group for ever
+    /// Permanently erases a deleted account or group
     #[command(after_help = deleted::PURGE_EXAMPLES)]
     Purge(ClusterClientCommandArgs<deleted::PurgeObjectArgs>),
     /// Makes a reserved login name available again
@@ -162,16 +162,16 @@ enum CliCommand {
     /// Creates and shows service accounts, for programs
     #[command(subcommand)]
     Service(service::ServiceAccountCliCommand),
-    /// Creates, lists and revokes tokens, by which programs log in
+    /// Creates, lists and revokes access tokens for programs
     #[command(subcommand)]
     Token(token::AccessTokenSubcommand),
     /// Lists, resets and requires second factors of persons
     #[command(subcommand)]
     Factor(factor::FactorCliCommand),
-    /// Registers apps that log people in, and prints their settings
+    /// Registers and manages apps for single sign-on
     #[command(subcommand)]
     App(app::SsoAppSubcommand),
-    /// Sets up single sign-on, with which apps log people in
+    /// Sets up single sign-on (OpenID Connect)
     #[command(subcommand)]
     Sso(sso::SsoCliCommand),
     /// Lists and adds attributes of accounts and groups
@@ -192,16 +192,16 @@ enum CliCommand {
     /// Writes the whole directory to a backup file, for `restore`
     #[command(after_help = backup::EXAMPLES)]
     Backup(Box<backup::BackupCliCommand>),
-    /// Makes a new cluster, with its first server on this machine
+    /// Creates a new cluster, with its first server on this machine
     #[command(after_help = init::EXAMPLES)]
     Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
-    /// Accepts an invitation to be a server or an operator
+    /// Joins a cluster as a server or an operator, by invitation
     #[command(after_help = join::EXAMPLES)]
     Join(Box<OfflineCommandArgs<join::JoinClusterArgs>>),
     /// Shows and changes the servers of the cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCliCommand),
-    /// Invites new operators of the cluster
+    /// Invites operators, who administer the cluster
     #[command(subcommand)]
     Operator(invite::OperatorCliCommand),
     /// Creates and shows the cluster's certificates
@@ -213,10 +213,10 @@ enum CliCommand {
     /// Checks the data directory of a stopped server
     #[command(after_help = check::EXAMPLES)]
     Check(OfflineCommandArgs<check::CheckDataDirectoryArgs>),
-    /// Makes a new cluster of one server, if no majority is left
+    /// Rebuilds a cluster from one server after a majority is lost
     #[command(after_help = recover::EXAMPLES)]
     Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
-    /// Brings back changes that only a stopped server has
+    /// Lists and reapplies changes that only a stopped server has
     #[command(after_help = salvage::EXAMPLES)]
     Salvage(ClusterClientCommandArgs<salvage::SalvageChangesArgs>),
     /// Starts three servers on this machine, to try Quorid
@@ -225,7 +225,7 @@ enum CliCommand {
     /// Measures requests per second and their latencies
     #[command(after_help = bench::EXAMPLES)]
     Bench(ClusterClientCommandArgs<bench::BenchArgs>),
-    /// Prints a script that lets a shell complete commands
+    /// Prints a shell completion script
     #[command(after_help = completions::EXAMPLES)]
     Completions(completions::ShellCompletionsArgs),
     /// Writes a manual page for each command

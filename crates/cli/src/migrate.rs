@@ -28,11 +28,12 @@ Examples:
   quorid migrate ldap ldap://ldap.example.org --people '(&(objectClass=person)(!(ou=former)))'
   quorid migrate ldap ldaps://ldap.example.org --replace-passwords --delete
 
-People become accounts with the hashes of their passwords, if --bind may read these, and groups become groups
+People become accounts, with their password hashes if the --bind user may read them. Groups are copied
 with their members. Attributes are read as `quorid import` reads them from LDIF.
-The migration can be repeated until Quorid replaces the server: accounts are found by their login names, and changed
+
+You can repeat the migration until you switch to Quorid: accounts are found by their login names, and changed
 where they differ. Nothing is deleted without --delete, and no password is replaced without --replace-passwords.
-Exit code 7 if entries were rejected; what was accepted stays.";
+Exit code 7 if entries were rejected; the rest is imported.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MigrateCliCommand {
@@ -51,8 +52,8 @@ pub(crate) struct LdapMigrationArgs {
     /// Use ldap:// without TLS: anybody on the network path can read everything, also passwords
     #[arg(long)]
     without_tls: bool,
-    /// Distinguished name for the login (bind) at the LDAP server; its password is asked for, or read by one of the
-    /// next options
+    /// Distinguished name for the login (bind) at the LDAP server; its password is asked for, or read by
+    /// --bind-password-file or --bind-password-stdin
     #[arg(long, value_name = "DN")]
     bind: Option<String>,
     /// File with the password for the LDAP login of --bind
@@ -83,8 +84,8 @@ pub(crate) struct LdapMigrationArgs {
     /// Replace passwords in Quorid by those of the LDAP server
     #[arg(long)]
     replace_passwords: bool,
-    /// Delete all persons from Quorid who were not read from the LDAP server, and remove group members that its groups
-    /// do not have
+    /// Delete all persons from Quorid who were not read from the LDAP server, and remove group members who are not in
+    /// the LDAP server's group
     #[arg(long)]
     delete: bool,
 }

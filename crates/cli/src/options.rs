@@ -13,7 +13,7 @@ pub(crate) struct CliOutputOptions {
     /// Format of results: text for people, or JSON for programs [env: QUORID_OUTPUT] [default: text]
     #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = false)]
     pub(crate) output: Option<CliOutputFormat>,
-    /// When the output has colours [env: QUORID_COLOR] [default: auto]
+    /// When to colour the output [env: QUORID_COLOR] [default: auto]
     #[arg(long, value_name = "WHEN", value_enum)]
     pub(crate) color: Option<ColorMode>,
     /// Write log messages to standard error; -vv logs more
@@ -26,10 +26,10 @@ pub(crate) struct CliOutputOptions {
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Client options")]
 pub(crate) struct ClusterConnectionCliOptions {
-    /// Some servers of the cluster, `host:port`; the client learns the others from them [env: QUORID_SERVERS]
+    /// Addresses of one or more servers; the client discovers the others [env: QUORID_SERVERS]
     #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',')]
     pub(crate) servers: Vec<String>,
-    /// Use only the addresses of --servers, and any server that answers, as behind a load balancer [env:
+    /// Connect only to the addresses of --servers, and accept any server of the cluster there; for load balancers [env:
     /// QUORID_ANY_SERVER]
     #[arg(long)]
     pub(crate) any_server: bool,

@@ -47,7 +47,8 @@ pub(crate) struct NewPasswordInputCliOptions {
     /// Read the new password from this file; a line break at its end is ignored
     #[arg(long, value_name = "FILE", group = "new-password-source")]
     new_password_file: Option<PathBuf>,
-    /// Remove the account's password: then anyone who may change accounts may change this one
+    /// Remove the account's password; in an open directory, anyone may then change or delete the account, unless it is
+    /// a service or has a role
     #[arg(long, group = "new-password-source")]
     pub(crate) remove_password: bool,
 }

@@ -13,11 +13,11 @@ use super::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid password-link ana                   prints what Ana opens in her browser, within a day
+  quorid password-link ana                   prints a link for Ana, valid for a day
   quorid password-link ana --expires 1h
-  quorid password-link --new-operator        for somebody who has no account yet, and is to be an operator
+  quorid password-link --new-operator        for a new operator who has no account yet
 
-The link works once, for anybody who has it, so send it only to the owner of the account. A newer link ends it.";
+The link works once, for anybody who has it, so send it only to the owner of the account. A newer link invalidates it.";
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 

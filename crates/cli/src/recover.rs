@@ -24,17 +24,17 @@ use super::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid recover /var/lib/quorid             says what may be missing, and asks first
+  quorid recover /var/lib/quorid             explains which changes may be lost, and asks first
   quorid recover /var/lib/quorid --yes
   quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
       s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
 
-For when a majority of the servers is lost for good. As long as it may come back, wait for it: then
-nothing is missing. The server must be stopped. Of several survivors, take the one whose log ends last:
-`quorid check` says where.
+Use this only if a majority of the servers is permanently lost. If they may come back, wait for them: then no change is
+lost. The server must be stopped. If several servers survive, choose the one whose log ends with the highest entry, as
+`quorid check` shows it.
 
-With --addresses the cluster stays what it is, and nothing is lost: run it on every server, while all are
-stopped. Where only some members move, use `quorid cluster move` instead.";
+With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Run it on
+every server while all are stopped. If only some members move, use `quorid cluster move` instead.";
 
 /// Words that the user has to type to confirm `quorid recover`.
 const CONFIRMATION: &str = "the others are lost";

@@ -25,7 +25,7 @@ pub(crate) struct RestoreTargetServerOptions {
     /// Use the data directory, name and addresses in this configuration file of a server
     #[arg(long, value_name = "FILE")]
     server_config: Option<PathBuf>,
-    /// Data directory to make; its server must not be running
+    /// Data directory to create; its server must not be running
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// Name of the restored server, as in its certificate

@@ -29,12 +29,12 @@ use super::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid salvage /var/lib/quorid                  lists the changes that the cluster lacks
-  quorid salvage /var/lib/quorid --apply          makes them again
-  quorid salvage /var/lib/quorid/differing.redb   reads a state that a server has set aside
+  quorid salvage /var/lib/quorid --apply          reapplies them to the cluster
+  quorid salvage /var/lib/quorid/differing.redb   reads a state file that a server has set aside
 
-For a server that has stopped because it may have the only copy of acknowledged changes, or one that
-was left out by `quorid recover`. Its files are only read. Values that were changed in the cluster
-since stay as they are, and accounts and groups that are created again get new ids.";
+Use this for a server that has stopped because it may have the only copy of acknowledged changes, or for one that
+`quorid recover` left out. Its files are only read. Values that have since been changed in the cluster are kept.
+Accounts and groups that are created again get new ids.";
 
 const READING: &str = "cannot read the changes";
 
@@ -43,7 +43,7 @@ pub(crate) struct SalvageChangesArgs {
     /// Data directory of a stopped server, or a state file that a server has set aside
     #[arg(value_name = "PATH")]
     path: PathBuf,
-    /// Make the missing changes in the cluster
+    /// Reapply the missing changes to the cluster
     #[arg(long)]
     apply: bool,
 }

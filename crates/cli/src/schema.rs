@@ -23,7 +23,7 @@ Examples:
   quorid schema add cost_center --of accounts,groups
   quorid modify ana --set badge_number=4711
 
-An attribute that was added stays: it cannot be changed or removed.";
+Once added, an attribute's definition cannot be changed or removed.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:

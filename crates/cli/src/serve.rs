@@ -15,8 +15,8 @@ Examples:
   quorid serve --config s1.toml --check-config     only checks and prints the settings
   quorid serve --config s4.toml --join             waits for `quorid cluster add`
 
-Settings are described in docs/reference/configuration.md; a flag counts over the environment,
-and that over the file. SIGTERM ends the server in order: it hands leadership over first.";
+Settings are described in docs/reference/configuration.md. A flag overrides the environment, which overrides the file.
+On SIGTERM the server shuts down gracefully: a leader first transfers its leadership.";
 
 /// Failure for invalid settings of a server. If a setting is missing and no configuration file was given, a hint names
 /// the usual configuration file.

@@ -28,11 +28,11 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   quorid service create gitea                prints the new account's UUID
   quorid service create gitea --set description=\"Code hosting\"
-  quorid token create gitea > gitea.token    what Gitea logs in with";
+  quorid token create gitea > gitea.token    creates the token that Gitea logs in with";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid service list                        the login names, one a line
+  quorid service list                        the login names, one per line
   quorid service list --where 'disabled=true'";
 
 const SHOW_EXAMPLES: &str = "\

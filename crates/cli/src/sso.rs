@@ -32,18 +32,18 @@ const SET_EXAMPLES: &str = "\
 Examples:
   quorid sso set --name \"Example Ltd\" --accent '#1f5fa8'
   quorid sso set --logo logo.png
-  quorid sso set --logo ''                   shows no logo any more";
+  quorid sso set --logo ''                   removes the logo";
 
 const REKEY_EXAMPLES: &str = "\
 Examples:
-  quorid sso rekey                           after somebody may have copied the keys
+  quorid sso rekey                           if the keys may be compromised
 
-The servers replace the keys by themselves every 90 days, without an effect on people. This command replaces them at
-once: all tokens of apps become invalid, and people log in again.";
+The servers rotate the keys automatically every 90 days, which logs nobody out. This command replaces them
+immediately: all tokens of apps become invalid, and people must log in again.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoCliCommand {
-    /// Sets the address under which people log in to apps
+    /// Sets up single sign-on at a public address (the issuer URL)
     #[command(after_help = INIT_EXAMPLES)]
     Init(ClusterClientCommandArgs<InitSsoArgs>),
     /// Shows the address, the signing keys and the login page's appearance
@@ -63,7 +63,7 @@ pub(crate) struct InitSsoArgs {
     url: String,
     #[command(flatten)]
     appearance: LoginPageAppearanceOptions,
-    /// Replace an address that is already set; all apps must then be configured anew
+    /// Replace an address that is already set; all apps must then be reconfigured
     #[arg(long)]
     replace: bool,
 }

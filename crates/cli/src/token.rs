@@ -25,7 +25,7 @@ Examples:
   quorid token create gitea --scope write --expires 90d --label \"host web1\"
   quorid token create gitea --output json | jq -r .token
 
-Programs use it as their password, also by LDAP, or as `Authorization: Bearer`.";
+A program sends the token as its password, also in an LDAP bind, or as `Authorization: Bearer`.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -38,7 +38,7 @@ Examples:
   quorid token revoke 3f9c2a7b1d0e4c55       by its id, as `quorid token list` shows it
   quorid token revoke --all gitea            all tokens of the account
 
-When the command has ended, all servers refuse the token.";
+Once the command has succeeded, all servers refuse the token.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccessTokenSubcommand {

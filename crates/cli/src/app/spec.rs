@@ -19,7 +19,7 @@ use crate::errors::{CommandFailure, CommandResult};
 pub(super) struct AppSpec {
     /// Name of the app, which becomes its client id
     pub(super) name: String,
-    /// Program with known redirect URIs and settings [default: the one that the app is named after]
+    /// Use the redirect URIs and settings of this known program [default: the preset with the app's name, if any]
     #[arg(long, hide_possible_values = false, value_parser = preset_names())]
     pub(super) preset: Option<String>,
     /// Address under which people open the app, such as https://git.example.org
@@ -34,19 +34,19 @@ pub(super) struct AppSpec {
     #[arg(long = "logout-uri", value_name = "URI")]
     #[serde(default)]
     pub(super) logout_uris: Vec<String>,
-    /// Address at which the servers notify the app that a user's session has ended
+    /// Address at which the servers notify the app that a user's session has ended (back-channel logout)
     #[arg(long = "logout-notice", value_name = "URL")]
     pub(super) logout_notice_address: Option<String>,
     /// Group whose members may open the app; may be given more than once [default: everybody may]
     #[arg(long = "group", value_name = "GROUP_NAME")]
     pub(super) groups: Option<Vec<String>>,
-    /// Give the app no client secret, because it cannot keep one: programs on phones, desktops and in browsers
+    /// Register a public client, which has no client secret: for mobile, desktop and browser apps
     #[arg(long, action = ArgAction::SetTrue)]
     pub(super) public: Option<bool>,
-    /// Ask people before the app gets their data
+    /// Ask people for consent before the app gets their data
     #[arg(long, action = ArgAction::SetTrue)]
     pub(super) consent: Option<bool>,
-    /// Name of the app for people [default: the name of the preset]
+    /// Name of the app that people see [default: the name of the preset]
     #[arg(long, value_name = "TEXT")]
     pub(super) display_name: Option<String>,
     /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]

@@ -10,8 +10,8 @@ Examples:
   quorid cluster raise-level                 to the highest level that every server supports
   quorid cluster raise-level 2
 
-Raise the level when every server runs the new version, because older versions can then no longer be members.
-It cannot be lowered. Needs an operator's certificate.";
+Raise the level only after every server runs the new version: servers of older versions can no longer be members
+afterwards. The level cannot be lowered. Needs an operator's certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RaiseFeatureLevelArgs {

@@ -28,11 +28,11 @@ Examples:
   quorid cluster add s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
   quorid cluster add far --learner --client-address far:7400 --peer-address far:7401
 
-Start the new server with `quorid serve --join` first. The command waits until a new voter has caught up, or as long as
---timeout says. Needs an operator's certificate.";
+Start the new server with `quorid serve --join` first. The command waits until a new voter has caught up, at most for
+--timeout. Needs an operator's certificate.";
 pub(crate) const REMOVE_EXAMPLES: &str = "\
 Examples:
-  quorid cluster remove s3                   asks first, and warns if fewer servers may fail then
+  quorid cluster remove s3                   asks first, and warns if fault tolerance drops
   quorid cluster remove s3 --yes
 
 The server's id is never used again. Needs an operator's certificate.";
@@ -46,7 +46,7 @@ pub(crate) const MOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster move s3 --client-address 10.0.1.3:7400 --peer-address 10.0.1.3:7401
 
-Start the server with its data directory and the new addresses in its configuration first. Needs an operator's
+First put the new addresses into the server's configuration, and start it with its data directory. Needs an operator's
 certificate.";
 pub(crate) const TRANSFER_EXAMPLES: &str = "\
 Examples:

@@ -22,11 +22,11 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid cluster revoke                                  shows what was revoked
+  quorid cluster revoke                                  lists the revocations
   quorid cluster revoke operator ana
-  quorid cluster revoke server s2 --except certs/s2.crt  once s2 runs with that one
+  quorid cluster revoke server s2 --except certs/s2.crt  after s2 has switched to this certificate
 
-Every server refuses the certificates of this name that were made until now, or before the one of --except. Later
+Revokes all certificates issued for this name so far or, with --except, those issued before that certificate. Later
 ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Needs an
 operator's certificate.";
 

@@ -21,11 +21,11 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid cluster status
-  quorid cluster status --digest             exit code 0 only if all servers hold the same
+  quorid cluster status --digest             exit code 0 only if all servers have the same data
   watch -n 1 quorid cluster status
 
-LAG is the number of committed log entries that a server has not applied yet. The feature level says which
-features changes may use.";
+LAG is the number of committed log entries that a server has not applied yet. The feature level determines which
+features are enabled: see `quorid cluster raise-level`.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ClusterStatusArgs {

@@ -9,8 +9,9 @@ Examples:
   quorid cluster verify --timeout 10m        for directories of millions of accounts
   quorid cluster verify --output json
 
-Every server reads its whole directory and checks it. Then all are compared at one revision; changes may go on
-meanwhile. Exit code 0 only if all servers answered and hold the same. `quorid check` checks a stopped server.";
+Every server reads its whole directory and checks it. Then the copies are compared at one revision; writes can
+continue meanwhile. Exit code 0 only if all servers answered and have the same data. `quorid check` checks a stopped
+server.";
 
 pub(super) async fn run(context: &CliClientAndOutput) -> CommandResult {
     let view = context.client.cluster().await?;

@@ -30,12 +30,14 @@ Examples:
   quorid group import groups.csv --update --dry-run
   quorid group export | quorid group import - --servers other:7400 --ca other/ca.crt
 
-Groups that are missing are created, and members that are missing are added; nothing else is changed without --update,
-so that an import may be repeated. --dry-run changes nothing: servers validate each line.
-A CSV file begins with a header: group_name and, if wanted, members, member_groups and attributes such as description;
-several values are lines of one quoted field. A JSON file has one object a line, with group_name, members,
-member_groups and attributes, or an array of such objects.
-Exit code 7 if something was rejected; what was accepted stays.";
+Missing groups are created, and missing members are added. Nothing else changes without --update, so an import can be
+repeated. With --dry-run, the servers validate each line and change nothing.
+
+A CSV file begins with a header: group_name and, optionally, members, member_groups and attributes such as description.
+Write several values on separate lines within one quoted field. A JSON file has one object per line, with group_name,
+members, member_groups and attributes, or an array of such objects.
+
+Exit code 7 if something was rejected; the rest is imported.";
 
 pub(super) async fn export(
     args: ExportFileCliOptions,

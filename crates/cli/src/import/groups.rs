@@ -47,7 +47,7 @@ pub(crate) struct ImportGroupsArgs {
     /// Ignore this column or JSON key; can be repeated
     #[arg(long, value_name = "COLUMN")]
     ignore: Vec<String>,
-    /// Ignore all unknown columns and JSON keys, except those that may say who must not log in
+    /// Ignore all unknown columns and JSON keys, except those that may mark an account as disabled or locked
     #[arg(long)]
     ignore_others: bool,
     /// Change the attributes of existing groups to the values of the file
