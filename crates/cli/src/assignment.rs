@@ -17,7 +17,7 @@ pub(crate) struct AttributeAssignment {
 pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
     let (name, value) = text
         .split_once('=')
-        .ok_or("no `=` in it; write attribute=value, such as mail=ana@example.org")?;
+        .ok_or("the `=` is missing; write attribute=value, such as mail=ana@example.org")?;
     Ok(AttributeAssignment {
         attribute: attribute_name(name)?,
         value: value.to_owned(),
@@ -29,7 +29,7 @@ pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
 pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     let text = text.trim();
     match text {
-        "" => Err("no name of an attribute before the `=`; write mail=ana@example.org".to_owned()),
+        "" => Err("no attribute name before the `=`; write mail=ana@example.org".to_owned()),
         _ => Ok(text.replace('-', "_")),
     }
 }

@@ -56,7 +56,7 @@ impl ReadConsistencyCliOptions {
                 Some(ReadConsistencyCliValue::Linearizable | ReadConsistencyCliValue::Stale),
                 Some(_),
             ) => Err(CommandFailure::usage(
-                "--min-revision goes alone or with --consistency session: a linearizable \
+                "--min-revision can only be combined with --consistency session: a linearizable \
                      answer is always the newest, and a stale one promises nothing",
             )),
         }

@@ -65,8 +65,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &CliClientAndOutput) -
         .as_ref()
         .filter(|it| looks_like_assignment(it))
     {
-        let why =
-            format!("`{given}` would be the real name, and looks like a value of an attribute");
+        let why = format!("`{given}` would become the real name, but looks like ATTRIBUTE=VALUE");
         return Err(CommandFailure::usage(why).hint(format!("--set {given}")));
     }
     let real_name = match args.real_name {

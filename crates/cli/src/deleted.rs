@@ -85,7 +85,7 @@ pub(crate) async fn restore(
     .await
     .map_err(|error| match Path::new(&args.of).is_file() {
         true => CommandFailure::from(error)
-            .hint("--server-config FILE, if it is a backup that is to be restored"),
+            .hint("--server-config FILE, to restore this file as a backup"),
         false => error.into(),
     })?;
     match restored.object {
@@ -101,7 +101,7 @@ pub(crate) async fn restore(
 
 pub(crate) async fn purge(args: PurgeObjectArgs, context: &CliClientAndOutput) -> CommandResult {
     if !args.yes {
-        let question = format!("Erase {} for ever?", args.of);
+        let question = format!("Permanently erase {}?", args.of);
         let refusal = "nothing was erased: this cannot be undone, so it needs a confirmation";
         require_confirmation(
             std::io::stdin().is_terminal() && ask_yes_no(&question),

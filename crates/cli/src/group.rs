@@ -210,7 +210,7 @@ async fn modify(args: ModifyGroupArgs, context: &CliClientAndOutput) -> CommandR
         remove: args.remove_members,
     };
     if edits.is_empty() && members == MemberChanges::default() {
-        return Err(CommandFailure::usage("nothing to change is given")
+        return Err(CommandFailure::usage("no change is given")
             .hint("--set, --clear, --add-member or --remove-member"));
     }
     update(args.group_name, edits, members, args.only, context).await

@@ -72,7 +72,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let server = installed.server(&args.hosts[0]);
     server
         .check()
-        .or_failure(CommandFailure::usage, "cannot make this server")?;
+        .or_failure(CommandFailure::usage, "cannot set up this server")?;
 
     let authority = CertificateAndKeyPaths::authority(&operator.dir);
     if !authority.key.exists() {

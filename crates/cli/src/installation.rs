@@ -140,7 +140,7 @@ impl LocalServerInstallation {
         let made = fs::create_dir_all(dir)
             .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(mode)));
         made.map_err(|error| {
-            let why = format!("cannot make {}: {error}", dir.display());
+            let why = format!("cannot create {}: {error}", dir.display());
             match error.kind() == ErrorKind::PermissionDenied {
                 true => CommandFailure::usage(why)
                     .hint("run the same command as root, or use --dir and --data-dir with directories of your own"),
@@ -202,7 +202,7 @@ impl LocalServerInstallation {
         config: &str,
     ) -> CommandResult {
         if self.runs && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
-            let why = "the server that was started before runs with another configuration";
+            let why = "a server from an earlier run is still running with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
         }
         self.prepare_data_dir()?;
@@ -267,9 +267,9 @@ impl ServerInstallOptions {
             (self.peer_port, "--peer-port"),
         ] {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map_err(|error| {
-                let why = format!("no server can listen at port {port} of this machine: {error}");
+                let why = format!("cannot listen on port {port} of this machine: {error}");
                 CommandFailure::usage(why).hint(format!(
-                    "stop the program that has the port, or use another one: {option} PORT"
+                    "stop the program that uses the port, or choose another port: {option} PORT"
                 ))
             })?;
         }

@@ -88,7 +88,7 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
 fn read_token() -> Result<String, CommandFailure> {
     if io::stdin().is_terminal() {
         return Err(CommandFailure::usage("the token is missing")
-            .hint("quorid cluster invite NAME, where an operator is"));
+            .hint("quorid cluster invite NAME, as an operator; it prints the token"));
     }
     quorid_server::frontend::files::text::read_text(io::stdin())
         .or_failure(CommandFailure::input, "cannot read the token")
@@ -121,7 +121,7 @@ async fn join(
         Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
         Some(Invited::Operator(name)) => join_as_operator(&guest, name, args, out).await,
         None => Err(CommandFailure::usage(
-            "the token has no name of a server or an operator",
+            "the token names neither a server nor an operator",
         )),
     }
 }
@@ -305,7 +305,7 @@ impl InvitedMachineClient<'_> {
         };
         let mut found = self.invitation.servers.iter().filter_map(towards);
         found.next().ok_or_else(|| {
-            CommandFailure::usage("this machine has no address towards the cluster")
+            CommandFailure::usage("cannot find an address of this machine that reaches the cluster")
                 .hint("--host HOST")
         })
     }
@@ -334,7 +334,7 @@ fn connection_failure(error: Error) -> CommandFailure {
             remedy: Remedy::Authority,
             ..
         }) => {
-            "ask for another invitation: this one is of another cluster, or from before its authority was replaced"
+            "ask for another invitation: this one is for another cluster, or the cluster's authority was replaced since"
         }
         Error::Unavailable(_) => {
             "check that this machine reaches the servers, and run the same command again"
@@ -350,7 +350,7 @@ fn unanswered() -> CommandFailure {
     let why = "nobody answers for this invitation: it was used already, has expired, or the command \
                that printed it has ended";
     CommandFailure::check_failed(CliFailureReasonCode::Invitation, why).hint(
-        "where an operator is, quorid cluster invite NAME or quorid operator invite NAME; it has to go on running \
-         until this command ends",
+        "quorid cluster invite NAME or quorid operator invite NAME, as an operator; keep it running \
+         until this command has finished",
     )
 }

@@ -29,7 +29,9 @@ pub(crate) fn run(args: &GenerateManPagesArgs) -> CommandResult {
     fs::create_dir_all(&args.dir).map_err(|error| {
         CommandFailure::write_failed(format!("{}: {error}", args.dir.display()), &error)
     })?;
-    for (name, text) in pages().or_failure(CommandFailure::io, "cannot make the manual")? {
+    for (name, text) in
+        pages().or_failure(CommandFailure::io, "cannot generate the manual pages")?
+    {
         let file = args.dir.join(name);
         fs::write(&file, text).or_failure(CommandFailure::io, file.display())?;
     }

@@ -130,7 +130,7 @@ pub(crate) async fn ldap(
     if count == 0 {
         let why = format!("{name} shows no people and no groups below `{base}`");
         return Err(
-            CommandFailure::usage(why).hint("--bind, as somebody who may read them; or --base")
+            CommandFailure::usage(why).hint("--bind with a user who may read them; or --base")
         );
     }
     let mut found = entries.finish().or_failure(CommandFailure::usage, &name)?;

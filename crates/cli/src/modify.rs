@@ -69,7 +69,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -
         && edits.is_empty()
         && password == PasswordChange::Keep
     {
-        return Err(CommandFailure::usage("nothing to change is given")
+        return Err(CommandFailure::usage("no change is given")
             .hint("a new login name, --real-name, --set, --new-password or --remove-password"));
     }
     let mut change = UpdateAccount::of(AccountName::meant_by(&args.old_login_name));

@@ -118,7 +118,7 @@ const SPAN_MAX: Duration = Duration::from_secs(24 * 3_600);
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
     let span = humantime::parse_duration(&format!("{text}{unit}"))
-        .map_err(|_| format!("`{text}` is no time span: write it as in 500ms, 10s, 2m or 1h"))?;
+        .map_err(|_| format!("`{text}` is not a duration: write it as in 500ms, 10s, 2m or 1h"))?;
     if !(Duration::from_millis(1)..=SPAN_MAX).contains(&span) {
         return Err(format!("`{text}` is not between 1ms and 24h"));
     }

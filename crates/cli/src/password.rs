@@ -125,7 +125,7 @@ pub(crate) fn read(
         PasswordInputSource::Ask => {
             let others = format!("{0}-stdin or {0}-file", prompt.option);
             let first = ask(prompt.text, &others)?;
-            if prompt.twice && ask("The same again: ", &others)? != first {
+            if prompt.twice && ask("Repeat the password: ", &others)? != first {
                 return Err(CommandFailure::usage("the two passwords are not the same"));
             }
             Ok(first)

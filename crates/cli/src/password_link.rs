@@ -69,7 +69,7 @@ pub(crate) async fn run(
             "revision": context.client.session_revision(),
         }));
     }
-    let note = format!("good once, until {expires}, and for whoever has it");
+    let note = format!("the link works once, until {expires}, for anybody who has it");
     context.out.note(&note);
     context.out.line(escape(&link.url))
 }

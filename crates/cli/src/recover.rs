@@ -93,7 +93,7 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
         others => others.join(", "),
     };
     format!(
-        "This makes a new cluster of what {}, server {} of cluster {}, has. The old cluster had besides: {others}.\n\
+        "This creates a new cluster from the data of {}, server {} of cluster {}. Other servers of the old cluster: {others}.\n\
          - Kept: everything in its log, up to entry {} of term {}. It knows that a majority had the entries up to \
          {committed}. Some of the later ones may never have been acknowledged; they are kept too, because others were.\n\
          - Missing: changes that the lost servers acknowledged and this one never received. Nobody can tell whether \
@@ -107,7 +107,7 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
 /// terminal.
 fn confirm() -> CommandResult {
-    let prompt = format!("If that is so, type `{CONFIRMATION}`: ");
+    let prompt = format!("To continue, type `{CONFIRMATION}`: ");
     let is_confirmed = io::stdin().is_terminal()
         && read_answer(&prompt).is_some_and(|it| it.eq_ignore_ascii_case(CONFIRMATION));
     let refusal = "nothing was changed: the lost servers cannot come back with their data after this, so it needs a confirmation";

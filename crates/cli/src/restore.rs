@@ -62,8 +62,9 @@ impl RestoreTargetServerOptions {
         }
         let needed = |value: &Option<_>, option: &str| {
             value.clone().ok_or_else(|| {
-                CommandFailure::usage(format!("{option} is missing"))
-                    .hint("--server-config FILE, which has all of it")
+                CommandFailure::usage(format!("{option} is missing")).hint(
+                    "--server-config FILE, which provides the data directory, name and addresses",
+                )
             })
         };
         let server = ServerNameAndAddresses {
@@ -93,8 +94,8 @@ pub(crate) fn run(
     } = restored;
     for AccountWithNonCanonicalLoginName { id, login_name } in unreachable {
         out.warn(&format!(
-            "account {id} is not found by its login name, {login_name}, which is written in another way now; to rename \
-             it: quorid modify {id} NEW_LOGIN_NAME"
+            "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
+             to rename it: quorid modify {id} NEW_LOGIN_NAME"
         ));
     }
     if out.is_json() {

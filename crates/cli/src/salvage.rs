@@ -76,7 +76,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
     let cluster_id = client.cluster().await?.cluster_id;
     if difference.last_common.is_none() && copy.cluster_id != Some(cluster_id) {
         return Err(CommandFailure::usage(
-            "this data has no change in common with the cluster, so it may be that of another one",
+            "this data has no change in common with the cluster, so it may belong to another cluster",
         ));
     }
     for change in &difference.lost {
@@ -95,7 +95,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
     }
     if !args.apply {
         out.note(&format!(
-            "the cluster lacks these changes ({count}); to make them again, add --apply"
+            "the cluster lacks these changes ({count}); to reapply them, add --apply"
         ));
         return Ok(());
     }
@@ -110,7 +110,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
         return Ok(());
     }
     let message = format!(
-        "everything else was brought back; warnings: {}",
+        "everything else was reapplied; warnings: {}",
         warnings.len()
     );
     Err(CommandFailure::partly_done(

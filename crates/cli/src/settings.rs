@@ -79,7 +79,7 @@ enum OneOrManyServerAddresses {
 /// Duration in the client's configuration file: a text such as `timeout = "500ms"`, or a number of seconds such as
 /// `timeout = 10`.
 #[derive(Debug, Deserialize)]
-#[serde(untagged, expecting = "a time span, such as \"10s\"")]
+#[serde(untagged, expecting = "a duration, such as \"10s\"")]
 enum ConfigFileDuration {
     Seconds(u32),
     Text(String),
@@ -321,7 +321,10 @@ impl EnvironmentVariables<'_> {
         };
         T::from_str(&text, true).map(Some).map_err(|_| {
             let known: Vec<_> = T::value_variants().iter().map(value_name).collect();
-            CommandFailure::usage(format!("{name}: `{text}` is none of {}", known.join(", ")))
+            CommandFailure::usage(format!(
+                "{name}: `{text}` is not one of {}",
+                known.join(", ")
+            ))
         })
     }
 }

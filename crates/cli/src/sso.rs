@@ -117,7 +117,7 @@ impl LoginPageAppearanceOptions {
 async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> CommandResult {
     let change = args.change()?;
     if change == ChangeSsoRequest::default() {
-        let failure = CommandFailure::usage("nothing to change is given");
+        let failure = CommandFailure::usage("no change is given");
         return Err(failure.hint("--name, --accent or --logo"));
     }
     show(&context.client.change_sso(change).await?, context)

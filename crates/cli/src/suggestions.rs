@@ -223,7 +223,7 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     let together: Vec<_> = together.map(String::as_str).collect();
     let together = together.join(" ");
     Some(format!(
-        "put quotes around what belongs together: \"{together}\""
+        "put quotes around a value with spaces: \"{together}\""
     ))
 }
 

@@ -177,7 +177,7 @@ fn by_id(text: &str) -> TokenName {
 /// Parses the validity of an access token or a password link as people write it, such as `90d` or `12h`.
 pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
     let lifetime = humantime::parse_duration(text)
-        .map_err(|_| format!("`{text}` is no time span: write it as in 90d, 12h or 30min"))?;
+        .map_err(|_| format!("`{text}` is not a duration: write it as in 90d, 12h or 30min"))?;
     match lifetime.as_secs() {
         0 => Err(format!("`{text}` is less than a second")),
         _ => Ok(lifetime),

@@ -76,7 +76,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> Co
             CliFailureReasonCode::LinesRejected,
             format!("{failed} of {} apps failed", plans.len()),
         )
-        .hint("the same command again, which continues")),
+        .hint("the same command again; it continues where it stopped")),
     }
 }
 
@@ -123,7 +123,7 @@ fn parse(text: &str) -> CommandResult<Vec<AppSpec>> {
     let mut names = BTreeSet::new();
     match file.app.iter().find(|app| !names.insert(&app.name)) {
         Some(twice) => {
-            let why = format!("the app `{}` is twice in the file", twice.name);
+            let why = format!("the app `{}` appears twice in the file", twice.name);
             Err(CommandFailure::input(why))
         }
         None => Ok(file.app),

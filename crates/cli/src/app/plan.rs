@@ -91,10 +91,7 @@ impl SsoAppChangePlan {
         }
         let is_stored = |attribute| present.iter().any(|it| !values(it, attribute).is_empty());
         if spec.values(REDIRECT_URI).is_empty() && !is_stored(REDIRECT_URI) {
-            let why = format!(
-                "no address is given at which a login to `{}` ends",
-                spec.name
-            );
+            let why = format!("the app `{}` needs a redirect URI", spec.name);
             return Err(CommandFailure::usage(why)
                 .hint("--redirect-uri, as the app's documentation names it")
                 .hint("--preset and --url, for the programs that `quorid app add --help` lists"));
@@ -164,7 +161,7 @@ impl SsoAppChangePlan {
                 let done = format!("the service account `{}` was created, but", self.spec.name);
                 failure
                     .after(&done)
-                    .hint("the same command again, which continues")
+                    .hint("the same command again; it continues where it stopped")
             }
         })
     }

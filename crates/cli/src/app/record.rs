@@ -160,7 +160,7 @@ pub(super) async fn find(
         false => {
             let name = &account.login_name;
             let failure =
-                CommandFailure::usage(format!("`{name}` is no app: it has no redirect URI"));
+                CommandFailure::usage(format!("`{name}` is not an app: it has no redirect URI"));
             Err(failure.hint("quorid app list"))
         }
     }

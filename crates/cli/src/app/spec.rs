@@ -169,7 +169,7 @@ fn client_id(name: String) -> CommandResult<String> {
         false => Err(CommandFailure::usage(format!(
             "`{name}` cannot be the name of an app: it may have the characters a-z, 0-9, `.`, `_` and `-`"
         ))
-        .hint("a short name such as gitea; --display-name is for people")),
+        .hint("a short name such as gitea; --display-name sets the name that people see")),
     }
 }
 

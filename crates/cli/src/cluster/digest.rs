@@ -150,7 +150,7 @@ impl DirectoryDigestsByServer {
             return Err(CommandFailure::unavailable(
                 CliFailureReasonCode::NotCompared,
                 format!(
-                    "{} could not be compared; the others hold the same at revision {}",
+                    "{} could not be compared; the others have the same data at revision {}",
                     names(&self.missing),
                     self.revision
                 ),

@@ -137,7 +137,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput)
         ));
     }
     if cost.is_some() && !args.confirmation.yes && can_ask() {
-        let question = format!("Remove {} all the same?", args.name);
+        let question = format!("Remove {} anyway?", args.name);
         require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
     } else if view.servers.iter().any(|it| it.name == args.name) {
         let consequence = format!(
@@ -175,7 +175,7 @@ pub(crate) async fn confirm_replacement(
     if confirmation.yes || !is_working(lost, context).await? {
         return Ok(());
     }
-    let consequence = format!("{lost} is not lost but running, and stops for good");
+    let consequence = format!("{lost} is still running, and will stop permanently");
     confirmation.require(&consequence, context).await
 }
 

@@ -98,7 +98,7 @@ pub(super) async fn run(
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
 /// operator.
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
-    let chain = pem::certificates("the certificate to except", file)
+    let chain = pem::certificates("the certificate of --except", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
     let issued = chain.first().and_then(tls::issued);
     match issued {
@@ -109,7 +109,7 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
             escape(&issued.holder.to_string())
         ))),
         None => Err(CommandFailure::usage(format!(
-            "{} is the certificate of no server and no operator",
+            "{} is neither a server's nor an operator's certificate",
             file.display()
         ))),
     }

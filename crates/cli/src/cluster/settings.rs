@@ -79,7 +79,7 @@ fn changes(
         let found = known.iter().find(|setting| setting.name == name);
         let setting = found.ok_or_else(|| unknown(&name, known))?;
         let (value, example) = match setting.unit.as_str() {
-            "ms" => (milliseconds(&text), "a time such as 30d, 12h or 0s"),
+            "ms" => (milliseconds(&text), "a duration such as 30d, 12h or 0s"),
             "bytes" => (text.parse().ok(), "a whole number of bytes"),
             "categories" => {
                 let parsed = text.parse::<VisibleAttributes>();
@@ -89,7 +89,9 @@ fn changes(
         };
         let value = value.ok_or_else(|| {
             let text = escape(&text);
-            CommandFailure::usage(format!("`{text}` is no value of {name}: give {example}"))
+            CommandFailure::usage(format!(
+                "`{text}` is not a valid value of {name}: give {example}"
+            ))
         })?;
         let value = Some(value);
         changes.push(SettingChange { name, value });
@@ -108,7 +110,7 @@ fn unknown(name: &str, known: &[Setting]) -> CommandFailure {
 fn assignment(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')
-        .ok_or_else(|| format!("`{text}` is no assignment; write it as in history=90d"))?;
+        .ok_or_else(|| format!("`{text}` is not NAME=VALUE; write it as in history=90d"))?;
     Ok((name.replace('-', "_"), value.to_owned()))
 }
 

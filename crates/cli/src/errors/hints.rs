@@ -5,12 +5,12 @@ use quorid_api::{Endpoint, Obstacle, Reason, Rejected, TlsError, tls::Remedy};
 const REACH: &str = "check that the servers run and that --servers names their client addresses";
 const STATUS: &str = "quorid cluster status shows which servers answer";
 pub(crate) const STALE: &str =
-    "--consistency stale, in commands that read: it shows what one server has";
+    "--consistency stale, in commands that read: one server then answers from its own copy";
 pub(crate) const LOOK: &str = "check whether the change was made before you repeat the command";
 const ADDRESS: &str = "host:port, such as 127.0.0.1:7400";
 /// Hint for users who have not configured a connection to a cluster yet.
-pub(crate) const BEGIN: &str = "quorid init, which makes a cluster, quorid join, which makes you an operator of one, or \
-                                quorid demo, which shows one; if root has done so, the same as root";
+pub(crate) const BEGIN: &str = "quorid init to create a cluster, quorid join to become an operator of one, or \
+                                quorid demo to try one; if root ran init or join, run this command as root";
 /// Hint for a server or a health check that was started without a configuration file.
 pub(crate) const SERVER_CONFIG: &str =
     "--config /etc/quorid/quorid.toml, which quorid init and quorid join write";
@@ -38,21 +38,21 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             "the same with another certificate (`quorid cert operator` makes them)"
         }
         Reason::NotPermitted => {
-            "the same with --cert and --key of an operator, or with --user LOGIN of somebody whose \
-             group has such a role"
+            "the same with --cert and --key of an operator, or with --user LOGIN of an account \
+             that has the required role"
         }
         Reason::TokenNotFound => "quorid token list",
-        Reason::WrongToken => "quorid token create makes another one",
+        Reason::WrongToken => "quorid token create, for a new token",
         Reason::SecondFactorNeeded => {
             "the same with a token of the account as its password (from the web console or `quorid token create`), \
              or with --cert and --key of an operator; people change their own second factors in the web console"
         }
         Reason::OutOfScope if detail("scope").is_some() => {
-            "quorid token create --scope write makes a token for that"
+            "quorid token create --scope write, for a token that allows changes"
         }
         Reason::InsufficientStorage => {
             "quorid cluster status shows the disks; free space on them, or make them larger. Deleting and \
-             purging go on"
+             purging still work"
         }
         Reason::FeatureLevel => "quorid cluster raise-level, as an operator",
         Reason::ServerNotFound | Reason::ServerExists | Reason::LevelTooLow => {
@@ -61,10 +61,10 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::LoginNameTaken | Reason::ValueTaken => match (detail("held"), detail("account_id"))
         {
             (Some("deleted"), _) => {
-                "quorid get deleted; quorid restore brings it back, quorid purge erases it"
+                "quorid get deleted; quorid restore restores the deleted object, quorid purge erases it"
             }
             (Some(_), _) => {
-                "quorid get reserved says until when; quorid free-name, as an operator, frees it"
+                "quorid get reserved shows when the reservation ends; quorid free-name, as an operator, ends it now"
             }
             (None, Some(holder)) => &format!("quorid reverse-lookup {holder}"),
             (None, None) => "quorid get groups --output json",
@@ -122,12 +122,12 @@ pub(crate) fn of_tls(error: &TlsError) -> &'static str {
                  `quorid cert`"
             }
             Remedy::Name => {
-                "use an address that the certificate carries, or renew it with this host added"
+                "use an address that is in the server's certificate, or renew it with this host added"
             }
             Remedy::Port => "check the port: it must be the server's client address",
             Remedy::OwnCertificate => {
-                "check that --cert and --key are of the cluster's authority and still valid, and that the port is \
-                 the one for clients"
+                "check that --cert and --key were issued by the cluster's authority and are still valid, and that the \
+                 port is the one for clients"
             }
             Remedy::Operator => "give an operator's certificate with --cert and --key",
         },

@@ -50,7 +50,7 @@ impl<'a> LdifExporter<'a> {
         base: &str,
     ) -> Result<Self, CommandFailure> {
         let tree = LdapTreeLayout::below(base).map_err(|why| {
-            let why = format!("`{base}` is no distinguished name: {why}");
+            let why = format!("`{base}` is not a distinguished name: {why}");
             CommandFailure::usage(why).hint("--base dc=example,dc=org")
         })?;
         let mut entries = Self {

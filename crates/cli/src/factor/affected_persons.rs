@@ -187,9 +187,7 @@ impl LoginRequirementWarnings {
             match PersonsAffectedByLoginRequirement::read(client, requirement, scope).await {
                 Ok(affected) => warnings.extend(affected.warnings()),
                 // The change reports its own error, such as a missing group, and then no warning is printed.
-                Err(error) => {
-                    warnings.push(format!("cannot list whom the requirement affects: {error}"))
-                }
+                Err(error) => warnings.push(format!("cannot list the affected persons: {error}")),
             }
         }
         if is_set(LoginRequirement::SecondFactor)

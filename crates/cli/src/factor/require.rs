@@ -146,7 +146,7 @@ impl StoredLoginRequirement {
             let app = AccountName::meant_by(name);
             let app = client.get_account(&app, Read::Linearizable).await?;
             if values(&app.attributes, REDIRECT_URI).is_empty() {
-                let why = format!("`{name}` is no app, because it has no redirect URI");
+                let why = format!("`{name}` is not an app, because it has no redirect URI");
                 return Err(CommandFailure::usage(why).hint("quorid app list"));
             }
             let is_set = values(&app.attributes, requirement.attribute()) == ["true"];

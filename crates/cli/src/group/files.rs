@@ -50,7 +50,7 @@ pub(super) async fn export(
         // Each exported line names its attributes, so the custom attributes of the schema are not needed.
         AccountFileFormat::Jsonl => Schema::builtin(),
         AccountFileFormat::Ldif => {
-            let why = "a file of LDIF has accounts and groups together";
+            let why = "groups cannot be exported alone as LDIF: an LDIF file contains accounts too";
             return Err(CommandFailure::usage(why).hint("quorid export"));
         }
     };
@@ -96,7 +96,7 @@ pub(crate) async fn with_members(
     };
     let Ok(id) = group.id.parse() else {
         let why = format!(
-            "a server gave a group the id `{}`, which is no UUID",
+            "a server gave a group the id `{}`, which is not a UUID",
             group.id
         );
         return Err(CommandFailure::fault(why));

@@ -35,7 +35,7 @@ pub(super) async fn check(config: &ValidatedServerConfig) -> CommandResult {
         Ok(Ok((StatusCode::OK, _))) => return Ok(()),
         Ok(Ok((_, reason))) => return Err(not_ready(reason)),
         Ok(Err(error)) => format!("{error:#}"),
-        Err(_) => format!("not within {PATIENCE:?}"),
+        Err(_) => format!("timed out after {PATIENCE:?}"),
     };
     let (name, address) = (&config.own.name, &config.client_listen);
     Err(not_ready(format!("{name} does not answer at {address}: {why}")).hint("the server's log"))

@@ -74,7 +74,8 @@ pub(crate) async fn import_groups(
         AccountFileFormat::Csv => GroupImportFileReader::open_csv(source.input, &columns),
         AccountFileFormat::Jsonl => GroupImportFileReader::open_json(source.input, columns),
         AccountFileFormat::Ldif => {
-            let why = "a file of LDIF has accounts and groups together";
+            let why =
+                "groups cannot be imported alone from LDIF: an LDIF file contains accounts too";
             return Err(CommandFailure::usage(why).hint("quorid import"));
         }
     };
@@ -218,7 +219,9 @@ impl GroupImporter<'_> {
         let mut nested = Vec::new();
         while let Some((group, imported)) = imported.next().await {
             for dn in &group.members {
-                let why = format!("its member `{dn}` is no account and no group that was read");
+                let why = format!(
+                    "its member `{dn}` is not among the accounts and groups that were read"
+                );
                 let bad = RejectedLineWithReason::invalid(&shown(&group.line), why);
                 report.rejected(group.position, &bad)?;
             }

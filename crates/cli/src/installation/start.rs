@@ -154,7 +154,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     while TcpStream::connect(("localhost", port)).is_err() {
         let ended = server
             .try_wait()
-            .or_failure(CommandFailure::io, "cannot see the server")?;
+            .or_failure(CommandFailure::io, "cannot check the server's process")?;
         // The started process also exits if a server from an earlier, killed run of this command
         // already uses the data directory. That server is running, so this is not a failure.
         let is_lost = ended.is_some() && !is_in_use(installed.data_dir());

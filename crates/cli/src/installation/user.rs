@@ -35,7 +35,7 @@ pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUidAndGid>
         Ok(made) if !made.status.success() => {
             let why = String::from_utf8_lossy(&made.stderr).trim().to_owned();
             Err(CommandFailure::io(format!(
-                "cannot make the system's user {NAME}: {why}"
+                "cannot create the system user {NAME}: {why}"
             )))
         }
         Ok(_) | Err(_) => known(),

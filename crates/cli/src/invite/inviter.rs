@@ -129,7 +129,7 @@ impl<'a> InviterSession<'a> {
             Invited::Operator(_) => "on that person's machine",
         };
         self.context.out.note(&format!(
-            "run the next line {whose}: it is good once, until {expires}, while this command runs"
+            "run the next line {whose}: it works once, until {expires}, while this command runs"
         ));
         self.context.out.line(format!("quorid join {token}"))
     }
@@ -180,7 +180,7 @@ impl<'a> InviterSession<'a> {
                 "{from} has the token of {invited} too, which was already used from {first}; if one of these addresses is unknown \
                  to you, run: quorid cluster revoke {invited}"
             ));
-            let why = format!("it was taken already, from {first}");
+            let why = format!("it was already used from {first}");
             return Ok(refused(Refusal::Over, why));
         }
         if let Some(why) = host_of_another(&self.others, &request.hosts, &from) {
@@ -256,8 +256,9 @@ impl<'a> InviterSession<'a> {
                     .hint("invite again")
             }
             Some(InviteeKeyAndAddress { from, .. }) => {
-                let why =
-                    format!("{invited} has a certificate, but `quorid join` did not end at {from}");
+                let why = format!(
+                    "{invited} has a certificate, but `quorid join` did not finish at {from}"
+                );
                 CommandFailure::check_failed(CliFailureReasonCode::Invitation, why).hint(format!(
                     "quorid cluster revoke {invited}, and then invite again"
                 ))

@@ -129,7 +129,7 @@ impl LdapConnection {
         };
         connection
             .check(&answer.res, "StartTLS")
-            .map_err(|failure| failure.hint("ldaps://, if the server has that"))?;
+            .map_err(|failure| failure.hint("ldaps://, if the server supports it"))?;
         let parts = connection.wire.into_parts();
         let stream = tls(parts.io, address, ca).await?;
         Ok(Self::over(stream, connection.server))
@@ -174,14 +174,11 @@ impl LdapConnection {
         match bases.as_slice() {
             [base] => Ok(base.clone()),
             [] => {
-                let why = format!(
-                    "{} does not say below which name its entries are",
-                    self.server
-                );
+                let why = format!("{} does not report a base DN", self.server);
                 Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"))
             }
             bases => {
-                let why = format!("{} has entries below several names", self.server);
+                let why = format!("{} reports several base DNs", self.server);
                 let bases = bases.iter().map(|base| format!("--base '{base}'"));
                 Err(CommandFailure::usage(why).hints(bases))
             }
@@ -198,7 +195,7 @@ impl LdapConnection {
     ) -> Result<(), CommandFailure> {
         let filter = parse_ldap_filter_str(filter).map_err(|_| {
             let why = format!("`{filter}` is not a valid LDAP filter");
-            CommandFailure::usage(why).hint("one in parentheses, such as (objectClass=person)")
+            CommandFailure::usage(why).hint("a filter in parentheses, such as (objectClass=person)")
         })?;
         let request = search(base, filter, attributes);
         let mut cookie = Vec::new();

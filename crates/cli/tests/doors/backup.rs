@@ -337,7 +337,7 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     let survivor = directory.path("s3");
     let unasked = directory.refuse_alone(&["recover", &survivor]);
     assert!(
-        unasked.contains("This makes a new cluster of what s3"),
+        unasked.contains("This creates a new cluster from the data of s3"),
         "{unasked}"
     );
     assert!(unasked.contains("\n- Kept: "), "{unasked}");

@@ -215,7 +215,7 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
     let answers = [answers.0, answers.1];
     let refused = answers.iter().position(|it| it.refusal() == Refusal::Over);
     let refused = refused.expect("one comes too late");
-    assert_eq!(answers[refused].why, "it was taken already, from 127.0.0.1");
+    assert_eq!(answers[refused].why, "it was already used from 127.0.0.1");
     assert_eq!(answers[refused].certificate, "");
     let first = 1 - refused;
     assert_eq!(answers[first].refusal(), Refusal::Unspecified);

@@ -139,7 +139,7 @@ async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back()
             "history=1s",
             "history cannot be 1000 ms; give 3600000 ms to ",
         ),
-        ("history=x", "`x` is no value of history"),
+        ("history=x", "`x` is not a valid value of history"),
         ("history", "write it as in history=90d"),
     ] {
         let output = directory.run(&["cluster", "settings", "--set", assignment]);
