@@ -13,7 +13,7 @@ use super::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid delete ana                          asks for the account's password if it has one
+  quorid delete ana                          asks for the account's password if it is needed
   quorid delete ana --password-file ana.pw
   quorid delete ana --etag 12f3              only if nobody changed it since";
 

@@ -14,8 +14,8 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid ssh-keys ana
 
-In sshd_config, with a client.toml that the user nobody may read:
-  AuthorizedKeysCommand /usr/local/bin/quorid ssh-keys %u --config /etc/quorid/client.toml
+In sshd_config, with the full path of quorid and a client.toml that the user `nobody` can read:
+  AuthorizedKeysCommand /usr/bin/quorid ssh-keys %u --config /etc/quorid/client.toml
   AuthorizedKeysCommandUser nobody";
 
 #[derive(Args, Debug)]

@@ -198,7 +198,7 @@ pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
 pub(crate) fn require_confirmation(is_confirmed: bool, refusal: &str) -> CommandResult {
     match is_confirmed {
         true => Ok(()),
-        false => Err(CommandFailure::usage(refusal).hint("--yes does not ask")),
+        false => Err(CommandFailure::usage(refusal).hint("--yes, to confirm without a prompt")),
     }
 }
 
