@@ -152,8 +152,8 @@ make_image() {
     # Only Docker's format has a health check.
     "${buildah[@]}" build --quiet --format docker --isolation chroot --identity-label=false \
         --timestamp "$SOURCE_DATE_EPOCH" --tag quorid "$context" >/dev/null
-    "${buildah[@]}" push --quiet quorid "docker-archive:$work/image.tar:quorid:$version"
-    gzip "$level" <"$work/image.tar" >"$out/$name"
+    "${buildah[@]}" push --quiet quorid "docker-archive:$work/built.tar"
+    python3 "$here/same_image.py" "$work/built.tar" "quorid:$version" | gzip "$level" >"$out/$name"
     echo "$out/$name: $(stat -c %s "$out/$name") bytes"
 }
 
