@@ -151,7 +151,7 @@ settings! {
         /// Settings in table `tls` of the configuration file: certificates.
         #[command(flatten)]
         pub tls: TlsConfigSection,
-        /// Warn from this number of days before this server's certificate or its authority's
+        /// Warn this many days before this server's certificate or its authority's
         /// certificate expires [default: 30]
         #[arg(long, with_env(), value_name = "N")]
         pub certificate_warning_days: Option<u64>,
@@ -249,7 +249,7 @@ settings! {
         /// such as http://127.0.0.1:4318 [default: none]
         #[arg(long, with_env(), value_name = "URL")]
         pub trace_collector: Option<String>,
-        /// Trace one of this many requests, if the client does not decide whether its request is
+        /// Trace one in this many requests, if the client does not decide whether its request is
         /// traced [default: 1]
         #[arg(long, with_env(), value_name = "N")]
         pub trace_one_in: Option<u64>,
@@ -257,7 +257,7 @@ settings! {
         /// [default: no audit log]
         #[arg(long, with_env(), value_name = "FILE|syslog", value_hint = clap::ValueHint::FilePath)]
         pub audit_log: Option<AuditLogDestination>,
-        /// Format of log lines: `human` for sentences, `json` for one JSON object a line [default:
+        /// Format of log lines: `human` for sentences, `json` for one JSON object per line [default:
         /// human]
         #[arg(long, with_env(), value_enum)]
         pub log_format: Option<LogMessageFormat>,
@@ -279,8 +279,8 @@ settings! {
         /// The private key of this server's certificate, PEM
         #[arg(long, in_table("tls"), alias = "key", value_name = "FILE")]
         pub key: Option<PathBuf>,
-        /// Publicly trusted certificate with its intermediate certificates, PEM. Browsers get it
-        /// that connect by a name in it [default: none]
+        /// Publicly trusted certificate with its intermediate certificates, PEM. Served to browsers
+        /// that connect by one of its host names [default: none]
         #[arg(long, in_table("tls"), value_name = "FILE")]
         pub public_cert: Option<PathBuf>,
         /// The private key of the publicly trusted certificate, PEM
@@ -301,8 +301,8 @@ settings! {
         /// Parallelism (lanes) of one Argon2id hash [default: 1]
         #[arg(long, in_table("password"), value_name = "N")]
         pub parallelism: Option<u32>,
-        /// Maximum number of passwords that are hashed at the same time [default: one less than
-        /// there are cores, fewer on a small machine]
+        /// Maximum number of passwords that are hashed at the same time [default: the number of
+        /// cores minus one, fewer on a small machine]
         #[arg(long, in_table("password"), value_name = "N")]
         pub threads: Option<usize>,
         /// Maximum number of passwords that wait to be hashed. Further clients are told to retry
@@ -312,11 +312,11 @@ settings! {
         /// Minimum length of a new password, in characters [default: 8, or 15 with --password-nist]
         #[arg(long, in_table("password"), value_name = "N")]
         pub length_min: Option<usize>,
-        /// Follow NIST SP 800-63B-4: new passwords have at least 15 characters, and are no
-        /// repetition, sequence or common word with digits [default: false]
+        /// Follow NIST SP 800-63B-4: new passwords have at least 15 characters, and must
+        /// not be a repetition, a sequence or a common word with digits [default: false]
         #[arg(long, in_table("password"), optional_bool())]
         pub nist: Option<bool>,
-        /// Networks from which many people log in by the same address, such as those of proxies and
+        /// Networks from which many people log in from the same address, such as those of proxies and
         /// web applications. Wrong passwords are not counted by such an address alone; repeat the
         /// flag, or separate with commas [default: none]
         #[arg(
@@ -344,8 +344,8 @@ settings! {
         /// them [default: false]
         #[arg(long, in_table("ldap"), optional_bool())]
         pub without_tls: Option<bool>,
-        /// While the cluster has no leader, let LDAP clients read and log in by this server's own
-        /// state, which may lack the last changes [default: false]
+        /// While the cluster has no leader, let LDAP clients read and log in using this server's
+        /// local state, which may lack the latest changes [default: false]
         #[arg(long, in_table("ldap"), optional_bool())]
         pub stale_reads: Option<bool>,
     }
@@ -355,7 +355,7 @@ settings! {
     /// Settings in table `sso` of the configuration file.
     pub struct SsoConfigSection {
         /// While this server knows no leader, answer userinfo and introspection requests of apps
-        /// by its own state, which may lack the last changes [default: false]
+        /// from its local state, which may lack the latest changes [default: false]
         // The default id is the field's name, which the table `ldap` has too.
         // The id comes last, because `long` would take its name from it.
         #[arg(long, in_table("sso"), id = "sso.stale_reads", optional_bool())]
@@ -403,7 +403,7 @@ settings! {
         /// Number of backups to keep. Older ones that this server made are deleted [default: 7]
         #[arg(long, in_table("backup"), value_name = "N")]
         pub keep: Option<u64>,
-        /// Public keys of age that backups are encrypted for; repeat the flag, or separate with
+        /// Public keys (age recipients) to encrypt backups with; repeat the flag, or separate with
         /// commas
         #[arg(
             long,
