@@ -85,7 +85,7 @@ impl Client {
         };
         let mut trail = FailedCallTries::default();
         let problem = match self.call(&plan, GetClusterRequest {}, &mut trail).await {
-            Ok(view) if view.servers.is_empty() => "it is a member of no cluster yet".to_owned(),
+            Ok(view) if view.servers.is_empty() => "it is not a member of a cluster yet".to_owned(),
             Ok(view) if self.inner.caller.finder.accept(view.clone()) => return Ok(view),
             Ok(_) => "it is a member of another cluster".to_owned(),
             Err(error) => error.problem(),

@@ -87,7 +87,7 @@ impl FromStr for Endpoint {
             ));
         }
         if bracketed && endpoint.host().parse::<Ipv6Addr>().is_err() {
-            return Err(invalid("the text in brackets is no IPv6 address"));
+            return Err(invalid("the text in brackets is not an IPv6 address"));
         }
         let in_host_names = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
         if !bracketed && !host.bytes().all(in_host_names) {
@@ -158,8 +158,8 @@ mod tests {
             ("one:+80", "1 to 65535"),
             ("one:080", "1 to 65535"),
             ("::1:7400", "brackets"),
-            ("[one]:7400", "no IPv6"),
-            ("[127.0.0.1]:7400", "no IPv6"),
+            ("[one]:7400", "not an IPv6"),
+            ("[127.0.0.1]:7400", "not an IPv6"),
             ("[::1:7400", "brackets"),
             ("[fe80::1%2]:7400", "a zone"),
             ("[fe80::1%eth0]:7400", "a zone"),

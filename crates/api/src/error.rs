@@ -165,7 +165,7 @@ impl fmt::Display for Unavailable {
 
 /// Error for a text that is not a valid server address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{address}` is no server address: {reason}")]
+#[error("`{address}` is not a server address: {reason}")]
 pub struct InvalidServer {
     /// The invalid server address.
     pub address: String,

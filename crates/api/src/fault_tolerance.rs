@@ -26,7 +26,7 @@ impl ClusterView {
                     after => after.to_string(),
                 };
                 format!(
-                    "{after} of the {left} servers left may fail then, instead of {before}: with one more, changes and \
+                    "{left} servers remain, and the number that may fail drops from {before} to {after}: if more fail, changes and \
                      linearizable reads stop"
                 )
             }
@@ -60,13 +60,13 @@ mod tests {
             (
                 5,
                 "s1",
-                Some("1 of the 4 servers left may fail then, instead of 2"),
+                Some("4 servers remain, and the number that may fail drops from 2 to 1"),
             ),
             (4, "s1", None),
             (
                 3,
                 "s1",
-                Some("none of the 2 servers left may fail then, instead of 1"),
+                Some("2 servers remain, and the number that may fail drops from 1 to none"),
             ),
             (2, "s1", Some("then only s2 stores the directory")),
             (1, "s1", None),

@@ -34,10 +34,10 @@ const SECRET_BYTES: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
     /// The text does not begin with the prefix of invitation tokens.
-    #[error("this is no token: one begins with `{PREFIX}`")]
+    #[error("this is not an invitation token: a token begins with `{PREFIX}`")]
     Other,
     /// The invitation token is incomplete or has a typing error.
-    #[error("the token is not complete, or has a mistake in it")]
+    #[error("the token is incomplete or mistyped")]
     Damaged,
 }
 

@@ -166,7 +166,7 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
     match failure {
         rustls::Error::InvalidCertificate(problem) => match problem {
             CertificateError::UnknownIssuer | CertificateError::BadSignature => (
-                "its certificate is not from the CA that is trusted".into(),
+                "its certificate was not issued by the trusted CA".into(),
                 Remedy::Authority,
             ),
             CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
@@ -177,7 +177,7 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
             }
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 (
-                    format!("its certificate is not made out to `{}`", server.host()),
+                    format!("its certificate is not valid for `{}`", server.host()),
                     Remedy::Name,
                 )
             }
@@ -193,7 +193,7 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
                 ("it asks for a client certificate".into(), Remedy::Operator)
             }
             AlertDescription::CertificateExpired => (
-                "it finds this client's certificate expired".into(),
+                "it says that this client's certificate has expired".into(),
                 Remedy::OwnCertificate,
             ),
             AlertDescription::CertificateRevoked => (

@@ -150,7 +150,7 @@ pub enum InvalidAttributeDefinition {
     },
     /// The syntax of the new attribute does not exist or is reserved for built-in attributes.
     #[error(
-        "an attribute of a site cannot have the syntax `{}`; there are {}",
+        "a custom attribute cannot have the syntax `{}`; there are {}",
         syntax.escape_debug(),
         syntaxes()
     )]
@@ -176,17 +176,17 @@ pub enum InvalidAttributeDefinition {
     /// Values of this attribute syntax can be too long for an index.
     #[error(
         "values of the syntax {syntax} may be too long to be unique or indexed; leave that out, or \
-         take a shorter syntax such as line"
+         use a shorter syntax such as line"
     )]
     TooLong {
         /// Name of the attribute syntax.
         syntax: &'static str,
     },
     /// The definition allows the attribute for neither accounts nor groups.
-    #[error("no kind of objects would have the attribute; give accounts, groups or both")]
+    #[error("the attribute must apply to a kind of object; give accounts, groups or both")]
     Kinds,
     /// The request names an unknown kind of object.
-    #[error("there is no kind of objects `{}`; give account, group or both", kind.escape_debug())]
+    #[error("there is no kind of object `{}`; give account, group or both", kind.escape_debug())]
     Kind {
         /// The unknown object kind, truncated if it is long.
         kind: String,

@@ -129,7 +129,7 @@ pub enum InvalidNameReason {
     },
     /// The login name has the form of a UUID, so it could be confused with an account id.
     #[error(
-        "the login name has the form of an account id (a UUID) and would be taken for one; \
+        "the login name has the form of an account id (a UUID) and would be mistaken for one; \
          choose another one"
     )]
     ObjectId,

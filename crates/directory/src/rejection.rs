@@ -54,8 +54,8 @@ pub enum Rejection {
     },
     /// A reference names an account that does not exist, or an object that is not an account.
     #[error(
-        "{attribute} cannot be `{value}`: no account has that login name or id; give those of one that is \
-         there"
+        "{attribute} cannot be `{value}`: no account has that login name or id; give the login name or id \
+         of an existing account"
     )]
     ReferenceInvalid {
         /// The attribute that refers to an account.
@@ -126,7 +126,7 @@ pub enum Rejection {
     },
     /// The history has no record of the change to undo.
     #[error(
-        "no change of revision {revision} is kept: nothing was changed then, or it is forgotten"
+        "no change of revision {revision} is kept: nothing was changed then, or the change is too old"
     )]
     NoChange {
         /// Revision of the change that the request wants to undo.
@@ -227,7 +227,7 @@ pub enum Rejection {
     },
     /// The account has no access to the app, or the app was disabled.
     #[error(
-        "the account has no access to the app {app}: no group of the account has it among its apps, or the app was \
+        "the account has no access to the app {app}: none of the account's groups may open it, or the app was \
          disabled"
     )]
     AppNotOpen {

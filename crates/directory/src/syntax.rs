@@ -98,7 +98,7 @@ pub enum InvalidAttributeValue {
         bytes_max: usize,
     },
     /// The text contains a character that the attribute's syntax does not allow.
-    #[error("the character at position {position} does not belong there; give {expected}")]
+    #[error("the character at position {position} is not allowed; give {expected}")]
     Character {
         /// Position of the invalid character in the text, counted from 1.
         position: usize,
@@ -123,7 +123,7 @@ pub enum InvalidAttributeValue {
         position: usize,
     },
     /// The text does not have the form that the attribute's syntax requires.
-    #[error("it is not valid; give {expected}")]
+    #[error("the value is not valid; give {expected}")]
     Shape {
         /// Description of a valid attribute value, with an example.
         expected: &'static str,
@@ -137,7 +137,7 @@ const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
 const ROLE: &str = "one of reader, help_desk, user_manager, operator";
 const LINE: &str = "text of one line";
 const TEXT: &str = "text without control characters";
-const GROUP_NAME: &str = "a name such as `Head office` that is no UUID";
+const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";
 
 impl AttributeSyntax {
     /// The syntaxes that custom attributes can have. The other syntaxes are for built-in attributes only, because the
@@ -595,7 +595,7 @@ mod tests {
             (
                 AttributeSyntax::GroupName,
                 "01890a5d-ac96-774b-bcce-b302099a8057",
-                "no UUID",
+                "not a UUID",
             ),
             (AttributeSyntax::PosixNumber, "0", "from 1"),
             (AttributeSyntax::PosixNumber, "4294967295", "from 1"),

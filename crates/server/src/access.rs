@@ -79,7 +79,7 @@ pub enum AccessDenied {
     PasswordNeeded,
     /// The login failed because the password is wrong or the account cannot log in now. A closed
     /// directory also returns this if there is no such account.
-    #[error("the password does not fit, or no such account can log in now")]
+    #[error("the password is wrong, or no such account can log in now")]
     WrongPassword,
     /// The password is right, but the person needs a second factor, for which this interface cannot ask.
     #[error(
@@ -89,7 +89,7 @@ pub enum AccessDenied {
     SecondFactorNeeded,
     /// The API token does not exist, has expired, was revoked or belongs to another account, or the
     /// token's account cannot log in now.
-    #[error("the token is not valid, or not any more, or its account cannot log in now")]
+    #[error("the token is invalid or no longer valid, or its account cannot log in now")]
     WrongToken,
     /// The account got a new password after the server had checked the old one and before the
     /// change was made.

@@ -106,7 +106,7 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertificateAndKeyPaths, Certific
     let files = CertificateAndKeyPaths::authority(dir);
     refuse_overwriting(
         &files,
-        ": every certificate of its cluster hangs on it; name another directory with --out",
+        ": every certificate of its cluster depends on it; name another directory with --out",
     )?;
     let key = KeyPair::generate()?;
     // The certificate authorities of two clusters need different names, because TLS libraries

@@ -145,7 +145,7 @@ fn misfit(
         RaftLogAndStateConsistency::StateBehind => {
             let purged = shown(log.purged);
             let what = format!(
-                "the log begins behind entry {purged}, and the state ends at entry {applied}"
+                "the log begins after entry {purged}, and the state ends at entry {applied}"
             );
             (what, FETCHED)
         }

@@ -95,7 +95,7 @@ impl PasswordHashAndLengthSettings {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum PasswordHashingError {
     /// The queue of passwords that wait to be hashed is full.
-    #[error("too many passwords wait to be checked ({queue}); try again in a moment")]
+    #[error("too many passwords are waiting to be checked ({queue}); try again in a moment")]
     Busy {
         /// Maximum number of passwords that may wait to be hashed.
         queue: usize,

@@ -119,9 +119,9 @@ impl BackupRestoreError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Backup { error, .. } => error.hint(),
-            Self::Taken { .. } => {
-                Some("another --data-dir; or move this one elsewhere, if its server is given up")
-            }
+            Self::Taken { .. } => Some(
+                "another --data-dir; or move this one elsewhere, if its server is no longer needed",
+            ),
             Self::Directory(error) => Some(error.hint()),
             Self::Room { .. } => Some("another disk, or make room on this one"),
             Self::Server(_) | Self::File { .. } | Self::Fault(_) => None,

@@ -76,7 +76,7 @@ fn masked(address: IpAddr, bits: u8) -> IpAddr {
 
 /// Error for a text that is not an IP network.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{given}` is no network; write it like 10.1.0.0/16, 192.0.2.7 or 2001:db8::/48")]
+#[error("`{given}` is not a network; write it like 10.1.0.0/16, 192.0.2.7 or 2001:db8::/48")]
 pub struct InvalidIpNetwork {
     given: String,
 }

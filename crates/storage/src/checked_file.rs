@@ -133,7 +133,7 @@ impl ChecksummedFile {
             if !same && !is_planted(PlantedStorageBug::ChecksumNotCompared) {
                 let place = block_offset(block);
                 let why = format!(
-                    "the state's file: what stands at byte {place} is not what was written there"
+                    "the state's file: the data at byte {place} is not what was written there"
                 );
                 return Err(self.damage.found(why));
             }
@@ -147,7 +147,7 @@ impl ChecksummedFile {
             return error;
         }
         let place = block_offset(block);
-        let why = format!("the state's file: what stands at byte {place} cannot be read: {error}");
+        let why = format!("the state's file: the data at byte {place} cannot be read: {error}");
         self.damage.found(why)
     }
 

@@ -37,7 +37,7 @@ pub(super) fn decode(content: &[u8]) -> io::Result<Vec<[u8; SECRET_BYTES]>> {
         .ok_or_else(|| damaged("the file is not complete"))?;
     if crc32fast::hash(content) != u32::from_be_bytes(*checksum) {
         return Err(damaged(
-            "the file is damaged: its checksum does not fit its content",
+            "the file is damaged: its checksum does not match its content",
         ));
     }
     let secrets = content

@@ -229,7 +229,7 @@ fn with_cause(path: &Path, error: &io::Error) -> io::Error {
         (error.raw_os_error() == Some(Errno::MFILE.raw_os_error())).then(|| {
             let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
             format!(
-                "this process may have {limit} files open; LimitNOFILE= of its unit, or ulimit -n, sets how many"
+                "this process may have {limit} files open; LimitNOFILE= in its unit, or ulimit -n, sets the limit"
             )
         })
     };

@@ -162,7 +162,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         .applied()
         .map_err(unreadable(path, "read its state"))?;
     let Some(applied) = applied else {
-        let why = "its server was never taken into a cluster";
+        let why = "its server never joined a cluster";
         return Err(DataDirectoryError::io(
             path,
             "restore it",
@@ -196,7 +196,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
         let why =
-            "its log does not reach to its state: files of it are missing, or of another time"
+            "its log does not connect to its state: log files are missing, or from another time"
                 .to_owned();
         return refused(why, OTHER_COPY);
     }

@@ -441,5 +441,5 @@ async fn cluster_returns_the_newest_view_of_all_servers() {
     let fake = FakeCluster::start();
     fake.outdate(1, no_member);
     let failed = fake.client([1]).cluster().await.unwrap_err().to_string();
-    assert!(failed.contains("member of no cluster yet"), "{failed}");
+    assert!(failed.contains("not a member of a cluster yet"), "{failed}");
 }

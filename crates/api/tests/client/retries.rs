@@ -405,7 +405,7 @@ fn invalid_server_addresses_are_refused() {
         let refused = Client::new(ClientConfig::new(servers)).unwrap_err();
         assert!(matches!(refused, Error::InvalidServer(_)));
         assert!(
-            refused.to_string().contains("is no server address"),
+            refused.to_string().contains("is not a server address"),
             "{refused}"
         );
     }

@@ -142,13 +142,10 @@ async fn an_invalid_server_certificate_is_reported() {
     for (leaf, problem) in [
         (
             leaf(&theirs, "127.0.0.1", false),
-            "not from the CA that is trusted",
+            "not issued by the trusted CA",
         ),
         (leaf(&ours, "127.0.0.1", true), "has expired"),
-        (
-            leaf(&ours, "127.0.0.2", false),
-            "not made out to `127.0.0.1`",
-        ),
+        (leaf(&ours, "127.0.0.2", false), "not valid for `127.0.0.1`"),
     ] {
         let address = serve(leaf, Arc::new(NoClientAuth)).await;
         let told = refused(&client(dir.path(), [&*address], &ours, None)).await;
@@ -166,7 +163,7 @@ async fn an_invalid_server_certificate_is_reported_even_if_another_server_is_dow
     for (leaf, problem) in [
         (
             leaf(&theirs, "127.0.0.1", false),
-            "not from the CA that is trusted",
+            "not issued by the trusted CA",
         ),
         (leaf(&ours, "127.0.0.1", true), "has expired"),
     ] {

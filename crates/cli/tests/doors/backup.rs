@@ -197,7 +197,11 @@ async fn a_damaged_or_incomplete_backup_changes_nothing() {
     for (what, content, reason) in [
         ("cut off", &whole[..whole.len() / 2], "it is not complete"),
         ("flipped", &flipped, "it is damaged"),
-        ("a list", b"login_name,real_name\n", "it is no backup"),
+        (
+            "a list",
+            b"login_name,real_name\n",
+            "it is not a quorid backup",
+        ),
     ] {
         fs::write(&file, content).expect("written");
         let refused = directory.refuse_alone(&[

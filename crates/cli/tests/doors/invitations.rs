@@ -370,11 +370,11 @@ async fn an_invitation_survives_a_new_leader_and_works_once_whatever_the_clients
     foreign.authorities = vec![vec![7; 32]];
     let refused = join(&home, &foreign.token()).expect_err("another authority");
     assert!(
-        refused.contains("not from the CA that is trusted"),
+        refused.contains("not issued by the trusted CA"),
         "{refused}"
     );
     let refused = join(&home, &inviting.token[..60]).expect_err("half a token");
-    assert!(refused.contains("not complete"), "{refused}");
+    assert!(refused.contains("incomplete"), "{refused}");
 
     // For a client whose clock is ahead, the invitation seems to have expired long ago. The client can use it
     // nevertheless.

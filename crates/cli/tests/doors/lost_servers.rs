@@ -34,7 +34,7 @@ async fn with_a_server_down_a_mistyped_name_is_refused_and_a_removal_warns_about
     let warning = errors(&removed);
     assert!(removed.status.success(), "{warning}");
     assert!(
-        warning.contains("none of the 2 servers left may fail"),
+        warning.contains("may fail drops from 1 to none"),
         "{warning}"
     );
 }

@@ -146,7 +146,7 @@ async fn hashes_that_cannot_be_checked_are_refused_and_not_repeated() {
         assert_eq!(output.status.code(), Some(7), "{errors}");
         for line in [
             "line 2 (ana): INVALID_PASSWORD_HASH: password_hash: it begins like a hash of bcrypt",
-            "line 3 (ben): INVALID_PASSWORD_HASH: password_hash: its cost is 17, and bcrypt is taken up to 14",
+            "line 3 (ben): INVALID_PASSWORD_HASH: password_hash: its cost is 17, and bcrypt is accepted up to 14",
             "line 4 (cleo): INVALID_PASSWORD_HASH: password_hash: this format of password hashes is not supported",
             "line 5 (dora): INVALID_LINE: password and password_hash",
         ] {

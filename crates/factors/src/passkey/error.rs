@@ -33,7 +33,7 @@ pub enum PasskeyError {
     #[error("the passkey answered another request; reload the page")]
     WrongChallenge,
     /// The page that used the passkey has another origin than the issuer.
-    #[error("the passkey was used at another address than {expected}; open that address")]
+    #[error("the passkey was used at an address other than {expected}; open that address")]
     WrongOrigin {
         /// Origin of the issuer.
         expected: String,

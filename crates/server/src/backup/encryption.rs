@@ -25,7 +25,7 @@ pub enum BackupPublicKey {
 /// Error for a text that is not a valid public key of age.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is no recipient of age; the line that begins with `# public key:` in a file of age-keygen has one"
+    "`{0}` is not an age recipient; the line that begins with `# public key:` in a file of age-keygen has one"
 )]
 pub struct InvalidBackupPublicKey(String);
 

@@ -26,7 +26,7 @@ const WINDOW_LOG_MAX: u32 = 23;
 #[derive(Debug, thiserror::Error)]
 pub enum BackupFileError {
     /// The given file is not a backup.
-    #[error("it is no backup of quorid")]
+    #[error("it is not a quorid backup")]
     Foreign,
     /// The backup file is encrypted, and no private key was given.
     #[error("it is encrypted, and no key is given")]
@@ -188,7 +188,9 @@ impl<'r> BackupReader<'r> {
                 // there, zstd checks its checksum and age its end marker.
                 let behind = |from: &mut dyn Read| match from.read(&mut [0]) {
                     Ok(0) => Ok(()),
-                    Ok(_) => Err(BackupFileError::Damaged("more follows its end".to_owned())),
+                    Ok(_) => Err(BackupFileError::Damaged(
+                        "there is data after its end".to_owned(),
+                    )),
                     Err(error) => Err(BackupFileError::of(error)),
                 };
                 behind(&mut self.from)?;

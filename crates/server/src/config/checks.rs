@@ -82,7 +82,7 @@ pub(super) fn console_address(
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
     check_reachable(host).map_err(of("console_address"))?;
     if !path.is_empty() && !crate::frontend::console::is_plain_path(path) {
-        let why = format!("`{path}` is no path such as /id: use letters, digits and `-._~`");
+        let why = format!("`{path}` is not a path such as /id: use letters, digits and `-._~`");
         return Err(of("console_address")(why));
     }
     Ok(address)
@@ -101,7 +101,7 @@ pub(super) fn check_initial_servers(
         }
         return Err(invalid(
             KEY,
-            "a server that joins a cluster is given no initial servers; leave out one of \
+            "a server that joins a cluster must not have initial servers; leave out one of \
              initial_servers and join",
         ));
     }
@@ -125,7 +125,7 @@ pub(super) fn check_initial_servers(
             if !seen.insert(value) {
                 return Err(invalid(
                     KEY,
-                    format!("`{value}` is there twice; names and addresses are unique"),
+                    format!("`{value}` appears twice; names and addresses must be unique"),
                 ));
             }
         }
@@ -198,7 +198,7 @@ pub(super) fn within<T: PartialOrd + Display>(
     let (min, max) = bounds.into_inner();
     Err(invalid(
         key,
-        format!("{value} is out of bounds; between {min} and {max}"),
+        format!("{value} is out of range; it must be between {min} and {max}"),
     ))
 }
 
@@ -255,7 +255,7 @@ pub(super) fn http(
     let proxies = proxies.unwrap_or_else(|| LOOPBACK.map(str::to_owned).into());
     if proxies.is_empty() {
         let reason =
-            "without a proxy, nobody may connect; leave it out for proxies on this machine";
+            "the list is empty, so nobody could connect; leave it out for proxies on this machine";
         return Err(invalid(PROXIES, reason));
     }
     Ok(Some(ReverseProxyPortSettings {
@@ -276,7 +276,7 @@ pub(super) fn ldap(
     }
     let base = flags.base.ok_or_else(|| missing("ldap.base"))?;
     let tree = LdapTreeLayout::below(&base).map_err(|error| {
-        let why = format!("`{base}` is no distinguished name: {error}; try: dc=example,dc=org");
+        let why = format!("`{base}` is not a distinguished name: {error}; try: dc=example,dc=org");
         invalid("ldap.base", why)
     })?;
     Ok(Some(LdapListenerSettings {
@@ -307,7 +307,7 @@ pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, Ser
         host: host.to_owned(),
         port,
         from: from.parse().map_err(|why| {
-            let why = format!("`{from}` is no mail address: {why}; try: id@example.org");
+            let why = format!("`{from}` is not a mail address: {why}; try: id@example.org");
             invalid("mail.from", why)
         })?,
         tls: flags.tls.unwrap_or_default(),

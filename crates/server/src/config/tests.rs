@@ -131,7 +131,7 @@ fn errors_name_the_key_and_the_reason() {
     let eight: String = (1..=8).map(|n| format!("n{n}=h{n}:2,h{n}:1;")).collect();
     let eight = format!("--initial-servers={}", eight.trim_end_matches(';'));
     let table: [(&[&str], &str); 26] = [
-        (&["--heartbeat-ms=5"], "`heartbeat_ms`: 5 is out of bounds"),
+        (&["--heartbeat-ms=5"], "`heartbeat_ms`: 5 is out of range"),
         (
             &["--heartbeat-ms=100"],
             "`election_min_ms`: 150 must be more than two heartbeats",
@@ -146,7 +146,7 @@ fn errors_name_the_key_and_the_reason() {
         ),
         (
             &["--client-listen=7400"],
-            "`client_listen`: `7400` is no server address: the port is missing",
+            "`client_listen`: `7400` is not a server address: the port is missing",
         ),
         (&["--client-listen=::1:7400"], "`client_listen`"),
         (&["--client-listen=a=b:7400"], "`client_listen`"),
@@ -155,14 +155,14 @@ fn errors_name_the_key_and_the_reason() {
         (&["--client-listen=a:080"], "`client_listen`"),
         (&["--client-listen=a,b:7400"], "`client_listen`"),
         (&["--client-listen=a:0"], "a number from 1 to 65535"),
-        (&["--client-listen=[one]:7400"], "no IPv6 address"),
+        (&["--client-listen=[one]:7400"], "not an IPv6 address"),
         (
             &["--peer-listen=[fe80::1%2]:7401"],
-            "`peer_listen`: `[fe80::1%2]:7401` is no server address: a zone",
+            "`peer_listen`: `[fe80::1%2]:7401` is not a server address: a zone",
         ),
         (
             &["--initial-servers=n4=a:0,a:6"],
-            "`initial_servers`: `a:0` is no server address",
+            "`initial_servers`: `a:0` is not a server address",
         ),
         (
             &["--peer-address=10.9.9.9:1"],
@@ -176,15 +176,15 @@ fn errors_name_the_key_and_the_reason() {
         ),
         (
             &["--password-iterations=99"],
-            "`password.iterations`: 99 is out of bounds",
+            "`password.iterations`: 99 is out of range",
         ),
         (&["--tls-public-cert=a"], "--tls-public-key"),
         (&["--http-proxies=10.0.0.5"], "--http-listen"),
         (
             &["--http-listen=a:1", "--http-proxies=10.0.0.5/8"],
-            "`http_proxies`: `10.0.0.5/8` is no network",
+            "`http_proxies`: `10.0.0.5/8` is not a network",
         ),
-        (&["--initial-servers=n1=a:5,a:6"], "`n1` is there twice"),
+        (&["--initial-servers=n1=a:5,a:6"], "`n1` appears twice"),
         (
             &["--initial-servers=N4=a:5,a:6"],
             "`N4` cannot name a server",

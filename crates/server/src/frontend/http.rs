@@ -119,7 +119,7 @@ fn serves(status: &ServerStatus) -> String {
     let mut text = "ready\n".to_owned();
     if let Some(shortage) = &status.shortage {
         text += &format!(
-            "no new accounts, groups and members are taken: too little free disk space on {}\n",
+            "new accounts, groups and members are refused: too little free disk space on {}\n",
             shortage.servers()
         );
     } else if status.disk.is_low {

@@ -188,7 +188,7 @@ async fn fetch(
                 .map_err(|fault| Status::internal(fault.to_string()))
         }
         RaftSnapshotData::Checkpoint | RaftSnapshotData::Outgoing(_) => {
-            Err(Status::internal("the received data is no snapshot"))
+            Err(Status::internal("the received data is not a snapshot"))
         }
     }
 }

@@ -237,7 +237,7 @@ impl RequestToLeaderForwarder {
                 // The network path to the leader may be cut, and this connection may stay silent
                 // long after the path works again. So the next request opens a new connection.
                 self.open.lock().take_if(|(id, _)| *id == leader.id);
-                Status::deadline_exceeded("it does not answer, or leads no longer")
+                Status::deadline_exceeded("it does not answer, or is no longer the leader")
             }
         };
         self.failed.fetch_add(1, Ordering::Relaxed);

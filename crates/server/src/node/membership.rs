@@ -61,7 +61,7 @@ pub enum ClusterMembershipChangeError {
     #[error("the cluster has a server named {0} already")]
     Exists(String),
     /// The server cannot be added to the cluster, get new addresses or become the leader.
-    #[error("cannot take in {name}: {why}")]
+    #[error("cannot add {name}: {why}")]
     NotReady {
         /// Name of the server that cannot be added, moved or made the leader.
         name: String,
@@ -71,7 +71,7 @@ pub enum ClusterMembershipChangeError {
     },
     /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
     #[error(
-        "cannot take in {name}: it is a learner now and still catching up; run the same command again to go on"
+        "cannot add {name}: it is a learner now and still catching up; run the same command again to go on"
     )]
     CatchingUp {
         /// Name of the new server.

@@ -52,7 +52,7 @@ impl RunningRaftNode {
             let said = match answer.await {
                 Ok(Ok(answer)) => Ok(description(answer.into_inner())),
                 Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                    Err("its version does not say how it is doing".to_owned())
+                    Err("its version does not report its status".to_owned())
                 }
                 Ok(Err(status)) => Err(status_text(&status)),
                 Err(_) => Err(format!(

@@ -104,7 +104,7 @@ pub enum ServerStartRefusalReason {
     },
     /// Two initial servers were started with different lists of initial servers.
     #[error(
-        "{other} was given other initial servers than this one\nthis one: {ours}\n\
+        "{other} and this server were given different initial servers\nthis one: {ours}\n\
          {other}: {theirs}"
     )]
     ListsDiffer {
@@ -215,11 +215,11 @@ impl ServerStartRefusalReason {
                     .to_owned()
             }
             Self::Copied { name, .. } => format!(
-                "stop one of the two for good; if the other one is to go, start this one again and run: quorid cluster \
+                "stop one of the two for good; if you stop the other one, start this one again and run: quorid cluster \
                  move {name}"
             ),
             Self::Removed { .. } => {
-                "to take it in again, empty its data directory, start it with --join, and run: quorid cluster add"
+                "to add it again, empty its data directory, start it with --join, and run: quorid cluster add"
                     .to_owned()
             }
             Self::LogGone { name, .. } | Self::LogBehind { name, .. } => format!(

@@ -59,7 +59,7 @@ pub enum UnsupportedPasswordHashReason {
     Unknown,
     /// The prefix names a supported password hash format, but the rest of the hash is invalid.
     #[error(
-        "it begins like a hash of {scheme} and does not go on like one; it must look like {example}"
+        "it begins like a hash of {scheme} but the rest is malformed; it must look like {example}"
     )]
     Malformed {
         /// Name of the password hash scheme, such as `bcrypt`.
@@ -69,7 +69,7 @@ pub enum UnsupportedPasswordHashReason {
     },
     /// Verifying a password against this hash would take too much time or memory.
     #[error(
-        "its {what} is {value}, and {scheme} is taken up to {most}: a password must be set instead"
+        "its {what} is {value}, and {scheme} is accepted up to {most}: a password must be set instead"
     )]
     TooCostly {
         /// Name of the password hash scheme, such as `bcrypt`.

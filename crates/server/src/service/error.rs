@@ -57,7 +57,7 @@ pub enum ServiceError {
     },
     /// Too many clients already subscribe to changes of the directory at this server.
     #[error(
-        "{most} clients follow the changes at this server already; ask another server, or later"
+        "{most} clients follow the changes at this server already; ask another server, or try again later"
     )]
     TooManyWatchers {
         /// Maximum number of clients that may subscribe to changes of the directory at one server.

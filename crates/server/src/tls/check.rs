@@ -37,10 +37,10 @@ impl LoadedCertificates {
         let reason = match holder_of(&self.chain[0]) {
             TlsCertificateHolderRole::Server(holder) if holder == *name => return Ok(()),
             TlsCertificateHolderRole::Server(holder) => {
-                format!("is the one of server `{holder}`, not of `{name}`")
+                format!("belongs to server `{holder}`, not to `{name}`")
             }
             TlsCertificateHolderRole::Operator(holder) => {
-                format!("is the one of operator `{holder}`, not of a server")
+                format!("belongs to operator `{holder}`, not to a server")
             }
             TlsCertificateHolderRole::Other => format!(
                 "isn't a server's: its subject must have the organisational unit {SERVER_UNIT}"

@@ -23,7 +23,7 @@ pub fn handshake_failure(error: &io::Error) -> String {
         }
         Some(Error::AlertReceived(
             Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown,
-        )) => "it doesn't trust this server's certificate; has it the CA of this cluster?",
+        )) => "it doesn't trust this server's certificate; does it have the CA of this cluster?",
         Some(_) | None => return format!("TLS handshake: {error}"),
     };
     reason.to_owned()

@@ -198,7 +198,7 @@ impl LoadedCertificates {
         TlsSetupError::Unfit {
             path: self.files.cert.clone(),
             reason: format!(
-                "and private key {} don't go together: {error}",
+                "and private key {} don't match: {error}",
                 self.files.key.display()
             ),
             remedy: format!("the key that was made together with the certificate{another}"),

@@ -63,7 +63,7 @@ impl PubliclyTrustedCertificate {
         let certified = CertifiedKey::from_der(chain.clone(), key.clone_key(), provider);
         let certified = certified.map_err(|error| {
             let reason = format!(
-                "and private key {} don't go together: {error}",
+                "and private key {} don't match: {error}",
                 files.key.display()
             );
             let remedy = "the key that belongs to the certificate; the settings are tls.public_cert and tls.public_key";

@@ -127,11 +127,11 @@ fn a_server_starts_with_its_own_valid_certificate_only() {
     std::fs::write(&not_pem.cert, "hello").expect("written");
 
     let table = [
-        (good, "n9", "is the one of server `n1`, not of `n9`"),
+        (good, "n9", "belongs to server `n1`, not to `n9`"),
         (
             operator,
             "ana",
-            "is the one of operator `ana`, not of a server",
+            "belongs to operator `ana`, not to a server",
         ),
         (unknown, "bob", "isn't a server's"),
         (expired, "n2", "has expired"),
@@ -148,7 +148,7 @@ fn a_server_starts_with_its_own_valid_certificate_only() {
         ),
         (nameless, "n3", "doesn't have the host n3.server.quorid"),
         (of_foreign, "n1", "wasn't issued by the CA"),
-        (other_key, "n1", "don't go together"),
+        (other_key, "n1", "don't match"),
         (missing, "n1", "nowhere.crt: No such file"),
         (not_pem, "n1", "no PEM certificate"),
     ];
@@ -261,11 +261,11 @@ fn new_files_are_used_if_they_fit_and_otherwise_the_old_ones_stay() {
     ca.issue("n1", SERVER_UNIT, |_| {});
     refused("doesn't have the host localhost");
     ca.issue("n1", OPERATOR_UNIT, for_clients);
-    refused("is the one of operator `n1`");
+    refused("belongs to operator `n1`");
     ca.issue("n1", SERVER_UNIT, for_clients);
     let new_key = std::fs::read(&files.key).expect("read");
     std::fs::write(&files.key, old_key).expect("written");
-    refused("don't go together");
+    refused("don't match");
     assert!(!for_clients_now.has_changed().expect("in use"));
     assert!(!to_peers.config.has_changed().expect("in use"));
 
@@ -356,7 +356,7 @@ fn a_public_certificate_is_renewed_like_the_others_and_must_have_its_key() {
     let new_key = std::fs::read(ca.path("public.key")).expect("read");
     std::fs::write(ca.path("public.key"), old_key).expect("written");
     let refused = tls.renew(&own).expect_err("another key").to_string();
-    for expected in ["public.crt", "public.key", "don't go together"] {
+    for expected in ["public.crt", "public.key", "don't match"] {
         assert!(refused.contains(expected), "{refused}");
     }
     std::fs::write(ca.path("public.key"), new_key).expect("written");

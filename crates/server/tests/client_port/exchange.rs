@@ -228,7 +228,7 @@ async fn an_invalid_request_ends_the_stream_after_the_others_are_answered() {
         ..ExchangeRequest::default()
     };
     for (bad, said) in [
-        (nothing, "request 2 on the stream asks for nothing"),
+        (nothing, "request 2 on the stream is of a type"),
         (again, "request 1 on the stream is still under way"),
         (large, "message length too large"),
     ] {

@@ -247,7 +247,7 @@ def check_own_account(chromium, cluster, scripts):
 
     elsewhere = Browser(chromium, there, java_script_enabled=scripts).log_in("ben")
     new = f"{PASSWORD} {scripts}"
-    for current, wanted, answer in [("wrong", new, "does not fit"), (PASSWORD, "password", "most common"), (PASSWORD, new, "was changed")]:
+    for current, wanted, answer in [("wrong", new, "password is wrong"), (PASSWORD, "password", "most common"), (PASSWORD, new, "was changed")]:
         ben.open("/password")
         ben.page.get_by_label("Current password").fill(current)
         ben.page.get_by_label("New password").fill(wanted)
@@ -354,7 +354,7 @@ def check_tokens(chromium, cluster, scripts):
     ana.open(f"/accounts?q={name}")
     ana.page.get_by_role("link", name=name, exact=True).click()
     ana.page.get_by_role("link", name="Tokens").click()
-    for password, answer in [("wrong", "does not fit"), (PASSWORD, "shown only once")]:
+    for password, answer in [("wrong", "password is wrong"), (PASSWORD, "shown only once")]:
         ana.page.get_by_label("Purpose").fill("web1")
         ana.page.get_by_label("Your own password").fill(password)
         ana.press("Create token")
@@ -437,7 +437,7 @@ def check_operators(chromium, cluster, scripts):
         ana.open(f"/servers/{new}/lead")
         if ana.page.get_by_role("link", name=f"Continue at {old}").count():
             ana.page.get_by_role("link", name=f"Continue at {old}").click()
-        for password, answer in [("wrong", "does not fit"), (PASSWORD, "Another server leads now")]:
+        for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server leads now")]:
             ana.page.get_by_label("Your password").fill(password)
             ana.press("Let it lead")
             ana.shows(answer)
@@ -465,7 +465,7 @@ def register_app(browser, name, app, groups=""):
         ("Groups that may open it", groups),
     ]:
         browser.page.get_by_label(label, exact=True).fill(text)
-    for password, answer in [("wrong", "does not fit"), (PASSWORD, "shown only once")]:
+    for password, answer in [("wrong", "password is wrong"), (PASSWORD, "shown only once")]:
         browser.page.get_by_label("Your own password").fill(password)
         browser.press("Create app")
         browser.shows(answer)
@@ -760,7 +760,7 @@ def check_server_removal(chromium, cluster):
     ana = Browser(chromium, cluster.followers[0]).log_in(path=f"/servers/{lost}")
     ana.shows("It does not answer")
     ana.page.get_by_role("link", name="Remove it").click()
-    ana.shows("none of the 2 servers left may fail then")
+    ana.shows("may fail drops from 1 to none")
     elsewhere = ana.page.get_by_role("link", name="Continue at")
     if elsewhere.count():
         elsewhere.click()

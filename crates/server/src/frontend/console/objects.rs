@@ -395,7 +395,7 @@ async fn new_page(
     };
     if is_group {
         fields.push(HtmlFormField {
-            help: "Optional. Names of accounts and groups, one in a line.".to_owned(),
+            help: "Optional. Names of accounts and groups, one on each line.".to_owned(),
             input: FormInputType::Lines,
             suggestions: Some(SuggestionKind::Members),
             ..HtmlFormField::new("members", "Members", visit.form.get("members"))

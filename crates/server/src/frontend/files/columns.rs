@@ -147,7 +147,7 @@ impl ImportColumnMapping {
         // A status may be true for disabled accounts as well.
         if is_active && !loosely(&column).contains("status") && field.name() == "disabled" {
             return Err(format!(
-                "the column `{column}` has the opposite meaning of disabled, and is read rightly without --map"
+                "the column `{column}` has the opposite meaning of disabled, and is read correctly without --map"
             ));
         }
         Ok(ResolvedImportColumnMapping { column, field })

@@ -14,8 +14,7 @@ const NO_CHARACTER: u8 = 0xff;
 pub(super) const CARRIAGE_RETURNS: &str =
     "the lines end with a carriage return alone; save the file with LF or CRLF";
 
-const SPREADSHEET: &str =
-    "it is a spreadsheet or an archive, and no text; save the sheet as CSV, and import that file";
+const SPREADSHEET: &str = "it is a spreadsheet or an archive, not a text file; save the sheet as CSV, and import that file";
 /// First bytes of files that are not text, with advice for the user.
 const FOREIGN: [(&[u8], &str); 3] = [
     (b"PK\x03", SPREADSHEET),

@@ -263,7 +263,8 @@ impl MultiplexedResponseStream {
             return Ok(());
         }
         let Some(asked) = request.request else {
-            let what = format!("request {id} on the stream asks for nothing that is known here");
+            let what =
+                format!("request {id} on the stream is of a type that this server does not know");
             return Err(InvalidGrpcRequestReason::Message(what));
         };
         if self.under_way.contains_key(&id) {

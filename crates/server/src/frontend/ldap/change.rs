@@ -167,7 +167,7 @@ impl LdapServerSession {
             let mut error = LdapError::from(error);
             let group = group.group_name();
             error.message = format!(
-                "the account is stored, but add it to the group `{group}`: {}",
+                "the account was stored, but could not be added to the group `{group}`: {}",
                 error.message
             );
             error.into()

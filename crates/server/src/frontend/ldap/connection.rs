@@ -251,7 +251,7 @@ impl Decoder for LdapRequestDecoder {
         // The raw LDAP message is wiped, because it may contain a password and its buffer lives as
         // long as the connection.
         message.zeroize();
-        let request = request.ok_or_else(|| io::Error::other("this is no request"))?;
+        let request = request.ok_or_else(|| io::Error::other("this is not a request"))?;
         Ok(Some(LdapDecodeProgress::Whole(Box::new(request))))
     }
 }

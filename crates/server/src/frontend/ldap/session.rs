@@ -402,7 +402,7 @@ impl LdapServerSession {
             return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
         }
         let wrong = || {
-            let why = "the password does not fit, or no such account can log in now";
+            let why = "the password is wrong, or no such account can log in now";
             LdapError::new(LdapResultCode::InvalidCredentials, why)
         };
         match asked.cred {

@@ -73,7 +73,9 @@ impl ScimPutOrPatchBody {
 
 fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), ScimError> {
     let Json::Object(operation) = operation else {
-        return Err(ScimError::invalid_syntax("each of Operations is an object"));
+        return Err(ScimError::invalid_syntax(
+            "each element of Operations must be an object",
+        ));
     };
     let action = part(operation, "op").map(text).unwrap_or_default();
     // Entra ID capitalizes the names of PATCH operations, as in `Add`.
@@ -97,7 +99,7 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
         }
         (_, Some(Json::Object(resource))) => draft.apply_resource(action, resource),
         (_, _) => Err(ScimError::invalid_value(
-            "without a path, the value is an object with attributes",
+            "without a path, the value must be an object with attributes",
         )),
     }
 }

@@ -336,7 +336,7 @@ impl<'a> ScimResourceDraft<'a> {
         match text(active).to_ascii_lowercase().as_str() {
             "true" => Ok(Vec::new()),
             "false" => Ok(vec![self.parsed(row, "true")?]),
-            _ => Err(ScimError::invalid_value("active is true or false")),
+            _ => Err(ScimError::invalid_value("active must be true or false")),
         }
     }
 

@@ -124,7 +124,7 @@ impl ScimError {
 
     pub(super) fn too_late(deadline: Duration) -> Self {
         let why = format!(
-            "no answer within {} s; a change may still be made: look before you send it again",
+            "no answer within {} s; a change may still be made: check before you send it again",
             deadline.as_secs()
         );
         Self::new(StatusCode::GATEWAY_TIMEOUT, why)

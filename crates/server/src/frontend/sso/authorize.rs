@@ -101,7 +101,7 @@ pub(super) fn pending(
     let sealed = request.parameter("request");
     let opened = OauthRequestAwaitingLogin::open(&request.sso.secret, &sealed, request.now_ms());
     let Ok(pending) = opened else {
-        let text = "This login was begun too long ago. Open the application again.";
+        let text = "This login was started too long ago. Open the application again.";
         let page =
             WebConsolePage::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
         return Ok(Err(SsoBrowserResponse::Page(page)));
@@ -154,7 +154,7 @@ async fn accepted_visitor(
         // The user has just logged in with another account than the app expects, so showing the
         // login page again would not help.
         Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
-            let text = "Another person has logged in than the one whom the id_token_hint names.";
+            let text = "The person who logged in is not the one that the id_token_hint names.";
             Err(fails(text))
         }
         Some(_) | None if is_silent => Err(fails("The person must log in.")),
@@ -347,7 +347,7 @@ fn refused(fault: &NonRedirectableOauthError) -> SsoBrowserResponse {
 }
 
 fn refusal(fault: &NonRedirectableOauthError) -> WebConsolePage {
-    WebConsolePage::new("The application sent a wrong request").error(
+    WebConsolePage::new("The application sent an invalid request").error(
         StatusCode::BAD_REQUEST,
         problem::sentence(&fault.to_string()),
     )

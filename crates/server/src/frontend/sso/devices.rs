@@ -119,8 +119,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
         .waiting_device(&visitor.caller, &request.sso, &visitor.user, &code)
         .await?
     else {
-        let text =
-            "No device waits with this code. It may have expired: ask the device for another one.";
+        let text = "No device is waiting for this code. It may have expired: ask the device for another one.";
         return Ok(SsoBrowserResponse::Page(
             question(&typed).error(StatusCode::NOT_FOUND, text),
         ));
@@ -144,7 +143,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
             .await?;
         return Ok(SsoBrowserResponse::Page(match allow {
             true => WebConsolePage::new("The device is logged in")
-                .lead(format!("Go on at {name}. You can close this page.")),
+                .lead(format!("Continue on {name}. You can close this page.")),
             false => WebConsolePage::new("Refused").lead("The device was not logged in."),
         }));
     }
@@ -160,7 +159,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
         ..PageForm::default()
     };
     let mut section = PageSection::default()
-        .lead("Allow this only if you have just begun the login yourself, and the device shows this code.")
+        .lead("Allow this only if you have just started the login yourself, and the device shows this code.")
         .fact("Code", &code)
         .fact("Address of the device", &device.token.created.client)
         .fact("Asked", time(device.token.created.time));

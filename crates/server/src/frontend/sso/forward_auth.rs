@@ -203,7 +203,7 @@ async fn finish(
     let refused = |text: &str| (StatusCode::FORBIDDEN, format!("{text}\n")).into_response();
     let Some(login) = login.filter(is_own) else {
         return Ok(refused(
-            "This login was begun in another browser, or too long ago. Open the application again.",
+            "This login was started in another browser, or too long ago. Open the application again.",
         ));
     };
     let code = request.open_code(&parameter("code"));

@@ -19,7 +19,7 @@ use crate::{
 /// the user must confirm, because any web site can link to this endpoint.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
     let refused = |text: &str| {
-        let page = WebConsolePage::new("The application sent a wrong request");
+        let page = WebConsolePage::new("The application sent an invalid request");
         SsoBrowserResponse::Page(page.error(http::StatusCode::BAD_REQUEST, text))
     };
     let asked = match OidcLogoutRequest::parse(request.parameters()) {
@@ -32,7 +32,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
     let of_hint = hint.as_ref().map(|hint| hint.client_id.as_str());
     let named = asked.client_id.as_deref();
     if of_hint.is_some() && named.is_some() && of_hint != named {
-        let text = "The id_token_hint was issued to another app than the one that client_id names.";
+        let text =
+            "The id_token_hint was issued to an app other than the one that client_id names.";
         return Ok(refused(text));
     }
     let client_id = of_hint.or(named);

@@ -24,7 +24,7 @@ impl fmt::Display for PeerMessageRefusalReason {
         match self {
             Self::Misdirected(why) => f.write_str(why),
             Self::NoMember => {
-                f.write_str("it is no member of the cluster, as far as is known here")
+                f.write_str("it is not a member of the cluster, as far as this server knows")
             }
             Self::OtherName(name) => write!(f, "the member of its id is named {name}"),
             Self::Elsewhere(address) => write!(

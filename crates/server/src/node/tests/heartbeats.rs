@@ -94,7 +94,7 @@ async fn heartbeats_of_unknown_servers_and_for_another_leader_are_refused() {
     let foreign = "97c3d893-8b2e-4291-bd9c-a6c94d4b3fe8";
     let cases = [
         (foreign, id(other), id(other), "belongs to cluster"),
-        (&cluster_id, 7, 7, "it is no member of the cluster"),
+        (&cluster_id, 7, 7, "it is not a member of the cluster"),
         (&cluster_id, id(other), 7, "sent the vote of server 7"),
         (
             &cluster_id,

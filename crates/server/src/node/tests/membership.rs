@@ -35,7 +35,7 @@ async fn servers_that_were_given_different_lists_are_refused() {
             .err()
             .expect("refused")
             .to_string();
-        assert!(text.contains("given other initial servers"), "{text}");
+        assert!(text.contains("given different initial servers"), "{text}");
     }
 }
 

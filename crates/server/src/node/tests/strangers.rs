@@ -155,7 +155,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
     })
     .await;
     cluster.servers.push(stranger);
-    for (id, why) in [(9, "it is no member"), (1, "is named s1")] {
+    for (id, why) in [(9, "it is not a member"), (1, "is named s1")] {
         let roll = ClusterMemberRegistry::new(1, None);
         roll.begin(OwnClusterMemberIdentity {
             cluster_id: leader.state().cluster_id.clone(),

@@ -132,7 +132,7 @@ pub async fn serve_reverse_proxies(
         }
         port.refuse(
             address,
-            "it is none of the reverse proxies in the setting http_proxies",
+            "it is not one of the reverse proxies in the setting http_proxies",
         );
         if let Ok(permit) = Arc::clone(&port.told).try_acquire_owned() {
             drop(runtime.spawn(async move {

@@ -258,12 +258,12 @@ fn what_is_no_whole_directory_of_a_stopped_server_changes_nothing() {
         (
             "an empty log",
             |it| it.remove(LOG_FILE),
-            "its log does not reach to its state",
+            "its log does not connect to its state",
         ),
         (
             "a short log",
             |it| it.cut(LOG_FILE, 30_000),
-            "its log does not reach to its state",
+            "its log does not connect to its state",
         ),
         (
             "a damaged log",

@@ -139,7 +139,11 @@ async fn an_app_with_a_mistake_is_not_created() {
             "404",
             "no group &#34;readers&#34;",
         ),
-        (&GITEA.replace("sesame", "wrong"), "403", "does not fit"),
+        (
+            &GITEA.replace("sesame", "wrong"),
+            "403",
+            "password is wrong",
+        ),
     ] {
         let form = format!("{form}&seal={seal}");
         let refused = server.post("/console/apps/new", &headers, &form).await;

@@ -104,7 +104,7 @@ async fn a_passkey_that_verifies_its_user_replaces_the_password_at_any_server() 
             .await
     };
     let phished = device.assert("https://id.example.com", &options);
-    assert_page(send(phished).await, 403, "another address");
+    assert_page(send(phished).await, 403, "an address other than");
     let mut stranger = TestAuthenticator::new([2; 32]);
     let (_, enrolment) = own.open("/console/factors/passkey").await.page();
     stranger.register(ISSUER, &passkey_options(&enrolment));
