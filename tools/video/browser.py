@@ -1,9 +1,9 @@
-"""What a browser showed, recorded by stories/web.py: its pictures, and the mouse that they don't have."""
+"""What a browser showed, recorded by stories/screen.py: its pictures, with the mouse and notes drawn over them."""
 
 import base64
 from bisect import bisect_right
 
-from canvas import BOTTOM, EDGE, MUTED, TOP, WIDTH
+from canvas import AMBER, BACK, BOTTOM, EDGE, MUTED, TOP, WIDTH
 from pace import Pace
 
 LEFT = 8
@@ -16,16 +16,19 @@ class Browser:
 
     def __init__(self, record):
         self.events = [(at, name) for at, name in record["events"]]
-        self.mouse = record["mouse"]
+        self.mouse, self.notes, self.end = record["mouse"], record["notes"], record["end"]
         self.times = [at for at, _ in record["frames"]]
         self.pictures = [png for _, png in record["frames"]]
 
     def begin(self, seconds, sentences):
-        self.pace = Pace(self.events[0][0], self.times[-1], seconds, sentences, self.events)
+        self.pace = Pace(self.events[0][0], self.end, seconds, sentences, self.events)
 
     def key(self, t):
         now = self.pace.at(t)
-        return self._picture(now), self._mouse(now)
+        return self._picture(now), self._mouse(now), self._note(now)
+
+    def _note(self, now: float) -> str:
+        return next((text for at, text in reversed(self.notes) if at <= now), "")
 
     def _picture(self, now):
         return max(bisect_right(self.times, now) - 1, 0)
@@ -46,6 +49,10 @@ class Browser:
         canvas.text(WIDTH - 20, 31, f"Chromium · recorded, at {int(minutes)}:{seconds:04.1f}", 16, MUTED, anchor="end")
         png = base64.b64decode(self.pictures[self._picture(now)])
         canvas.picture(LEFT, TOP + 2, WIDTH - 2 * LEFT, BOTTOM - TOP - 4, png)
+        if note := self._note(now):
+            width = canvas.width_of(note, 22) + 56
+            canvas.rect(WIDTH - width - 24, BOTTOM - 66, width, 48, AMBER, 8)
+            canvas.text(WIDTH - width / 2 - 24, BOTTOM - 34, note, 22, BACK, True, anchor="middle")
         x, y = self._mouse(now)
         canvas.pointer(LEFT + x, TOP + 2 + y)
         canvas.rect(LEFT, TOP + 2, WIDTH - 2 * LEFT, BOTTOM - TOP - 4, None, 6, EDGE)

@@ -7,8 +7,7 @@
                                      lines of a recorded terminal; points `from` and `to` are patterns
     scene RECORDING CHAPTER [N]      servers and clients by the chapter's Nth time line
     write trace                      the way of a create
-    pairs RECORDING [N]              two programs in turns, by the Nth cell of the table; points below them
-    browser web                      pages of the web console, as the browser showed them
+    browser RECORDING                web pages, as the browser showed them
 """
 
 import re
@@ -17,11 +16,11 @@ from browser import Browser
 from recording import RECORDINGS
 from scene import Scene
 from script import ScriptError
-from slide import Pairs, Slide, Table, Title
+from slide import Slide, Table, Title
 from terminal import Cast, Terminal
 from write import Write
 
-KINDS = {"title", "slide", "table", "terminal", "scene", "write", "pairs", "browser"}
+KINDS = {"title", "slide", "table", "terminal", "scene", "write", "browser"}
 
 
 def recordings_of(cue):
@@ -70,9 +69,6 @@ class Pictures:
                 return Write(self.figures.data[cue.words[0]])
             case "browser":
                 return Browser(self.figures.data[cue.words[0]])
-            case "pairs":
-                recording, number = [*cue.words, "1"][:2]
-                return Pairs(self.figures.data[recording]["cells"][int(number) - 1], points)
         raise ScriptError(f"there is no picture {cue.kind}")
 
     def _terminal(self, words, points):

@@ -58,8 +58,15 @@ RECORDINGS = {
         Recording("web", "Chromium", ("build",),
                   "QUORID={target}/debug/quorid python3 tools/video/stories/web.py {result}",
                   "web.json", "python3 tools/video/stories/web.py --can"),
-        Recording("trace", "three processes", ("release",),
-                  "{target}/release/quorid demo --trace {result}", "trace.json"),
+        Recording("passkey", "Chromium and Gitea", ("build",),
+                  "QUORID={target}/debug/quorid python3 tools/video/stories/passkey.py {result}",
+                  "passkey.json", "python3 tools/video/stories/passkey.py --can"),
+        Recording("disabled", "three servers and Caddy", ("build",),
+                  "QUORID={target}/debug/quorid python3 tools/video/stories/disabled.py {result}",
+                  "disabled.json", "python3 tools/video/stories/disabled.py --can"),
+        # These two are the results of `make figures`, so that the film has the figures of the documentation.
+        Recording("trace", "three processes", (), "cp tools/figures/trace.json {result}", "trace.json"),
+        Recording("measured", "benchmarks", (), "cp tools/figures/measured.json {result}", "measured.json"),
         Recording("simulation", "simulated clusters", ("sim-build",),
                   "{sim}/debug/quorid-sim sweep --seeds 1..300 --failovers 300 --all-kinds --jobs 2"
                   " --report {result} | cut -c 1-104", "simulation.md"),
@@ -70,10 +77,6 @@ RECORDINGS = {
                   "{sim}/debug/quorid-torture --require-all --program {target}/debug/quorid --kills 5"
                   " --all-killed 1 --stops 3 --sync-errors 1 --slow-syncs 1 --full-disks 1"
                   " --report {result} | cut -c 1-104", "torture.md"),
-        Recording("peers", "in turns on this machine", ("release",),
-                  "QUORID={target}/release/quorid tools/benchmarks/compare.sh --peers postgres"
-                  " --cells create:64,lookup:64 --json {result}",
-                  "peers.json", "ls /usr/lib/postgresql/*/bin/postgres >/dev/null || exit 77"),
     )
 }
 

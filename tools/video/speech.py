@@ -18,7 +18,9 @@ SPOKEN = [
     (r"\bPostgreSQL\b", "Postgres Q L"),
     (r"LDAP\b", " L dap"),
     (r"\bsssd\b", "S S S D"),
-    (r"\bana\b", "Anna"),
+    (r"\b[Aa]na\b", "Anna"),
+    (r"\bGitea\b", "Git tea"),
+    (r"\bid\b", "I D"),
     (r"(\d)\.(\d+)\b", lambda found: f"{found[1]} point {' '.join(found[2])}"),
     (r"(\d),(\d{3})", r"\1\2"),
 ]

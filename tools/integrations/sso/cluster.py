@@ -45,6 +45,7 @@ class Cluster:
         self.ports: dict[str, int] = {
             it["name"]: int(it["client_address"].rsplit(":", 1)[1]) for it in started["servers"]
         }
+        self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"]]
         self.balancer = Balancer(list(self.ports.values()))
         # Programs are at 127.0.0.1, so they are other web sites than the issuer, as in a real network.
         self.issuer = f"https://localhost:{self.balancer.port}"
