@@ -17,8 +17,6 @@ class Figures:
             self.data[recording.name] = self._read(recording.name, path)
 
     def _read(self, name, path):
-        if path.suffix == ".md":
-            return _table(path.read_text(encoding="utf-8"))
         record = json.loads(path.read_text(encoding="utf-8"))
         if "chapters" not in record:
             return record
@@ -87,9 +85,3 @@ def written(value, form=""):
 def _decimal(value):
     """One decimal, or two digits that count where it is small."""
     return f"{value:.1f}" if value >= 1 else f"{value:.2g}"
-
-
-def _table(text):
-    """The table that the simulation and the torture write: figure, value."""
-    rows = re.findall(r"^\| (.+?) \| (\d+) \|$", text, re.MULTILINE)
-    return {re.sub(r"\W+", "_", name).strip("_"): int(value) for name, value in rows}

@@ -22,8 +22,7 @@ class Recording:
     what: str
     # Targets of make that build what it runs.
     builds: tuple
-    # A command for bash; {target} is where cargo builds, {sim} where for the simulation, {result}
-    # is the file for what it came to.
+    # A command for bash; {target} is where cargo builds, and {result} the file for the run's results.
     command: str
     # That file's name.
     result: str
@@ -67,16 +66,6 @@ RECORDINGS = {
         # These two are the results of `make figures`, so that the film has the figures of the documentation.
         Recording("trace", "three processes", (), "cp tools/figures/trace.json {result}", "trace.json"),
         Recording("measured", "benchmarks", (), "cp tools/figures/measured.json {result}", "measured.json"),
-        Recording("simulation", "simulated clusters", ("sim-build",),
-                  "{sim}/debug/quorid-sim sweep --seeds 1..300 --failovers 300 --all-kinds --jobs 2"
-                  " --report {result} | cut -c 1-104", "simulation.md"),
-        Recording("mutants", "planted bugs", ("sim-build",),
-                  "{sim}/debug/quorid-sim mutants --seeds 1..200 --jobs 2 --report {result}"
-                  " | sed -u 's/ by seed \\([0-9]*\\):.*/ by seed \\1/'", "mutants.md"),
-        Recording("torture", "three real servers", ("build", "sim-build"),
-                  "{sim}/debug/quorid-torture --require-all --program {target}/debug/quorid --kills 5"
-                  " --all-killed 1 --stops 3 --sync-errors 1 --slow-syncs 1 --full-disks 1"
-                  " --report {result} | cut -c 1-104", "torture.md"),
     )
 }
 
@@ -118,7 +107,6 @@ def record(recording, directory, environment):
     built = environment.get("CARGO_TARGET_DIR")
     command = recording.command.format(
         target=shlex.quote(str(TOP / (built or "target"))),
-        sim=shlex.quote(str(TOP / (built or "sim/target"))),
         result=shlex.quote(str(result)),
     )
     # asciinema doesn't tell how the command ended.
