@@ -66,7 +66,7 @@ def old_copy(cluster):
 
     show.run("rm -r s3")
     serve(cluster, "s3", until="waiting to be", join=True)
-    show.run("quorid cluster replace s3 --timeout 60s")
+    show.run("quorid cluster replace s3 --yes --timeout 60s")
     show.run("quorid cluster verify --timeout 60s")
     return {"refused_ms": round(1000 * refused), "stopped": code != 0}
 

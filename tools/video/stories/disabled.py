@@ -56,11 +56,9 @@ def main() -> None:
         caddy.begin()
         caddy.browser.submit(name="ana", password=PASSWORD)
         before = try_all("ana is logged in", cluster, attempts, caddy)
-        command = "modify ana --set disabled=true"
-        show.command(f"quorid {command}")
-        for line in cluster.run(*command.split()).splitlines():
-            if line.startswith(("login name", "disabled")):
-                show.text(line)
+        show.command("quorid disable ana")
+        for line in cluster.run("disable", "ana").splitlines():
+            show.text(line)
         after = try_all("The next requests", cluster, attempts, caddy)
     figures = {"attempts": len(before), "accepted_before": sum(before), "accepted_after": sum(after)}
     Path(sys.argv[1]).write_text(json.dumps(figures))
@@ -68,7 +66,7 @@ def main() -> None:
 
 def log_in(cluster: Cluster) -> dict[str, Attempt]:
     """Creates ana and her credentials. Returns a use of each."""
-    provider = set_up(cluster)
+    provider = set_up(cluster, "wiki")
     cluster.run("create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
     cluster.run("group", "create", "engineers")
     cluster.run("group", "add", "engineers", "ana")

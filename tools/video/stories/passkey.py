@@ -81,7 +81,7 @@ def add_passkey(screen: Screen, cluster: Cluster) -> None:
     screen.click(screen.button("Add the passkey"))
     screen.shows("Save your recovery codes")
     screen.event("codes")
-    screen.look(1500)
+    screen.look(6000)
     screen.click(screen.link("I have saved them"))
     screen.look()
     page.context.clear_cookies()
@@ -102,8 +102,9 @@ def log_in(screen: Screen, cluster: Cluster, gitea: Gitea, file: Path) -> None:
         sys.exit("error: the leader has changed, so the login page is not from the server that is killed")
     with cluster.killed_leader():
         killed = time.monotonic()
-        screen.event("kill")
         screen.note(f"kill -9 of {old}, the leader")
+        screen.event("kill")
+        screen.event("click")
         passkey.click()
         page.wait_for_url(f"{gitea.url}/")
         figures: dict[str, Any] = {"old": old, "login_ms": 1000 * (time.monotonic() - killed), "new": cluster.leader()}

@@ -31,15 +31,17 @@ def text(line):
 def nothing():
     """Meanwhile nothing is shown, neither by this program nor by others that it runs."""
     sys.stdout.flush()
-    shown = os.dup(1)
+    shown = {stream: os.dup(stream) for stream in (1, 2)}
     with open(os.devnull, "w", encoding="utf-8") as away:
-        os.dup2(away.fileno(), 1)
+        for stream in shown:
+            os.dup2(away.fileno(), stream)
     try:
         yield
     finally:
         sys.stdout.flush()
-        os.dup2(shown, 1)
-        os.close(shown)
+        for stream, copy in shown.items():
+            os.dup2(copy, stream)
+            os.close(copy)
 
 
 def command(line):

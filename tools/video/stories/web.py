@@ -88,14 +88,13 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
 
     old = cluster.leader()
     with cluster.killed_leader():
-        screen.event("kill")
         screen.note(f"kill -9 of {old}, the leader")
+        screen.event("kill")
+        screen.event("click")
         screen.button("Apply").click()
         screen.shows("2 accounts disabled")
-        screen.look()
-        screen.event("saved")
         figures = {"old": old, "disabled": disabled(), "logged_in": screen.button("Log out").is_visible()}
-        screen.look(1500)
+        screen.look(3000)
         screen.note("")
         screen.click(screen.link("Changes"))
         undo = screen.page.get_by_role("button", name="Undo").first
@@ -103,6 +102,8 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
         screen.look()
         screen.event("changes")
         screen.look(1500)
+        screen.event("undo")
+        screen.look()
         with screen.page.expect_navigation():
             screen.click(undo)
         screen.look(1500)
