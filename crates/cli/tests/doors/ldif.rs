@@ -99,7 +99,7 @@ async fn people_and_groups_of_another_server_come_with_their_passwords() {
         let refused = std::fs::read_to_string(&*rejected).expect("a file");
         for line in [
             "eve,INVALID_PASSWORD_HASH",
-            "group:staff,INVALID_LINE,\"its member `cn=nobody,dc=example,dc=org` is no account",
+            "group:staff,INVALID_LINE,\"its member `cn=nobody,dc=example,dc=org` is not among the accounts",
         ] {
             assert!(refused.contains(line), "{line} in {refused}");
         }
