@@ -248,8 +248,9 @@ fix: ## Format the code, and apply the fixes that clippy offers
 bench: release ## Measure three servers on this machine, or this build and another one: AGAINST=PROGRAM
 	$(if $(AGAINST),tools/benchmarks/versions.sh $(AGAINST) $(QUORID),$(QUORID) demo --bench) $(BENCH)
 
-figures: release ## Draw the documentation's figures from a new run
-	$(QUORID) demo --trace tools/figures/trace.json
+figures: release ## Measure the table of docs/benchmarks.md, and redraw the figures (needs root and an idle machine)
+	$(CARGO) build --locked --release -p quorid-lab --example peers
+	python3 tools/figures/measure.py $(QUORID)
 	python3 tools/figures/draw.py
 
 docs: ## Make the documentation as a site with a search: target/site/index.html (needs Python 3)

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Draws the figures of the documentation from the trace of a real run.
+"""Draws the figures of the documentation from the trace of a real run, and puts measured figures into its pages.
 
-    draw.py                  from trace.json beside this file, to docs/figures
-    draw.py TRACE OUTDIR     from another trace, to another directory
-    draw.py --check          says whether the figures are what it would draw; writes nothing
+    draw.py                  from trace.json and measured.json beside this file, to docs
+    draw.py TRACE OUTDIR     only the drawings, from another trace, to another directory
+    draw.py --check          says whether drawings and pages are what it would write; writes nothing
 
-The trace is made by `quorid demo --trace FILE`. Nothing but Python's standard library is needed.
+measure.py makes both files, and `quorid demo --trace FILE` a trace alone. Nothing but Python's standard library is needed.
 """
 
 import argparse
@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 
 import election  # noqa: E402
 import failover  # noqa: E402
+import pages  # noqa: E402
 import run  # noqa: E402
 import write  # noqa: E402
 
@@ -32,12 +33,11 @@ def figures(trace):
     }
 
 
-def differing(drawn, directory):
-    """Names of the figures in the directory that are missing or not as drawn."""
-    for name, text in drawn.items():
-        path = directory / name
+def differing(written):
+    """Names of the files that are missing or have another text."""
+    for path, text in written.items():
         if not path.is_file() or path.read_text(encoding="utf-8") != text:
-            yield name
+            yield path.name
 
 
 def main():
@@ -47,17 +47,19 @@ def main():
     parser.add_argument("--check", action="store_true", help="write nothing, compare")
     arguments = parser.parse_args()
     try:
-        drawn = figures(run.read(arguments.trace))
+        written = {arguments.outdir / name: text for name, text in figures(run.read(arguments.trace)).items()}
+        if arguments.outdir == FIGURES:
+            written |= pages.pages()
     except (run.TraceError, ValueError) as error:
         sys.exit(f"error: {error}")
     if arguments.check:
-        others = list(differing(drawn, arguments.outdir))
+        others = list(differing(written))
         if others:
-            sys.exit(f"not as drawn: {', '.join(others)}; run: python3 tools/figures/draw.py")
+            sys.exit(f"not up to date: {', '.join(others)}; run: python3 tools/figures/draw.py")
         return
     arguments.outdir.mkdir(parents=True, exist_ok=True)
-    for name, text in drawn.items():
-        (arguments.outdir / name).write_text(text, encoding="utf-8")
+    for path, text in written.items():
+        path.write_text(text, encoding="utf-8")
 
 
 if __name__ == "__main__":

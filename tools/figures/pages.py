@@ -1,0 +1,127 @@
+"""Puts the figures of measured.json into the documentation: its table, and the sentences that quote the table."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+TOP = HERE.parents[1]
+BEGIN, END = "<!-- `make figures` writes from here -->\n", "<!-- to here -->\n"
+
+# Headings of the table. Each has its rows: the name of a figure, and its description.
+TABLE = {
+    "Accounts by gRPC, 100,000 at first": {
+        "creates_1": "creates per second, 1 client",
+        "creates_64": "creates per second, 64 clients",
+        "create_ms": "p99 of these creates, ms",
+        "lookups_1": "lookups per second, 1 client",
+        "lookups_64": "lookups per second, 64 clients",
+        "stale_lookups": "stale lookups per second, 64 clients, in a separate run",
+        "memory_mib": "memory of all servers under load, MiB",
+        "disk_mib": "disk space of one server, log included, MiB for each 100,000 accounts",
+    },
+    "LDAP, 100,000 accounts": {
+        "ldap_lookups_1": "searches by `uid` per second, 1 client",
+        "ldap_lookups_64": "searches by `uid` per second, 64 clients",
+        "ldap_binds_64": "repeated logins of 100 users per second, 64 clients",
+    },
+    "Web": {
+        "password_ms": "check of a password at the login page, median, ms",
+        "app_logins_1": "logins to an app with a session per second, 1 client",
+        "app_logins_16": "logins to an app with a session per second, 16 clients",
+        "app_refreshes_1": "token refreshes per second, 1 client",
+        "app_refreshes_16": "token refreshes per second, 16 clients",
+        "console_ms": "slowest page of the console with 100,000 accounts, p99, ms",
+    },
+    "Failures, ms: median of 5 (worst)": {
+        "election_elected_ms": "T1: from the start of three new servers to their first leader",
+        "leader_killed_pause_ms": "T2: no writes after `kill -9` of the leader",
+        "loaded_kill_ms": "the same at the full load of 64 clients",
+        "leader_cut_off_pause_ms": "T3: no writes after the leader's network is cut",
+        "leader_cut_off_caught_up_ms": "from the return of its network until it is in sync",
+        "leader_back_caught_up_ms": "T4: from the restart of a killed leader until it is in sync",
+        "follower_away_caught_up_ms": "T5: from the restart of a follower until it is in sync by a snapshot",
+        "follower_cut_off_pause_ms": "longest time without a write while a follower's network is cut",
+        "follower_cut_off_caught_up_ms": "from the return of its network until it is in sync",
+        "restart_ms": "from the restart after `kill -9` of all servers to the first read, measured once",
+    },
+    "Logins to an app while leaders are killed": {
+        "login_kills": "leaders killed",
+        "logins_during_kills": "logins with a password",
+        "failed_logins": "failed logins",
+        "login_step_ms": "slowest request of a login, ms",
+    },
+    "Delay of a follower's stale reads after an acknowledgement, ms": {
+        "stale_p50_ms": "median",
+        "stale_p99_ms": "p99",
+        "stale_max_ms": "worst",
+    },
+}
+
+# Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
+PASSAGES = {
+    "docs/whitepaper.md": [
+        "look up {stale_lookups.others.linearizable} accounts a second, and {stale_lookups} by stale reads",
+        "{stale_p50_ms} ms in the median, {stale_p99_ms} ms in the 99th percentile, {stale_max_ms} ms at most",
+        "100,000 accounts take {disk_mib} MiB on disk",
+        "a leader after {election_elected_ms} ms",
+        "no writes for {leader_killed_pause_ms} ms |",
+        "no writes for {leader_cut_off_pause_ms} ms; in sync {leader_cut_off_caught_up_ms} ms after it is back",
+        "in sync {leader_back_caught_up_ms} ms after its start |",
+        "in sync {follower_away_caught_up_ms} ms after its start, by snapshot",
+    ],
+}
+
+
+def pages() -> dict[Path, str]:
+    """Returns the text of each page, with the measured figures in it."""
+    measured = json.loads((HERE / "measured.json").read_text())
+    overview = TOP / "docs/benchmarks.md"
+    before, _, rest = overview.read_text().partition(BEGIN)
+    written = {overview: before + BEGIN + table(measured) + END + rest.partition(END)[2]}
+    for name, passages in PASSAGES.items():
+        text = (TOP / name).read_text()
+        for passage in passages:
+            text = quote(text, passage, measured["figures"])
+        written[TOP / name] = text
+    return written
+
+
+def table(measured: dict[str, Any]) -> str:
+    lines = [f"| On {measured['cores']} cores | Quorid | Others (ratio) |", "| --- | ---: | --- |"]
+    for heading, rows in TABLE.items():
+        lines.append(f"| **{heading}** | | |")
+        for name, description in rows.items():
+            figure = measured["figures"][name]
+            worst = f" ({number(figure['worst'])})" if "worst" in figure else ""
+            others = [
+                f"{name} {number(it['value'])} ({it['ratio']:.2f})" for name, it in figure.get("others", {}).items()
+            ]
+            lines.append(f"| {description} | {number(figure['value'])}{worst} | {', '.join(others)} |")
+    return "\n" + "\n".join(lines) + "\n\n"
+
+
+def quote(text: str, passage: str, figures: dict[str, Any]) -> str:
+    """Replaces the numbers in the only place of the text that reads like the passage. Its line breaks stay."""
+    parts = re.split(r"{([\w.]+)}", passage)
+    words, paths = parts[::2], parts[1::2]
+    pattern = r"([\d,.]*\d)".join(re.escape(it).replace(r"\ ", r"\s+") for it in words)
+    places = list(re.finditer(pattern, text))
+    if len(places) != 1:
+        raise ValueError(
+            f"a page has {len(places)} passages like `{passage}`; adapt PASSAGES in tools/figures/pages.py"
+        )
+    for group, path in reversed(list(enumerate(paths, 1))):
+        figure = figures
+        for key in path.split("."):
+            figure = figure[key]
+        text = text[: places[0].start(group)] + number(figure["value"]) + text[places[0].end(group) :]
+    return text
+
+
+def number(value: float) -> str:
+    """Writes a figure without decimals, or with two significant digits if it is a fraction below 10."""
+    return f"{value:.2g}" if isinstance(value, float) and value < 9.95 else f"{value:,.0f}"
