@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Copies a container image without the random ids that buildah records, so that each build gives the same bytes.
 
-same_image.py ARCHIVE TAG      ARCHIVE and the standard output have the format of `docker save`
+    same_image.py ARCHIVE TAG
+
+ARCHIVE and the standard output have the format of `docker save`.
 """
 
 from __future__ import annotations

@@ -87,7 +87,7 @@ def moving(figures, recordings, path):
         "ffmpeg", "-hide_banner", "-loglevel", "error", "-y", "-f", "rawvideo",
         "-pixel_format", "bgr0", "-video_size", f"{WIDTH}x{HEIGHT}", "-framerate", str(GIF_FPS), "-i", "-",
         "-vf", f"crop={WIDTH}:{height}:0:36,scale=960:-1:flags=lanczos,split[a][b];"
-               "[a]palettegen=max_colors=48[p];[b][p]paletteuse=dither=none", path,
+               "[a]palettegen=max_colors=24[p];[b][p]paletteuse=dither=none", path,
     ]
     ffmpeg = subprocess.Popen(command, stdin=subprocess.PIPE)
     for number in range(GIF_SECONDS * GIF_FPS):
