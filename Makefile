@@ -187,7 +187,7 @@ deb: ## Build a Debian package of a static release: target/packages
 tarball: ## Build an archive of a static release for any Linux: target/packages
 	deploy/packages/build.sh tarball
 
-packages: ## Build both, and a container image as a file for `docker load`: target/packages (needs buildah)
+packages: ## Build the Debian package, the archive and the image as a file: target/packages (needs buildah)
 	deploy/packages/build.sh deb tarball image
 
 package-test: ## Test the packages under systemd and Docker, with an upgrade from the released version and back (needs root)
