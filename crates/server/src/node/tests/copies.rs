@@ -43,15 +43,12 @@ async fn three() -> (TestCluster, usize) {
     (cluster, (number + 1) % 3)
 }
 
-/// Kills a server, and starts it with a copy of another data directory. Returns the new path of the server's own
-/// directory.
-async fn start_with(cluster: &mut TestCluster, number: usize, other: &Path) -> PathBuf {
+/// Gives a stopped server a copy of another data directory. Returns the new path of the server's own directory.
+fn replace_directory(cluster: &TestCluster, number: usize, other: &Path) -> PathBuf {
     let own = directory(cluster, number);
-    cluster.kill(number);
     let kept = PathBuf::from(format!("{}-kept", other.display()));
     fs::rename(&own, &kept).expect("renamed");
     copy(other, &own);
-    cluster.start(&[number]).await;
     kept
 }
 
@@ -87,14 +84,23 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
             cluster.kill(number);
         }
         drop(leader);
-        let newest = start_with(&mut cluster, follower, &older).await;
-        let node = cluster.running[&follower].node.clone();
-        let fault = timeout(DEADLINE, node.fatal()).await.expect("it ends");
-        let text = fault.to_string();
+        cluster.kill(follower);
+        let newest = replace_directory(&cluster, follower, &older);
+        // The start itself fails if another server answers before it is complete.
+        let (runtime, start) = cluster.starting(cluster.config(follower)).await;
+        let started = timeout(DEADLINE, start).await.expect("in time");
+        let text = match started.expect("no panic") {
+            Ok(node) => {
+                let fault = timeout(DEADLINE, node.fatal()).await;
+                fault.expect("it ends").to_string()
+            }
+            Err(refused) => refused.to_string(),
+        };
         assert!(text.contains("less on its disk than it"), "{text}");
         // With its own data directory instead of the older copy, the server can run again.
-        drop(node);
-        start_with(&mut cluster, follower, &newest).await;
+        drop(runtime);
+        replace_directory(&cluster, follower, &newest);
+        cluster.start(&[follower]).await;
         let (_, leader) = cluster.leader().await;
         let revision = write(&leader, 40..60).await;
         cluster.all_at(revision).await;
