@@ -44,7 +44,8 @@ async fn three() -> (TestCluster, usize) {
 }
 
 /// Gives a stopped server a copy of another data directory. Returns the new path of the server's own directory.
-fn replace_directory(cluster: &TestCluster, number: usize, other: &Path) -> PathBuf {
+async fn replace_directory(cluster: &TestCluster, number: usize, other: &Path) -> PathBuf {
+    cluster.wait_for_disk(number).await;
     let own = directory(cluster, number);
     let kept = PathBuf::from(format!("{}-kept", other.display()));
     fs::rename(&own, &kept).expect("renamed");
@@ -85,7 +86,7 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         }
         drop(leader);
         cluster.kill(follower);
-        let newest = replace_directory(&cluster, follower, &older);
+        let newest = replace_directory(&cluster, follower, &older).await;
         // The start itself fails if another server answers before it is complete.
         let (runtime, start) = cluster.starting(cluster.config(follower)).await;
         let started = timeout(DEADLINE, start).await.expect("in time");
@@ -99,7 +100,7 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         assert!(text.contains("less on its disk than it"), "{text}");
         // With its own data directory instead of the older copy, the server can run again.
         drop(runtime);
-        replace_directory(&cluster, follower, &newest);
+        replace_directory(&cluster, follower, &newest).await;
         cluster.start(&[follower]).await;
         let (_, leader) = cluster.leader().await;
         let revision = write(&leader, 40..60).await;

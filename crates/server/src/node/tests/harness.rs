@@ -267,10 +267,16 @@ impl TestCluster {
         PeerClientFactory::new(dialer, Arc::new(CallerThreadExecutor), roll, patience)
     }
 
-    /// Deletes the data directory of a server that was killed.
-    pub(super) async fn empty_disk(&self, number: usize) {
+    /// Waits until a server that was killed has released its data directory. Until then, its threads may still write.
+    pub(super) async fn wait_for_disk(&self, number: usize) {
         let directory = self.folder.path().join(&self.servers[number].name);
         drop(free(&directory, &self.config(number).log).await);
+    }
+
+    /// Deletes the data directory of a server that was killed.
+    pub(super) async fn empty_disk(&self, number: usize) {
+        self.wait_for_disk(number).await;
+        let directory = self.folder.path().join(&self.servers[number].name);
         fs::remove_dir_all(directory).expect("removed");
     }
 
