@@ -92,7 +92,8 @@ async fn start_tls(stream: TcpStream) -> TcpStream {
             "STARTTLS" => (b"220 begin\r\n", true),
             line => {
                 assert!(line.starts_with("EHLO "), "{line} without TLS");
-                (b"250-mail\r\n250 STARTTLS\r\n", false)
+                // Keywords may be in any case (RFC 5321, section 2.4).
+                (b"250-mail\r\n250 starttls\r\n", false)
             }
         };
         stream.write_all(answer).await.expect("sent");
