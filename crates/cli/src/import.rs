@@ -17,6 +17,7 @@ mod pace;
 mod references;
 mod report;
 pub(crate) mod source;
+mod spool;
 
 use std::{
     collections::HashSet,
@@ -53,6 +54,7 @@ use memberships::ImportedMemberships;
 use references::DeferredReferences;
 pub(crate) use report::ENTRIES;
 use report::{ImportProgressReporter, LINES, SingularAndPluralNoun};
+pub(crate) use spool::EncryptedSpool;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -169,8 +171,13 @@ pub(crate) async fn run(
     let source = source::open(&args.file, args.format, AccountFileFormat::Csv)?;
     let schema = schema::load_schema(context).await?;
     let columns = args.how.columns(schema, args.update)?;
-    let lines = AccountImportFileReader::open(source.input, source.format, columns.clone())
-        .or_failure(CommandFailure::usage, &source.name)?;
+    let lines = AccountImportFileReader::open_with_storage(
+        source.input,
+        source.format,
+        columns.clone(),
+        EncryptedSpool::new(),
+    )
+    .or_failure(CommandFailure::usage, &source.name)?;
     let origin = ImportSourceNameAndSize {
         name: source.name,
         bytes: source.bytes,

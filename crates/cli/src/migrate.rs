@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use quorid_api::Password;
-use quorid_server::frontend::files::entries::LdifImportConverter;
+use quorid_server::frontend::files::entries::{LdifImportConverter, LdifLoginNamesError};
 
 use super::{
     ClusterClientCommandArgs,
     context::CliClientAndOutput,
     errors::{CommandFailure, IntoCommandFailure as _},
     import::{
-        self, AccountImportFileReader, AccountImportOptions, ENTRIES, FileLineAndOffset,
-        ImportSourceNameAndSize,
+        self, AccountImportFileReader, AccountImportOptions, ENTRIES, EncryptedSpool,
+        FileLineAndOffset, ImportSourceNameAndSize,
     },
     password, schema,
 };
@@ -113,7 +113,7 @@ pub(crate) async fn ldap(
         Some(base) => base,
         None => server.base().await?,
     };
-    let mut entries = LdifImportConverter::new(columns.clone());
+    let mut entries = LdifImportConverter::new(columns.clone(), EncryptedSpool::new());
     let mut count = 0;
     for filter in [&args.people, &args.groups] {
         let take = |entry| {
@@ -138,11 +138,14 @@ pub(crate) async fn ldap(
         found.replace_passwords();
     }
     if args.delete {
-        found.delete_others().map_err(|entry| {
-            let why = format!(
-                "entry {entry} of {name} has no login name, so it is unknown which accounts to delete"
-            );
-            CommandFailure::usage(why).hint("run the same command without --delete, which reports what is wrong with the entry")
+        found.delete_others().map_err(|error| match error {
+            LdifLoginNamesError::Nameless(entry) => {
+                let why = format!(
+                    "entry {entry} of {name} has no login name, so it is unknown which accounts to delete"
+                );
+                CommandFailure::usage(why).hint("run the same command without --delete, which reports what is wrong with the entry")
+            }
+            LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
         })?;
     }
     let origin = ImportSourceNameAndSize {

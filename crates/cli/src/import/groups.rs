@@ -119,7 +119,8 @@ pub(crate) async fn import_groups(
     let importer = GroupImporter {
         client: &context.client(args.dry_run),
         schema,
-        // Groups are imported one at a time, because several lines may concern the same group.
+        // Groups are imported one at a time, because several lines may concern the same group, and `auto` assigns POSIX
+        // numbers in the order of the file.
         in_flight: 1,
         update: args.update,
         remove: false,

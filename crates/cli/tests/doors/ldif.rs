@@ -118,3 +118,25 @@ async fn people_and_groups_of_another_server_come_with_their_passwords() {
     let password = directory.write_file("password", "Initial pw ü1");
     directory.succeed(&["check-password", "ana", "--password-file", &password]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entries_refer_to_each_other_across_the_blocks_of_the_temporary_file() {
+    let directory = CliTestCluster::start().await;
+    let person = |number: usize| {
+        let manager = match number {
+            0 => "manager: cn=Person 259,dc=org\n",
+            _ => "",
+        };
+        format!("dn: cn=Person {number},dc=org\nobjectClass: person\nuid: p{number}\n{manager}\n")
+    };
+    let group = "dn: cn=first,dc=org\nobjectClass: groupOfNames\nmember: cn=Person 0,dc=org\n\n";
+    let people: String = (0..260).map(person).collect();
+    let file = directory.write_file("people.ldif", &format!("{group}{people}"));
+    let (exit, summary) = directory.import(&[&file]);
+    assert_eq!(exit, Some(0), "{summary}");
+    assert_eq!(counts(&summary), [[260, 0, 0, 0], [1, 0, 0, 0]]);
+    let first = directory.lookup("p0");
+    assert_eq!(first["groups"], json!(["first"]));
+    let manager = &directory.lookup("p259")["id"];
+    assert_eq!(first["attributes"]["manager"], json!([manager]), "{first}");
+}

@@ -9,12 +9,9 @@ use std::io::{self, BufRead};
 
 use super::{
     dialect::CsvDialect,
-    lines::ImportLineLengthLimit,
+    lines::{ImportLineLengthLimit, SKIPPED_BYTES_MAX},
     text::{TextDecodingReader, next_byte},
 };
-
-/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
-const SKIPPED_BYTES_MAX: usize = 4 << 20;
 
 /// Record of a CSV file.
 #[derive(Debug, PartialEq, Eq)]

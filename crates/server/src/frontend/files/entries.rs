@@ -2,12 +2,12 @@
 
 mod account;
 mod compressed_lines;
+mod dn_index;
 mod names;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
-use sha2::{Digest as _, Sha256};
 
 use super::{
     FileLineAndOffset,
@@ -15,10 +15,12 @@ use super::{
     columns::{ImportColumnRules, unknown_names},
     groups::ParsedGroup,
     ldif::LdifEntry,
-    lines::{InvalidImportLine, ParsedImportLine},
+    lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 use crate::frontend::ldap::{LdapDistinguishedName, usual_attribute_name};
 use compressed_lines::CompressedImportLines;
+pub use compressed_lines::{ImportBlockStorage, ImportBlocksInMemory};
+use dn_index::{LdifDnIndex, NameDigest, ObjectNamedByDn, digest};
 use names::{LdapAttributeImportMapping, LdapAttributeImportTarget};
 
 /// LDAP object classes of groups, in lower case.
@@ -46,13 +48,9 @@ pub struct LdifImportConverter<'s> {
     names: LdapAttributeImportMapping<'s>,
     accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
-    /// Account or group to which each DN in the LDIF file refers.
-    named: HashMap<NameDigest, ObjectNamedByDn>,
-    /// DN of the entry that has each name, by the name's normal form. Entries in different units may have the same name,
-    /// but they are different people or groups.
-    owners: HashMap<NameDigest, Box<str>>,
-    /// Login names of the accounts in the LDIF file, by POSIX number (`uidNumber`).
-    numbers: HashMap<String, String>,
+    dns: LdifDnIndex,
+    /// For each account with a POSIX number (`uidNumber`), the key that its private group would have.
+    private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
     first_groups: Vec<PrimaryGroupMembership>,
     passed_over: IgnoredLdifItemCounts,
@@ -61,8 +59,26 @@ pub struct LdifImportConverter<'s> {
 
 /// Accounts and groups of an LDIF import file.
 pub struct LdifAccountsAndGroups {
-    pub(super) accounts: CompressedImportLines,
+    pub(super) accounts: LdifAccounts,
     pub(super) others: LdifGroupsAndIgnoredCounts,
+}
+
+/// Accounts of an LDIF import file. Their references are resolved as they are read.
+pub(super) struct LdifAccounts {
+    lines: CompressedImportLines,
+    dns: LdifDnIndex,
+    /// Names of the attributes whose values refer to accounts.
+    references: Vec<String>,
+    replace_passwords: bool,
+}
+
+/// Error while listing the login names of an LDIF file.
+#[derive(Debug)]
+pub enum LdifLoginNamesError {
+    /// The invalid entry at this line has no readable login name, so it could belong to anybody.
+    Nameless(u64),
+    /// The stored accounts cannot be read.
+    Unreadable(ImportReadError),
 }
 
 /// Content of an LDIF import file apart from its accounts.
@@ -92,26 +108,47 @@ pub struct PrimaryGroupMembership {
 impl LdifAccountsAndGroups {
     /// Makes the import replace existing passwords by the passwords in the LDIF file.
     pub fn replace_passwords(&mut self) {
-        self.accounts.update(|line| {
-            if let Ok(account) = &mut line.content {
-                account.replaces_password = true;
-            }
-        });
+        self.accounts.replace_passwords = true;
     }
 
-    /// Makes the import delete all people who are not in the LDIF file. Fails with the line number of the first invalid
-    /// entry without a readable login name, because the entry could belong to anybody.
-    pub fn delete_others(&mut self) -> Result<(), u64> {
+    /// Makes the import delete all people who are not in the LDIF file.
+    pub fn delete_others(&mut self) -> Result<(), LdifLoginNamesError> {
         let (mut names, mut nameless) = (HashSet::new(), None);
-        self.accounts.update(|line| match &line.content {
+        let read = self.accounts.lines.for_each(|line| match &line.content {
             Err(bad) if bad.login_name.is_empty() => nameless = nameless.or(Some(line.number)),
             Err(InvalidImportLine { login_name, .. }) | Ok(ParsedAccount { login_name, .. }) => {
                 names.insert(normal_name(login_name));
             }
         });
-        nameless.map_or(Ok(()), Err)?;
+        read.map_err(LdifLoginNamesError::Unreadable)?;
+        if let Some(line) = nameless {
+            return Err(LdifLoginNamesError::Nameless(line));
+        }
         self.others.only = Some(names);
         Ok(())
+    }
+}
+
+impl LdifAccounts {
+    /// Returns the accounts, with login names instead of DNs in their references. DNs of unknown accounts stay, and the
+    /// import leaves them out.
+    pub(super) fn into_lines(
+        self,
+    ) -> impl Iterator<Item = Result<ParsedImportLine, ImportReadError>> + Send {
+        self.lines.into_lines().map(move |line| {
+            let mut line = line?;
+            if let Ok(account) = &mut line.content {
+                account.replaces_password |= self.replace_passwords;
+                let attributes = account.attributes.iter_mut();
+                let references = attributes.filter(|it| self.references.contains(&it.name));
+                for value in references.flat_map(|it| &mut it.values) {
+                    if let Some(ObjectNamedByDn::Account(name)) = self.dns.resolve(value) {
+                        *value = name;
+                    }
+                }
+            }
+            Ok(line)
+        })
     }
 }
 
@@ -132,29 +169,9 @@ pub struct LdifGroup {
     pub members: Vec<String>,
 }
 
-/// Account or group to which a DN in an LDIF file refers, by its login name or group name.
-#[derive(Clone, Debug)]
-enum ObjectNamedByDn {
-    Account(String),
-    Group(String),
-}
-
-impl ObjectNamedByDn {
-    /// The key of the account or group, by the form of its name that the directory compares.
-    fn key(&self) -> NameDigest {
-        digest(&match self {
-            Self::Account(name) => format!("account {}", normal_name(name)),
-            Self::Group(name) => format!("group {}", name.trim().to_ascii_lowercase()),
-        })
-    }
-}
-
-/// The first half of the SHA-256 of a name or a DN. As a key it takes much less memory than the text.
-type NameDigest = [u8; 16];
-
-fn digest(text: &str) -> NameDigest {
-    let whole = Sha256::digest(text);
-    std::array::from_fn(|at| whole[at])
+/// Key of the private group of an account: a group with the account's name and POSIX number.
+fn private_group_key(name: &str, number: &str) -> NameDigest {
+    digest(&format!("{number} {}", name.to_ascii_lowercase()))
 }
 
 /// Numbers of LDIF entries and values that an import ignores.
@@ -241,26 +258,16 @@ fn parts(dn: &LdapDistinguishedName) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Converts a DN to a normal form that can be compared with other DNs.
-fn compared(dn: &str) -> String {
-    let dn = LdapDistinguishedName::parse(dn).map_or_else(|_| dn.to_owned(), |dn| dn.to_string());
-    dn.split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
-        .to_lowercase()
-}
-
 impl<'s> LdifImportConverter<'s> {
-    /// Creates a converter without any LDIF entries.
+    /// Creates a converter without any LDIF entries. Accounts wait in `storage` until the last entry was added.
     #[must_use]
-    pub fn new(columns: ImportColumnRules<'s>) -> Self {
+    pub fn new(columns: ImportColumnRules<'s>, storage: Box<dyn ImportBlockStorage>) -> Self {
         Self {
             names: LdapAttributeImportMapping::new(columns),
-            accounts: CompressedImportLines::default(),
+            accounts: CompressedImportLines::new(storage),
             groups: Vec::new(),
-            named: HashMap::new(),
-            owners: HashMap::new(),
-            numbers: HashMap::new(),
+            dns: LdifDnIndex::default(),
+            private_groups: HashSet::new(),
             first_groups: Vec::new(),
             passed_over: IgnoredLdifItemCounts::default(),
             unknown: BTreeSet::new(),
@@ -313,26 +320,16 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    /// Records the name of an entry's account or group. Fails if an earlier entry with another DN has the name.
-    fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
-        let owner = self.owners.entry(named.key()).or_insert_with(|| dn.into());
-        if compared(owner) != compared(dn) {
-            return Err(format!(
-                "`{dn}` has the same name as `{owner}`, and the directory has no units to keep them apart; rename one \
-                 of them"
-            ));
-        }
-        self.named.insert(digest(&compared(dn)), named);
-        Ok(())
-    }
-
     fn group(&mut self, position: FileLineAndOffset, said: &ParsedLdifEntry<'_>) {
         let names = said.named_by("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn, which would be its name", said.dn);
             return self.account(position, Err(InvalidImportLine::invalid("", why)));
         };
-        if let Err(why) = self.claim(said.dn, ObjectNamedByDn::Group(name.clone())) {
+        if let Err(why) = self
+            .dns
+            .claim(said.dn, ObjectNamedByDn::Group(name.clone()))
+        {
             let name = format!("group:{name}");
             return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
         }
@@ -390,32 +387,25 @@ impl<'s> LdifImportConverter<'s> {
         }
     }
 
-    /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the login
-    /// name, so the account need not be in the file.
-    fn resolve_dn(&self, dn: &str) -> Option<ObjectNamedByDn> {
-        if let Some(named) = self.named.get(&digest(&compared(dn))) {
-            return Some(named.clone());
-        }
-        let dn = LdapDistinguishedName::parse(dn).ok()?;
-        let own = dn.parts().first().filter(|part| part.attribute == "uid")?;
-        let named = ObjectNamedByDn::Account(own.value.clone());
-        // If the file has this login name in another unit, that is another person.
-        (!self.owners.contains_key(&named.key())).then_some(named)
-    }
-
-    /// Resolves all references between LDIF entries after the last entry. Fails if the file has unknown attributes, and
-    /// names them all.
+    /// Resolves the members of groups after the last entry. Fails if the file has unknown attributes, and names them
+    /// all.
     pub fn finish(mut self) -> Result<LdifAccountsAndGroups, String> {
         if !self.unknown.is_empty() {
             let unknown: Vec<_> = self.unknown.iter().map(String::as_str).collect();
             return Err(unknown_names("attribute", &unknown));
         }
-        self.resolve_references();
         self.resolve_members();
         self.add_primary_group_members();
         self.name_members_once();
+        let rows = self.names.schema.rows().iter();
+        let references = rows.filter(|row| row.syntax == AttributeSyntax::Reference);
         Ok(LdifAccountsAndGroups {
-            accounts: self.accounts,
+            accounts: LdifAccounts {
+                lines: self.accounts,
+                dns: self.dns,
+                references: references.map(|row| row.name.to_string()).collect(),
+                replace_passwords: false,
+            },
             others: LdifGroupsAndIgnoredCounts {
                 groups: self.groups,
                 primary_groups: self.first_groups,
@@ -425,38 +415,17 @@ impl<'s> LdifImportConverter<'s> {
         })
     }
 
-    /// Replaces the DNs in attributes of LDIF accounts by login names. DNs of unknown accounts stay, and the
-    /// import leaves them out.
-    fn resolve_references(&mut self) {
-        let mut accounts = std::mem::take(&mut self.accounts);
-        accounts.update(|line| {
-            for attribute in line.content.iter_mut().flat_map(|it| &mut it.attributes) {
-                let row = self.names.schema.by_name(&attribute.name);
-                if row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference) {
-                    for value in &mut attribute.values {
-                        if let Some(ObjectNamedByDn::Account(name)) = self.resolve_dn(value) {
-                            *value = name;
-                        }
-                    }
-                }
-            }
-        });
-        self.accounts = accounts;
-    }
-
     fn resolve_members(&mut self) {
-        let mut groups = std::mem::take(&mut self.groups);
-        for group in &mut groups {
+        for group in &mut self.groups {
             let members = std::mem::take(&mut group.members);
             for member in members {
-                match self.resolve_dn(&member) {
+                match self.dns.resolve(&member) {
                     Some(ObjectNamedByDn::Account(name)) => group.line.members.push(name),
                     Some(ObjectNamedByDn::Group(name)) => group.line.member_groups.push(name),
                     None => group.members.push(member),
                 }
             }
         }
-        self.groups = groups;
     }
 
     /// Adds accounts to their primary groups, whose LDIF entries do not list them as members. Private groups, which
@@ -472,13 +441,11 @@ impl<'s> LdifImportConverter<'s> {
         };
         let before = self.groups.len();
         self.groups.retain(|group| {
-            let owner = number(group).and_then(|number| self.numbers.get(&number));
-            owner.is_none_or(|owner| {
-                let is_owner = |name: &String| name.eq_ignore_ascii_case(owner);
-                let line = &group.line;
-                let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
-                !(is_owner(&line.group_name) && only_owner)
-            })
+            let line = &group.line;
+            let key = number(group).map(|number| private_group_key(&line.group_name, &number));
+            let is_owner = |name: &String| name.eq_ignore_ascii_case(&line.group_name);
+            let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
+            !(only_owner && key.is_some_and(|key| self.private_groups.contains(&key)))
         });
         for _ in self.groups.len()..before {
             self.passed_over.value("private groups of accounts");

@@ -12,7 +12,10 @@ use super::{
     columns::ImportColumnRules,
     csv_reader::{CsvReadError, CsvReader, CsvRecord},
     dialect::TITLE_LINES_MAX,
-    entries::{LdifAccountsAndGroups, LdifGroupsAndIgnoredCounts, LdifImportConverter},
+    entries::{
+        ImportBlockStorage, ImportBlocksInMemory, LdifAccountsAndGroups,
+        LdifGroupsAndIgnoredCounts, LdifImportConverter,
+    },
     json,
     ldif::{LdifReader, LdifRecord},
     text::{CARRIAGE_RETURNS, TextDecodingReader},
@@ -21,6 +24,8 @@ use super::{
 const NOT_UTF8: &str = "the line is not valid UTF-8; save the file as UTF-8, or convert it, such as by \
                         `iconv -f WINDOWS-1252 -t UTF-8`";
 const EMPTY: &str = "it is empty: has the export failed?";
+/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
+pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of a CSV record, of a line with a JSON object, or of an element of a JSON array in an import file.
 #[derive(Clone, Copy, Debug)]
@@ -155,7 +160,7 @@ impl ImportReadError {
         }
     }
 
-    fn io(line: u64, error: &io::Error) -> Self {
+    pub(super) fn io(line: u64, error: &io::Error) -> Self {
         Self {
             line,
             is_truncated: false,
@@ -193,8 +198,11 @@ enum FormatSpecificImportReader<R, C: ImportLineParser> {
         columns: C,
     },
     /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them were read before.
-    Entries(Box<dyn Iterator<Item = ParsedImportLine<C::Line>> + Send>),
+    Entries(BoxedImportLines<C::Line>),
 }
+
+type BoxedImportLines<L> =
+    Box<dyn Iterator<Item = Result<ParsedImportLine<L>, ImportReadError>> + Send>;
 
 impl<R> AccountImportFileReader<'_, R> {
     /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
@@ -208,16 +216,27 @@ impl<R> AccountImportFileReader<'_, R> {
 }
 
 impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
-    /// Opens an import file. Reads the header of a CSV file, and all entries of an LDIF file.
+    /// Opens an import file. Reads the header of a CSV file, and all entries of an LDIF file into memory.
     pub fn open(
         input: TextDecodingReader<R>,
         format: AccountFileFormat,
         columns: ImportColumnRules<'s>,
     ) -> Result<Self, String> {
+        let storage = Box::<ImportBlocksInMemory>::default();
+        Self::open_with_storage(input, format, columns, storage)
+    }
+
+    /// Opens an import file like [`open`](Self::open), but keeps the accounts of an LDIF file in `storage`.
+    pub fn open_with_storage(
+        input: TextDecodingReader<R>,
+        format: AccountFileFormat,
+        columns: ImportColumnRules<'s>,
+        storage: Box<dyn ImportBlockStorage>,
+    ) -> Result<Self, String> {
         match format {
             AccountFileFormat::Csv => Self::open_csv(input, &columns),
             AccountFileFormat::Jsonl => Self::open_json(input, columns),
-            AccountFileFormat::Ldif => read_entries(input, columns).map(Self::of),
+            AccountFileFormat::Ldif => read_entries(input, columns, storage).map(Self::of),
         }
     }
 }
@@ -295,7 +314,7 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
                 columns,
             } => next_json(input, line, columns),
             FormatSpecificImportReader::Array { reader, columns } => next_element(reader, columns),
-            FormatSpecificImportReader::Entries(lines) => Ok(lines.next()),
+            FormatSpecificImportReader::Entries(lines) => lines.next().transpose(),
         };
         self.ended = !matches!(next, Ok(Some(_)));
         next.transpose()
@@ -325,9 +344,10 @@ pub fn csv_columns(
 fn read_entries<R: BufRead>(
     input: TextDecodingReader<R>,
     columns: ImportColumnRules<'_>,
+    storage: Box<dyn ImportBlockStorage>,
 ) -> Result<LdifAccountsAndGroups, String> {
     let mut reader = LdifReader::new(input);
-    let mut entries = LdifImportConverter::new(columns);
+    let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
     while let Some(LdifRecord { line, content }) =
         reader.next_record().map_err(|it| it.to_string())?
@@ -503,7 +523,11 @@ fn next_json<R: BufRead, C: ImportLineParser>(
         }
         let complete = text.last() == Some(&b'\n');
         let content = if !complete && length > limit.bytes {
-            input.skip_until(b'\n').map_err(read)?;
+            let mut rest = (&mut *input).take(SKIPPED_BYTES_MAX as u64 + 1);
+            if rest.skip_until(b'\n').map_err(read)? > SKIPPED_BYTES_MAX {
+                let why = "this line does not end, so the file is not JSON lines";
+                return Err(read(io::Error::other(why)));
+            }
             Err(InvalidImportLine::invalid("", limit.exceeded))
         } else if text.trim_ascii().is_empty() {
             continue;

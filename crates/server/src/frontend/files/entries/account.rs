@@ -7,6 +7,7 @@ use quorid_directory::{LOGIN_NAME, ObjectKind, Time};
 use super::{
     LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, PrimaryGroupMembership, further,
     names::{self, LdapAttributeImportTarget, POSIX_NUMBER},
+    private_group_key,
 };
 use crate::{
     frontend::{
@@ -80,7 +81,9 @@ impl<'s> LdifImportConverter<'s> {
         }
         let first_group = reading.first_group.take();
         let line = reading.done();
-        let claimed = self.claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
+        let claimed = self
+            .dns
+            .claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
         claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
         self.remember_numbers(position, &line, first_group);
         Ok(line)
@@ -149,7 +152,7 @@ impl<'s> LdifImportConverter<'s> {
         let number = attributes.find(|it| it.name == POSIX_NUMBER);
         let number = number.and_then(|it| it.values.first());
         if let Some(number) = number {
-            self.numbers.insert(number.clone(), name.clone());
+            self.private_groups.insert(private_group_key(name, number));
         }
         if let Some(group) = first_group.filter(|group| Some(group) != number) {
             self.first_groups.push(PrimaryGroupMembership {

@@ -1,51 +1,101 @@
-//! The accounts of an LDIF file while they wait for the file's end, at which references can be resolved.
-//!
-//! They are compressed in memory. A temporary file would put their passwords on a disk.
+//! The accounts of an LDIF file while they wait for the file's end, at which references can be resolved. They are
+//! compressed in blocks, and the caller decides where the blocks are stored.
+
+use std::io;
 
 use quorid_api::Attribute;
 use serde::{Deserialize, Serialize};
 
 use crate::frontend::files::{
     account::ParsedAccount,
-    lines::{InvalidImportLine, ParsedImportLine},
+    lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 
 /// Number of lines that are compressed together.
-const BLOCK_LINES: usize = 1_000;
+const BLOCK_LINES: usize = 250;
 
-const OWN_DATA: &str = "lines are encoded and decoded in memory, by the same code";
+const OWN_DATA: &str = "a storage returns a block unchanged, and the same code encoded it";
+
+/// Storage for the accounts of an LDIF import, in numbered blocks. The blocks contain passwords, so they must not reach
+/// a disk unencrypted.
+pub trait ImportBlockStorage: Send {
+    /// Stores a block under the next number. The first number is 0.
+    fn append(&mut self, block: Vec<u8>);
+
+    /// Returns the block with this number, unchanged.
+    fn read(&mut self, number: usize) -> io::Result<Vec<u8>>;
+}
+
+/// Stores the blocks of an LDIF import in memory.
+#[derive(Default)]
+pub struct ImportBlocksInMemory(Vec<Vec<u8>>);
+
+impl ImportBlockStorage for ImportBlocksInMemory {
+    fn append(&mut self, block: Vec<u8>) {
+        self.0.push(block);
+    }
+
+    fn read(&mut self, number: usize) -> io::Result<Vec<u8>> {
+        Ok(self.0[number].clone())
+    }
+}
 
 /// A list of import lines.
-#[derive(Default)]
-pub(in crate::frontend::files) struct CompressedImportLines {
-    blocks: Vec<Box<[u8]>>,
+pub(super) struct CompressedImportLines {
+    storage: Box<dyn ImportBlockStorage>,
+    /// Line number of the first line of each block.
+    first_lines: Vec<u64>,
     /// The lines after the last block.
     rest: Vec<ParsedImportLine>,
 }
 
 impl CompressedImportLines {
+    pub(super) fn new(storage: Box<dyn ImportBlockStorage>) -> Self {
+        Self {
+            storage,
+            first_lines: Vec::new(),
+            rest: Vec::new(),
+        }
+    }
+
     pub(super) fn push(&mut self, line: ParsedImportLine) {
         self.rest.push(line);
         if self.rest.len() == BLOCK_LINES {
-            self.blocks.push(compress(std::mem::take(&mut self.rest)));
+            self.first_lines.push(self.rest[0].number);
+            let lines = std::mem::take(&mut self.rest);
+            self.storage.append(compress(lines));
         }
     }
 
-    /// Calls `change` for each line, in order.
-    pub(super) fn update(&mut self, mut change: impl FnMut(&mut ParsedImportLine)) {
-        for block in &mut self.blocks {
-            let mut lines = decompress(block);
-            lines.iter_mut().for_each(&mut change);
-            *block = compress(lines);
+    /// Calls `visit` for each line, in order.
+    pub(super) fn for_each(
+        &mut self,
+        mut visit: impl FnMut(&ParsedImportLine),
+    ) -> Result<(), ImportReadError> {
+        for number in 0..self.first_lines.len() {
+            self.block(number)?.iter().for_each(&mut visit);
         }
-        self.rest.iter_mut().for_each(change);
+        self.rest.iter().for_each(visit);
+        Ok(())
     }
 
-    pub(in crate::frontend::files) fn into_lines(
-        self,
-    ) -> impl Iterator<Item = ParsedImportLine> + Send {
-        let blocks = self.blocks.into_iter();
-        blocks.flat_map(|block| decompress(&block)).chain(self.rest)
+    /// Returns the lines in order. An unreadable block yields one error instead of its lines.
+    pub(super) fn into_lines(
+        mut self,
+    ) -> impl Iterator<Item = Result<ParsedImportLine, ImportReadError>> + Send {
+        let rest = std::mem::take(&mut self.rest);
+        let blocks = (0..self.first_lines.len()).map(move |number| self.block(number));
+        blocks.chain([Ok(rest)]).flat_map(|block| match block {
+            Ok(lines) => lines.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        })
+    }
+
+    fn block(&mut self, number: usize) -> Result<Vec<ParsedImportLine>, ImportReadError> {
+        match self.storage.read(number) {
+            Ok(block) => Ok(decompress(&block)),
+            Err(error) => Err(ImportReadError::io(self.first_lines[number], &error)),
+        }
     }
 }
 
@@ -68,7 +118,7 @@ struct EncodedAccount {
     left_out: Vec<String>,
 }
 
-fn compress(lines: Vec<ParsedImportLine>) -> Box<[u8]> {
+fn compress(lines: Vec<ParsedImportLine>) -> Vec<u8> {
     let encode = |line: ParsedImportLine| {
         let content = line.content.map(EncodedAccount::from);
         let content = content.map_err(|bad| (bad.login_name, bad.message));
@@ -76,10 +126,9 @@ fn compress(lines: Vec<ParsedImportLine>) -> Box<[u8]> {
     };
     let lines: Vec<_> = lines.into_iter().map(encode).collect();
     let json = serde_json::to_vec(&lines).expect(OWN_DATA);
-    zstd::bulk::compress(&json, 1)
-        .expect(OWN_DATA)
-        .as_slice()
-        .into()
+    let mut block = zstd::bulk::compress(&json, 1).expect(OWN_DATA);
+    block.shrink_to_fit();
+    block
 }
 
 fn decompress(block: &[u8]) -> Vec<ParsedImportLine> {
@@ -169,15 +218,37 @@ mod tests {
 
     #[test]
     fn lines_come_back_whole_and_in_order_from_blocks_and_the_rest() {
-        let mut lines = CompressedImportLines::default();
-        (0..2_500).for_each(|number| lines.push(line(number)));
-        assert_eq!((lines.blocks.len(), lines.rest.len()), (2, 500));
-        lines.update(|line| line.bytes += 1);
-        let lines: Vec<_> = lines.into_lines().collect();
-        assert_eq!(lines.len(), 2_500);
+        let mut lines = CompressedImportLines::new(Box::<ImportBlocksInMemory>::default());
+        (0..600).for_each(|number| lines.push(line(number)));
+        assert_eq!((lines.first_lines.len(), lines.rest.len()), (2, 100));
+        let mut numbers = Vec::new();
+        lines.for_each(|it| numbers.push(it.number)).expect("read");
+        assert_eq!(numbers, Vec::from_iter(0..600));
+        let lines: Vec<_> = lines.into_lines().flatten().collect();
+        assert_eq!(lines.len(), 600);
         for (number, found) in (0..).zip(lines) {
-            assert_eq!((found.number, found.bytes), (number, number * 100 + 1));
+            assert_eq!((found.number, found.bytes), (number, number * 100));
             assert!(found.content == line(number).content, "line {number}");
         }
+    }
+
+    struct UnreadableBlocks;
+
+    impl ImportBlockStorage for UnreadableBlocks {
+        fn append(&mut self, _: Vec<u8>) {}
+
+        fn read(&mut self, _: usize) -> io::Result<Vec<u8>> {
+            Err(io::Error::other("disk failure"))
+        }
+    }
+
+    #[test]
+    fn an_unreadable_block_is_an_error_at_its_first_line() {
+        let mut lines = CompressedImportLines::new(Box::new(UnreadableBlocks));
+        (5..305).for_each(|number| lines.push(line(number)));
+        assert!(lines.for_each(|_| {}).is_err());
+        let first = lines.into_lines().next().expect("an item");
+        let message = first.expect_err("unreadable").to_string();
+        assert_eq!(message, "line 5: cannot be read: disk failure");
     }
 }

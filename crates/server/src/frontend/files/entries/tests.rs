@@ -16,7 +16,7 @@ fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
     let ignored = ignored.into_iter().map(str::to_owned).collect();
     let columns = ImportColumnRules::new(Schema::builtin(), maps.collect(), ignored, true)?;
     let mut reader = LdifReader::new(text.as_bytes());
-    let mut entries = LdifImportConverter::new(columns);
+    let mut entries = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
     while let Some(record) = reader.next_record().expect("readable") {
         let position = FileLineAndOffset {
             line: record.line,
@@ -25,7 +25,7 @@ fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
         entries.add(position, record.content);
     }
     let LdifAccountsAndGroups { accounts, others } = entries.finish()?;
-    let accounts = accounts.into_lines().collect();
+    let accounts = accounts.into_lines().flatten().collect();
     Ok(ConvertedLdif { accounts, others })
 }
 

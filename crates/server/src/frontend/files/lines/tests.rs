@@ -98,6 +98,16 @@ fn byte_order_mark_is_skipped_with_any_buffer_size() {
 }
 
 #[test]
+fn a_json_line_without_end_is_refused() {
+    let endless = b"{\"login_name\":\"".chain(io::repeat(b'x'));
+    let input = TextDecodingReader::open(io::BufReader::new(endless)).unwrap();
+    let mut lines =
+        AccountImportFileReader::open(input, AccountFileFormat::Jsonl, columns(&[])).unwrap();
+    let error = lines.next().unwrap().unwrap_err().to_string();
+    assert!(error.contains("does not end"), "{error}");
+}
+
+#[test]
 fn ignored_columns_have_no_effect() {
     let lines = read(
         AccountFileFormat::Csv,
