@@ -289,7 +289,7 @@ impl ValidatedServerConfig {
         check_timing(timing)?;
 
         let memory_bytes = memory::available_bytes();
-        let cache = |share: u64, bytes_max: u64| (memory_bytes / share).clamp(MEBIBYTE, bytes_max);
+        let (state_cache, log_cache) = default_cache_bytes(memory_bytes);
 
         macro_rules! bounded {
             ($key:ident, $default:expr, $bounds:expr) => {
@@ -320,12 +320,8 @@ impl ValidatedServerConfig {
             proxy_protocol_from: parse_all("proxy_protocol_from", &settings.proxy_protocol_from)?,
             http: http(settings.http_listen, settings.http_proxies)?,
             server_threads: server_threads(settings.server_threads)?,
-            cache_bytes: bounded!(cache_bytes, cache(16, 16 * MEBIBYTE), MEBIBYTE..=TEBIBYTE),
-            log_cache_bytes: bounded!(
-                log_cache_bytes,
-                cache(64, 4 * MEBIBYTE),
-                MEBIBYTE..=TEBIBYTE
-            ),
+            cache_bytes: bounded!(cache_bytes, state_cache, MEBIBYTE..=TEBIBYTE),
+            log_cache_bytes: bounded!(log_cache_bytes, log_cache, MEBIBYTE..=TEBIBYTE),
             password: password(&settings.password, memory_bytes)?,
             backup: backup(settings.backup)?,
             ldap: ldap(settings.ldap)?,
@@ -345,6 +341,12 @@ impl ValidatedServerConfig {
             warnings,
         })
     }
+}
+
+/// Default sizes of the caches of the state and of the log, for a server with this much memory.
+fn default_cache_bytes(memory_bytes: u64) -> (u64, u64) {
+    let cache = |share: u64, bytes_max: u64| (memory_bytes / share).clamp(MEBIBYTE, bytes_max);
+    (cache(16, 16 * MEBIBYTE), cache(64, 4 * MEBIBYTE))
 }
 
 #[cfg(test)]

@@ -218,6 +218,13 @@ fn errors_name_the_key_and_the_reason() {
 }
 
 #[test]
+fn a_small_machine_has_small_caches() {
+    assert_eq!(default_cache_bytes(8 * MEBIBYTE), (MEBIBYTE, MEBIBYTE));
+    assert_eq!(default_cache_bytes(64 * MEBIBYTE), (4 * MEBIBYTE, MEBIBYTE));
+    assert_eq!(default_cache_bytes(TEBIBYTE), (16 * MEBIBYTE, 4 * MEBIBYTE));
+}
+
+#[test]
 fn a_small_machine_hashes_one_password_at_a_time_unless_the_setting_says_otherwise() {
     let mut flags = PasswordConfigSection::default();
     let small = password(&flags, 128 * MEBIBYTE).expect("valid");

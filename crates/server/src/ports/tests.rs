@@ -42,6 +42,7 @@ use crate::{
     revoked::CertificateRevocationList,
     seams::{AcceptedSocketToStreamFn, BoxedIo, CallerThreadExecutor, Network as _, TcpNetwork},
     source::IpNetwork,
+    tls::TlsCertificateHolderRole,
 };
 
 fn tls() -> watch::Receiver<Arc<ServerConfig>> {
@@ -244,6 +245,71 @@ async fn a_connection_without_requests_is_closed() {
     assert!(began.elapsed() >= IDLE);
 }
 
+/// Reverse proxies must close their idle connections sooner, so docs/operations/console.md names this time.
+#[tokio::test(start_paused = true)]
+async fn an_idle_http1_connection_is_closed_after_20_seconds() {
+    let (mut client, served) = shaken(&port()).await;
+    let began = Instant::now();
+    let request = b"GET /nowhere HTTP/1.1\r\nHost: x\r\n\r\n";
+    client.write_all(request).await.expect("sent");
+    client.flush().await.expect("sent");
+    served.await.expect("served");
+    assert_eq!(began.elapsed().as_secs(), 20);
+    let mut status = [0; 12];
+    client.read_exact(&mut status).await.expect("answered");
+    assert_eq!(&status, b"HTTP/1.1 404");
+}
+
+/// Types of HTTP/2 frames (RFC 9113, section 6).
+const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
+const SETTINGS: u8 = 4;
+const GOAWAY: u8 = 7;
+
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    let length = u8::try_from(payload.len()).expect("a short frame");
+    [
+        &[0, 0, length, kind, flags],
+        &stream.to_be_bytes()[..],
+        payload,
+    ]
+    .concat()
+}
+
+#[tokio::test]
+async fn requests_that_an_operator_cancels_together_do_not_end_the_connection() {
+    let http = PortProtocolConfig::http(Router::new());
+    let port = port_of(PortProtocolConfig {
+        handler: Box::new(move |stream, mut remote, phase| {
+            remote.holder = TlsCertificateHolderRole::Operator("ana".to_owned());
+            (http.handler)(stream, remote, phase)
+        }),
+        without_tls: http.without_tls,
+    });
+    let (mut client, _served) = shaken(&port).await;
+    // `GET https://x/` in HPACK, with the flags END_STREAM and END_HEADERS.
+    let request = |stream| frame(HEADERS, 5, stream, b"\x82\x87\x84\x01\x01x");
+    let cancellation = |stream| frame(RST_STREAM, 0, stream, &8_u32.to_be_bytes());
+    let mut frames = vec![b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec()];
+    frames.push(frame(SETTINGS, 0, 0, &[]));
+    for stream in (1..100).step_by(2) {
+        frames.extend([request(stream), cancellation(stream)]);
+    }
+    frames.push(request(101));
+    client.write_all(&frames.concat()).await.expect("sent");
+    client.flush().await.expect("sent");
+    loop {
+        let mut header = [0; 9];
+        client.read_exact(&mut header).await.expect("a frame");
+        let mut payload = vec![0; u16::from_be_bytes([header[1], header[2]]).into()];
+        client.read_exact(&mut payload).await.expect("its payload");
+        assert_ne!(header[3], GOAWAY, "{}", payload.escape_ascii());
+        if (header[3], header[8]) == (HEADERS, 101) {
+            return;
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_connection_is_closed_if_its_client_does_not_read_an_endless_response() {
     const PART: Bytes = Bytes::from_static(&[b'x'; 1 << 16]);
@@ -315,13 +381,13 @@ async fn responses_count_until_the_client_has_read_them() {
 async fn unread_data_without_a_client_certificate_is_limited() {
     let port = port();
     let (mut client, served) = shaken(&port).await;
-    let no_settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    let no_settings = frame(SETTINGS, 0, 0, &[]);
     let greeting = [&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &no_settings].concat();
     client.write_all(&greeting).await.expect("sent");
     client.flush().await.expect("sent");
     let mut header = [0; 9];
     client.read_exact(&mut header).await.expect("a frame");
-    assert_eq!(header[3], 4, "settings come first");
+    assert_eq!(header[3], SETTINGS, "settings come first");
     let mut settings = vec![0; header[2].into()];
     client.read_exact(&mut settings).await.expect("its payload");
     // Identifier of SETTINGS_INITIAL_WINDOW_SIZE (RFC 9113, section 6.5.2).
