@@ -2,6 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
+use indicatif::HumanBytes;
 use quorid_api::{AddServerRequest, Client, ClusterView, Error, ReplaceServerRequest};
 use tokio::time::{Instant, sleep};
 
@@ -86,15 +87,15 @@ async fn with_progress<T>(
 async fn print_progress(name: &str, context: &CliClientAndOutput) -> Infallible {
     loop {
         sleep(PROGRESS_INTERVAL).await;
-        if let Some((applied, all)) = revisions(&context.client, name).await {
-            let note = format!("{name} is catching up: revision {applied} of {all}");
+        if let Some(note) = progress_note(&context.client, name).await {
             context.out.note(&escape(&note));
         }
     }
 }
 
-/// Returns the revisions of the learner `name` and of the leader. `None` if one of them does not answer.
-async fn revisions(client: &Client, name: &str) -> Option<(u64, u64)> {
+/// Describes how far the learner `name` is. Its revision stands still during a snapshot, but its disk fills. `None` if
+/// the learner or the leader does not answer.
+async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let view = client.cluster().await.ok()?;
     let learner = view
         .servers
@@ -104,7 +105,12 @@ async fn revisions(client: &Client, name: &str) -> Option<(u64, u64)> {
     let learner = client.server_status(&learner.client_address, false, 0);
     let leader = client.server_status(&leader.client_address, false, 0);
     let (learner, leader) = tokio::try_join!(learner, leader).ok()?;
-    Some((learner.applied_index, leader.applied_index))
+    Some(format!(
+        "{name} is catching up: revision {} of {}, {} on its disk",
+        learner.applied_index,
+        leader.applied_index,
+        HumanBytes(learner.disk_bytes)
+    ))
 }
 
 #[cfg(test)]
