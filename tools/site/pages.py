@@ -1,5 +1,6 @@
 """The documentation's pages as they stand in the repository: their headings, their links, and what those lead to."""
 
+import os
 import re
 from pathlib import Path
 from urllib.parse import unquote
@@ -18,8 +19,13 @@ FOREIGN = re.compile(r"^[a-z][a-z0-9+.-]*:")
 
 def every():
     """All pages of the repository, by their paths from its top."""
-    paths = (path.relative_to(TOP).as_posix() for path in TOP.rglob("*.md"))
-    return sorted(path for path in paths if not path.startswith(LEFT_OUT) and "/." not in f"/{path}")
+    paths = []
+    for folder, below, files in os.walk(TOP):
+        here = Path(folder).relative_to(TOP)
+        # Do not enter the folders of builds, whose files may vanish meanwhile.
+        below[:] = (name for name in below if not name.startswith(".") and f"{here / name}/" not in LEFT_OUT)
+        paths += (str(here / name) for name in files if name.endswith(".md") and not name.startswith("."))
+    return sorted(paths)
 
 
 def plain(heading):

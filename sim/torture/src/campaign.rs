@@ -34,7 +34,7 @@ use crate::{
 /// Time limit for any event that the fault test waits for. It is long, so that a busy machine does not cause a failure.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 /// Interval between two checks of a condition that a test waits for.
-const POLL: Duration = Duration::from_millis(10);
+pub(crate) const POLL: Duration = Duration::from_millis(10);
 /// Number of acknowledged changes after which the cluster counts as serving clients.
 const ENOUGH: u64 = 20;
 /// Maximum number of faults for one cluster. After them, its answers are checked, and a new cluster is started. This

@@ -263,7 +263,6 @@ async fn torture(options: &TortureTestArgs, stage: Option<PathBuf>) -> anyhow::R
         let report = calm::run(&set_up.servers, minutes, conditions, measuring, seed).await?;
         take(&mut sum, report);
     }
-    let told = sum.violations.len();
     let probed =
         [TortureFaultKind::Stop, TortureFaultKind::Cut].map(|kind| sum.figure(&kind.figure()));
     if probed.iter().sum::<u64>() > 0 && sum.figure(PROBES_ANSWERED) == 0 {
@@ -271,10 +270,11 @@ async fn torture(options: &TortureTestArgs, stage: Option<PathBuf>) -> anyhow::R
         sum.violations.push(why.to_owned());
     }
     sum.require_changes();
-    for violation in &sum.violations[told..] {
-        println!("VIOLATION {violation}");
-    }
     println!("\n{}\nin {:.0?}, seed {seed}", sum.table(), begun.elapsed());
+    // The violations are repeated, because often only the end of the output is read.
+    for violation in &sum.violations {
+        println!("VIOLATION {}", shortened(violation));
+    }
     sum.save(options.report.as_deref())?;
     Ok(match sum.violations.is_empty() {
         true => ExitCode::SUCCESS,

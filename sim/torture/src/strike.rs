@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    campaign::{ClusterTortureTest, PATIENCE},
+    campaign::{ClusterTortureTest, PATIENCE, POLL},
     injection::FsyncFaultInjectorProcess,
     plan::{FaultTargetRaftRole, TortureFault},
 };
@@ -26,8 +26,6 @@ use crate::{
 /// after it was stopped or cut off.
 pub(crate) const PROBES_ANSWERED: &str = "probes of a stopped or cut-off leader: answered";
 const PROBES_REFUSED: &str = "probes of a stopped or cut-off leader: refused";
-/// Interval at which the test checks whether a server has ended.
-const LOOK: Duration = Duration::from_millis(500);
 /// Number of clients that read from a stopped or cut-off leader at the same time.
 const PROBERS: usize = 3;
 /// Deadlines in ms for a read from a stopped or cut-off leader. They differ, so that some reads are still waiting
@@ -148,7 +146,7 @@ impl ClusterTortureTest {
         ensure!(failed > 0, "the server ended before a sync failed");
         self.report.add("syncs that failed", failed as u64);
         let status = ended.context("the exit status of the server")?;
-        self.ended_by_fault(server, status, since, "Input/output error")?;
+        self.ended_by_fault(server, status, since, &["Input/output error"])?;
         sleep(away).await;
         self.start(server).await
     }
@@ -180,7 +178,10 @@ impl ClusterTortureTest {
         let since = SystemTime::now();
         self.disks[server].fill()?;
         sleep(lasts).await;
-        let mut ended = self.ended_by_full_disk(server, since)?;
+        let data = self.cluster.data_dir(server);
+        let data = data.context("the data directory of a server is unknown")?;
+        let is_full = format!("the data directory {} is full", data.display());
+        let mut ended = self.ended_by_full_disk(server, since, &[&is_full])?;
         if ended && start_full {
             self.start(server).await?;
             let mut refused = None;
@@ -194,7 +195,9 @@ impl ClusterTortureTest {
         }
         self.disks[server].free()?;
         if !ended {
-            ended = self.ends_or_catches_up(server, since).await?;
+            // A server whose write failed a moment ago may find free space when it looks for the cause.
+            let reasons = [is_full.as_str(), "No space left on device"];
+            ended = self.ends_or_writes_again(server, since, &reasons).await?;
         }
         // The server that has ended is restarted, as a supervisor such as systemd would do.
         if ended {
@@ -203,41 +206,47 @@ impl ClusterTortureTest {
         Ok(())
     }
 
-    fn ended_by_full_disk(&mut self, server: usize, since: SystemTime) -> anyhow::Result<bool> {
+    fn ended_by_full_disk(
+        &mut self,
+        server: usize,
+        since: SystemTime,
+        reasons: &[&str],
+    ) -> anyhow::Result<bool> {
         self.look()?;
         let Some(status) = self.take_exit_status(server) else {
             return Ok(false);
         };
-        let data = self.cluster.data_dir(server);
-        let data = data.context("the data directory of a server is unknown")?;
-        let reason = format!("the data directory {} is full", data.display());
-        self.ended_by_fault(server, status, since, &reason)?;
+        self.ended_by_fault(server, status, since, reasons)?;
         self.report.add("servers ended by a full disk", 1);
         Ok(true)
     }
 
     /// Waits until a server whose disk has free space again either ends because of an earlier error (returns true) or
-    /// catches up with the cluster (returns false).
-    async fn ends_or_catches_up(
+    /// writes a checkpoint with later changes (returns false). An answer alone proves nothing, because a server whose
+    /// write has failed answers until its process ends.
+    async fn ends_or_writes_again(
         &mut self,
         server: usize,
         since: SystemTime,
+        reasons: &[&str],
     ) -> anyhow::Result<bool> {
         let statuses = self.cluster.statuses().await;
         let applied = statuses.iter().map(|(_, status)| status.applied_index);
         let revision = applied.max().context("no server reports its status")?;
         let deadline = Instant::now() + PATIENCE;
-        loop {
-            if self.ended_by_full_disk(server, since)? {
-                return Ok(true);
+        while !self.ended_by_full_disk(server, since, reasons)? {
+            let status = self.cluster.status(server).await;
+            if status.is_ok_and(|status| status.checkpoint_index > revision) {
+                return Ok(false);
             }
-            let caught_up = self.cluster.wait_applied(server, revision, LOOK).await;
-            match caught_up {
-                Ok(_) => return Ok(false),
-                Err(error) if Instant::now() >= deadline => return Err(error.into()),
-                Err(_) => {}
-            }
+            ensure!(
+                Instant::now() < deadline,
+                "{} has neither ended nor written a checkpoint after {PATIENCE:?}",
+                self.cluster.name(server)
+            );
+            sleep(POLL).await;
         }
+        Ok(true)
     }
 
     /// Returns the process id of a server, and the path for the output of an strace process that is attached to it.
@@ -249,13 +258,13 @@ impl ClusterTortureTest {
     }
 
     /// Checks that a server ended as required after a disk fault: with an error status, and a log line that contains
-    /// the reason.
+    /// one of the reasons.
     fn ended_by_fault(
         &self,
         server: usize,
         status: ExitStatus,
         since: SystemTime,
-        reason: &str,
+        reasons: &[&str],
     ) -> anyhow::Result<()> {
         let name = self.cluster.name(server);
         ensure!(
@@ -266,13 +275,13 @@ impl ClusterTortureTest {
         let mut faults = events
             .iter()
             .filter(|event| event.server == server && event.is("fault"));
-        if !faults.any(|event| event.message.contains(reason)) {
+        if !faults.any(|event| reasons.iter().any(|reason| event.message.contains(reason))) {
             let last: Vec<_> = events
                 .iter()
                 .filter(|event| event.server == server)
                 .map(|event| event.message.as_str())
                 .collect();
-            bail!("{name} ended, but its log has no fault event with `{reason}`: {last:?}");
+            bail!("{name} ended, but its log has no fault event with any of {reasons:?}: {last:?}");
         }
         Ok(())
     }

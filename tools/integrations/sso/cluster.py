@@ -45,7 +45,8 @@ class Cluster:
         self.ports: dict[str, int] = {
             it["name"]: int(it["client_address"].rsplit(":", 1)[1]) for it in started["servers"]
         }
-        self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"]]
+        # Benchmarks also run the released version, whose demo has no LDAP.
+        self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"] if "ldap_address" in it]
         self.balancer = Balancer(list(self.ports.values()))
         # Programs are at 127.0.0.1, so they are other web sites than the issuer, as in a real network.
         self.issuer = f"https://localhost:{self.balancer.port}"
