@@ -38,8 +38,9 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test console-test golden-test upgrade-test surface sim-build sim torture hosts-torture flips old-passwords timing hosts-timing \
-	fuzz proof image check lint fix bench figures \
+	scim-test sso-test console-test console-pages-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
+	planted-bugs torture hosts-torture flips old-passwords timing hosts-timing \
+	fuzz proof image check product-check sim-check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
 release: ## Build the release: target/release/quorid (the default)
@@ -130,9 +131,13 @@ scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 sso-test: build ## Have Gitea, Vault and others log somebody in, while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/sso/try.py
 
-console-test: build ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
+console-test: console-pages-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
+
+console-pages-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/try.py
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/factors.py
+
+daily-work-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/daily_work.py
 
 # Records with the build that `make test` uses.
@@ -144,13 +149,17 @@ surface: build ## Record what is new in the public interface: compatibility/surf
 sim-build:
 	cd sim && $(CARGO) build --locked --workspace
 
-sim: sim-build ## Simulate clusters whose power, network and disks fail (builds for minutes)
+sim: sim-runs planted-bugs ## Simulate clusters whose power, network and disks fail (builds for minutes)
+
+sim-runs: sim-build
 	cd sim && $(CARGO) test --locked --workspace
 	$(SIM)/quorid-sim check-determinism --seeds 1..$(SIM_TWICE) --jobs $(JOBS)
 	$(SIM)/quorid-sim sweep --seeds 1..$(SIM_FAILOVERS) --failovers $(SIM_FAILOVERS) --all-kinds \
 		--jobs $(JOBS)
-	$(SIM)/quorid-sim mutants --seeds 1..200 --jobs $(JOBS)
 	$(SIM)/quorid-sim storage --cuts $(STORAGE_CUTS) --jobs $(JOBS)
+
+planted-bugs: sim-build ## Check that the simulation finds the bugs that are planted for it
+	$(SIM)/quorid-sim mutants --seeds 1..200 --jobs $(JOBS)
 	$(SIM)/quorid-sim storage-mutants --cuts 1000 --jobs $(JOBS)
 
 torture: build sim-build ## Test real servers with kills, stops and failing disks (full disks need root)
@@ -206,14 +215,18 @@ reproducible: ## Build the packages twice, in two directories, and compare them
 kubernetes-test: build ## Start the servers that deploy/kubernetes describes, without Kubernetes (needs root)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 deploy/kubernetes/try.py
 
-check: lint ## Check format, lints, documentation, licences and samples; changes no source
+check: product-check sim-check ## Check format, lints, documentation, licences and samples; changes no source
+
+sim-check:
+	cd sim && $(CARGO) fmt --all --check
+	cd sim && $(CARGO) clippy --locked --workspace --all-targets -- -D warnings
+
+product-check: lint
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	# Include the examples. Then cargo uses the same dependencies as for clippy, and need not build them again.
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --lib --bins --examples
-	cd sim && $(CARGO) fmt --all --check
 	cd fuzz && $(CARGO) fmt --all --check
-	cd sim && $(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	@if $(CARGO) deny --version >/dev/null 2>&1; then \
 		echo "$(CARGO) deny check"; $(CARGO) deny check; \
 	else \

@@ -7,6 +7,7 @@ mod log_folder;
 mod machine;
 mod model;
 mod second_factors;
+mod staged_changes;
 
 use std::{
     any::Any,
@@ -30,8 +31,8 @@ use crate::{
 /// Number of power cuts for each seed. With more, the server's state would get large. With one, no cut would affect
 /// storage that an earlier cut had damaged.
 const CUTS_A_SEED: u64 = 5;
-/// Number of power cuts from which a simulation fails unless each kind of command for second factors was accepted.
-const CUTS_WITH_ALL_FACTOR_COMMANDS: u64 = 200;
+/// Number of power cuts from which a simulation fails unless each counted kind of command was accepted.
+const CUTS_WITH_ALL_COUNTED_COMMANDS: u64 = 200;
 
 /// Simulates at least `cuts` power cuts, from the seed `first` on, and prints a table of the results.
 pub(crate) fn storage(
@@ -64,8 +65,11 @@ pub(crate) fn storage(
         Ok(true)
     })?;
     let mut sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
-    if mutant.is_none() && cuts >= CUTS_WITH_ALL_FACTOR_COMMANDS {
-        for figure in second_factors::FIGURES {
+    if mutant.is_none() && cuts >= CUTS_WITH_ALL_COUNTED_COMMANDS {
+        for figure in second_factors::FIGURES
+            .into_iter()
+            .chain([staged_changes::FIGURE])
+        {
             if sum.figure(figure) == 0 {
                 let why = format!("none of these: {figure}");
                 println!("VIOLATION {why}");

@@ -24,9 +24,11 @@ use crate::{
     sso,
 };
 
-/// Maximum duration of a simulation run in real seconds. A run normally takes a few seconds, so a longer one has
-/// failed.
-const VERDICT_MAX_S: f64 = 300.0;
+/// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
+/// failed. Waiting for a processor does not count, because the machine may be busy.
+const PROCESSOR_TIME_MAX_S: f64 = 300.0;
+/// Maximum duration of a simulation run in real seconds. It ends a run that hangs without using a processor.
+const REAL_TIME_MAX_S: f64 = 1_800.0;
 /// Interval at which the program checks whether a simulation run in another process has ended.
 const LOOK: Duration = Duration::from_millis(10);
 
@@ -156,7 +158,9 @@ pub(crate) fn this_program(arguments: &[String]) -> anyhow::Result<TestRunReport
             if let Some(status) = child.try_wait().context("waiting for a run")? {
                 return anyhow::Ok(Some(status));
             }
-            if uptime_s()? - begun > VERDICT_MAX_S {
+            if processor_time_s(child.id())? > PROCESSOR_TIME_MAX_S
+                || uptime_s()? - begun > REAL_TIME_MAX_S
+            {
                 child.kill().context("ending a run")?;
                 child.wait().context("waiting for a run")?;
                 return Ok(None);
@@ -167,7 +171,9 @@ pub(crate) fn this_program(arguments: &[String]) -> anyhow::Result<TestRunReport
     let mut report = TestRunReport::parse(&String::from_utf8_lossy(&said));
     match status {
         None => {
-            let why = format!("time-out: the run did not finish within {VERDICT_MAX_S} s");
+            let why = format!(
+                "time-out: the run did not finish within {PROCESSOR_TIME_MAX_S} s of processor time, or {REAL_TIME_MAX_S} s in all"
+            );
             report.violations.push(why);
         }
         Some(status) if !status.success() && report.violations.is_empty() => {
@@ -178,6 +184,24 @@ pub(crate) fn this_program(arguments: &[String]) -> anyhow::Result<TestRunReport
         Some(_) => {}
     }
     Ok(report)
+}
+
+/// Processor time that a child process has used, in seconds.
+fn processor_time_s(process: u32) -> anyhow::Result<f64> {
+    /// Unit of the times in `/proc`.
+    const TICKS_PER_SECOND: f64 = 100.0;
+    let status = fs::read_to_string(format!("/proc/{process}/stat"))
+        .context("reading the status of a run")?;
+    // The program's name may contain spaces. After it, the times in user and kernel mode are the 12th and 13th fields.
+    let (_, fields) = status
+        .rsplit_once(')')
+        .context("finding the processor time of a run")?;
+    let times = fields
+        .split_whitespace()
+        .skip(11)
+        .take(2)
+        .map(str::parse::<f64>);
+    Ok(times.sum::<Result<f64, _>>()? / TICKS_PER_SECOND)
 }
 
 /// Requirements for a sweep, which simulates many seeds. If one is not met, the sweep fails.

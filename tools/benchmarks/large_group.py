@@ -1,19 +1,22 @@
 #!/usr/bin/env python3
-"""How long other clients wait while a group of all accounts is read, deleted, restored and purged.
+"""How long other clients wait while a group of all accounts is read, emptied, deleted, restored and purged.
 
     large_group.py PROGRAM... [--accounts 100000]
 
 For each program in turn, three servers with TLS run as `quorid demo` starts them. During each step, another client
-looks up one account at the leader without a pause.
+looks up one account at the leader without a pause. Needs Debian's package ldap-utils. Ends with exit code 1 if a step
+fails or causes an election.
 """
 
 from __future__ import annotations
 
 import argparse
 import http.client
+import json
 import re
 import signal
 import ssl
+import subprocess
 import sys
 import tempfile
 import threading
@@ -29,6 +32,8 @@ from processes import Processes  # noqa: E402
 
 # The largest page that SCIM returns.
 PAGE = 200
+GROUP_DN = "cn=all,ou=groups,dc=example,dc=org"
+LDAP_READERS = 20
 
 
 def main() -> None:
@@ -38,6 +43,7 @@ def main() -> None:
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    has_failed = False
     for program in arguments.programs:
         with (
             tempfile.TemporaryDirectory() as folder,
@@ -47,8 +53,11 @@ def main() -> None:
             fill(cluster, Path(folder), arguments.accounts)
             print(f"\n{program}\n\n| step | takes, ms | others wait at most, ms | elections | peak memory, MiB |")
             print("| --- | --- | --- | --- | --- |")
-            for name, step in steps(cluster, arguments.accounts):
-                print(f"| {name} | {measure(cluster, step)} |", flush=True)
+            for name, step in steps(cluster, Path(folder), arguments.accounts):
+                cells, has_passed = measure(cluster, step)
+                print(f"| {name} | {cells} |", flush=True)
+                has_failed |= not has_passed
+    sys.exit(int(has_failed))
 
 
 def fill(cluster: Cluster, folder: Path, accounts: int) -> None:
@@ -56,16 +65,56 @@ def fill(cluster: Cluster, folder: Path, accounts: int) -> None:
     names = [f"u{number:07}" for number in range(accounts)]
     (folder / "accounts.csv").write_text("login_name,real_name\n" + "".join(f"{name},Person\n" for name in names))
     cluster.run("import", str(folder / "accounts.csv"))
-    cluster.run("group", "create", "all")
-    for start in range(0, accounts, 1_000):
-        cluster.run("group", "add", "all", *names[start : start + 1_000])
+    (folder / "group.jsonl").write_text(json.dumps({"group_name": "all", "members": names}) + "\n")
+    fill_group(cluster, folder)
 
 
-def steps(cluster: Cluster, accounts: int) -> list[tuple[str, Callable[[], object]]]:
+def fill_group(cluster: Cluster, folder: Path) -> None:
+    cluster.run("group", "import", str(folder / "group.jsonl"))
+
+
+def empty_group_by_scim(cluster: Cluster) -> None:
+    path = f"/Groups/{cluster.run_json('get', 'groups')['id']}"
+    ScimClient(cluster).request("PATCH", path, json.dumps({"Operations": [{"op": "remove", "path": "members"}]}))
+
+
+def run_ldap_tool(cluster: Cluster, tool: str, *arguments: str, typed: str = "") -> None:
+    """Runs a program of ldap-utils as an operator."""
+    files = {"LDAPTLS_CACERT": "QUORID_CA", "LDAPTLS_CERT": "QUORID_CERT", "LDAPTLS_KEY": "QUORID_KEY"}
+    environment = cluster.environment | {name: cluster.environment[own] for name, own in files.items()}
+    address = cluster.ldap_addresses[list(cluster.ports).index(cluster.leader())]
+    command = [tool, "-Q", "-Y", "EXTERNAL", "-H", f"ldaps://{address}", *arguments]
+    done = subprocess.run(command, env=environment, input=typed.encode(), stdout=subprocess.DEVNULL, check=False)
+    if done.returncode:
+        raise RuntimeError(f"{tool} has failed")
+
+
+def steps(cluster: Cluster, folder: Path, accounts: int) -> list[tuple[str, Callable[[], object]]]:
     def read_last_pages() -> None:
         client = ScimClient(cluster)
         for start in range(max(accounts - 20 * PAGE, 0), accounts, PAGE):
             client.get(f"/Users?count={PAGE}&startIndex={start + 1}")
+
+    def read_by_ldap() -> None:
+        def read(_: int) -> None:
+            run_ldap_tool(cluster, "ldapsearch", "-b", GROUP_DN, "-s", "base", "member")
+
+        with ThreadPoolExecutor(LDAP_READERS) as pool:
+            list(pool.map(read, range(LDAP_READERS)))
+
+    def empty_by_ldap() -> None:
+        run_ldap_tool(cluster, "ldapmodify", typed=f"dn: {GROUP_DN}\nchangetype: modify\ndelete: member\n")
+
+    def empty_while_read() -> None:
+        reader = ScimClient(cluster)
+        path = f"/Groups/{cluster.run_json('get', 'groups')['id']}"
+        with ThreadPoolExecutor() as pool:
+            emptying = pool.submit(empty_group_by_scim, cluster)
+            while not emptying.done():
+                members = reader.get(path).count(b'"value"')
+                if members not in (0, accounts):
+                    raise RuntimeError(f"a reader has seen {members} of {accounts} members")
+            emptying.result()
 
     def delete_and_purge() -> None:
         cluster.run("group", "delete", "all")
@@ -74,17 +123,24 @@ def steps(cluster: Cluster, accounts: int) -> list[tuple[str, Callable[[], objec
     return [
         ("list the members", lambda: cluster.run("group", "show", "all")),
         ("read the group by SCIM", lambda: ScimClient(cluster).get("/Groups")),
+        (f"read it by LDAP, {LDAP_READERS} clients at once", read_by_ldap),
         ("read its history", lambda: cluster.run("history", "group:all")),
         ("search for `u00099*`", lambda: cluster.run("get", "users", "--where", "login_name=u00099*")),
         ("read 20 pages by `startIndex`", read_last_pages),
+        ("empty the group by SCIM", lambda: empty_group_by_scim(cluster)),
+        ("fill it by `group import`", lambda: fill_group(cluster, folder)),
+        ("empty it by LDAP", empty_by_ldap),
+        ("fill it again", lambda: fill_group(cluster, folder)),
+        ("empty it by SCIM while it is read", empty_while_read),
+        ("fill it once more", lambda: fill_group(cluster, folder)),
         ("delete the group", lambda: cluster.run("group", "delete", "all")),
         ("restore it", lambda: cluster.run("restore", "group:all")),
         ("delete and purge it", delete_and_purge),
     ]
 
 
-def measure(cluster: Cluster, step: Callable[[], object]) -> str:
-    """Runs a step while another client looks up an account. Returns the cells of its row."""
+def measure(cluster: Cluster, step: Callable[[], object]) -> tuple[str, bool]:
+    """Runs a step while another client looks up an account. Returns the cells of its row, and whether it has passed."""
     term = cluster.run_json("cluster", "leader")["term"]
     for pid in cluster.pids.values():
         # This resets the peak of the process's memory to its current memory.
@@ -103,7 +159,8 @@ def measure(cluster: Cluster, step: Callable[[], object]) -> str:
             has_ended.set()
     elections = cluster.run_json("cluster", "leader")["term"] - term
     memory = max(peak_memory_mib(pid) for pid in cluster.pids.values())
-    return f"{duration} | {1000 * longest_wait.result():,.0f} | {elections} | {memory}"
+    cells = f"{duration} | {1000 * longest_wait.result():,.0f} | {elections} | {memory}"
+    return cells, duration != "fails" and not elections
 
 
 def look_up_until(client: ScimClient, has_ended: threading.Event) -> float:
@@ -139,12 +196,15 @@ class ScimClient:
         self.connection.connect()
 
     def get(self, path: str) -> bytes:
+        return self.request("GET", path)
+
+    def request(self, method: str, path: str, content: str | None = None) -> bytes:
         """Returns the body unparsed, because parsing a large one would delay the other thread of this program."""
-        self.connection.request("GET", f"/scim/v2{path}")
+        self.connection.request(method, f"/scim/v2{path}", content, {"Content-Type": "application/scim+json"})
         response = self.connection.getresponse()
         body = response.read()
         if response.status != 200:
-            raise RuntimeError(f"GET {path}: {response.status} {body.decode()}")
+            raise RuntimeError(f"{method} {path}: {response.status} {body.decode()}")
         return body
 
 

@@ -4,7 +4,7 @@
     small_machines.py PROGRAM... [--megabytes 64] [--accounts 100000]
 
 Each server runs in a control group of its own with a limit for its memory. Needs root, and the memory controller in
-the control group of this process.
+the control group of this process. Ends with exit code 1 if a step fails or a server dies.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
 from cluster import Cluster  # noqa: E402
-from large_group import ScimClient, fill  # noqa: E402
+from large_group import ScimClient, empty_group_by_scim, fill  # noqa: E402
 from processes import Process, Processes  # noqa: E402
 
 PASSWORD = "violet-ladder-orbit-17"
@@ -37,6 +37,7 @@ def main() -> None:
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    has_failed = False
     for program in arguments.programs:
         with (
             tempfile.TemporaryDirectory() as folder,
@@ -58,6 +59,8 @@ def main() -> None:
                     result = "fails"
                 alive = sum(process.popen.poll() is None for process in cluster.restarted)
                 print(f"| {name} | {result} | {alive} |", flush=True)
+                has_failed |= result != "done" or alive < len(groups)
+    sys.exit(int(has_failed))
 
 
 def steps(cluster: Cluster, folder: Path) -> list[tuple[str, Callable[[], object]]]:
@@ -74,6 +77,7 @@ def steps(cluster: Cluster, folder: Path) -> list[tuple[str, Callable[[], object
         ("5 reads of the group by SCIM at once", lambda: at_once(5, lambda _: ScimClient(cluster).get("/Groups"))),
         ("delete the group of all accounts", lambda: cluster.run("group", "delete", "all")),
         ("restore it", lambda: cluster.run("restore", "group:all")),
+        ("empty it by SCIM", lambda: empty_group_by_scim(cluster)),
         ("compare the servers", lambda: cluster.run("cluster", "verify", "--timeout", "60s")),
     ]
 

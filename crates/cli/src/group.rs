@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
 use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, AttributeEdit, ChangeMembers, DeleteGroup, Group, GroupName, Member,
-    MemberChanges, MemberName, NewGroup, UpdateGroup, proto::ReferencedAccount,
+    AccountName, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group, GroupName, Member,
+    MemberChanges, MemberName, NewGroup, Reason, UpdateGroup, proto::ReferencedAccount,
 };
 use serde::Serialize;
 
@@ -294,7 +294,16 @@ async fn change(
         request_id: None,
     };
     let client = context.client(args.only.dry_run);
-    shown(client.change_members(change).await?, context)
+    match client.change_members(change).await {
+        Ok(group) => shown(group, context),
+        // This program sends well-formed messages, so the message was too large.
+        Err(Error::Rejected(why)) if why.reason == Reason::InvalidMessage => {
+            Err(CommandFailure::from(why).hint(
+                "fewer names in each command, as with `xargs -n 1000`; `quorid group import` adds any number",
+            ))
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> CommandResult {

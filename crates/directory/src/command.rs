@@ -18,6 +18,7 @@ use crate::revocation::CertificateRevocationByHolder;
 use crate::schema::GROUP_NAME;
 use crate::settings::SettingChange;
 use crate::sso::SsoConfiguration;
+use crate::staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep};
 use crate::syntax::AttributeSyntax;
 use crate::token::{NewTokenSpec, TokenId, TokenSecretDigest};
 
@@ -67,6 +68,21 @@ pub enum Operation {
         verifier: PasswordHashChange,
         /// Change of the group's members. `None` leaves them as they are.
         members: Option<GroupMemberEdits>,
+    },
+    /// Stores accounts that a group will get and lose when their staged change is committed.
+    StageMembers {
+        /// The staged change that gets the members. Its first step begins it.
+        step: StagedChangeStep,
+        /// Accounts to add and to remove. They override those of earlier steps.
+        members: GroupMemberEdits,
+    },
+    /// Creates or changes a group together with its staged members: everything, or nothing if a part is refused.
+    CommitStaged(StagedChangeCommit),
+    /// Settles some members of a committed change. Abandons a change that is not committed, and removes some of its
+    /// members. Only servers propose this operation; clients cannot.
+    FinishStaged {
+        /// Id of the staged change. It is no error if the change has ended.
+        change: StagedChangeId,
     },
     /// Locks an account after too many wrong passwords. Until the lock ends, the account accepts logins only from
     /// addresses with an earlier successful login. Only servers propose this operation; clients cannot.

@@ -66,7 +66,8 @@ pub fn decide<V: DirectoryStateReader>(
         (
             retention.ended_memberships_max,
             retention.redacted_bytes_max,
-        ) = (0, 0);
+            retention.settled_members_max,
+        ) = (0, 0, 1);
     }
     decide_with(&retention, view, revision, command)
 }
@@ -244,10 +245,16 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
             None => false,
         })
     };
-    match &command.operation {
-        Operation::Create { id, .. } => Ok(view.object(id)?.is_some()
+    let is_object = |id| -> Result<bool, V::Error> {
+        Ok(view.object(id)?.is_some()
             || view.tombstone(id)?.is_some()
-            || view.suspended_groups()?.contains(id)),
+            || view.suspended_groups()?.contains(id))
+    };
+    match &command.operation {
+        Operation::Create { id, .. } => is_object(id),
+        Operation::CommitStaged(commit) => {
+            Ok(commit.creates_group && is_object(&commit.step.group)?)
+        }
         Operation::CreateToken { token, .. } => is_taken(token),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
@@ -255,6 +262,8 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
         }
         Operation::AddFactors(factors) => has_any_token(view, factors.iter().map(|it| it.id)),
         Operation::Change { .. }
+        | Operation::StageMembers { .. }
+        | Operation::FinishStaged { .. }
         | Operation::CountWrongCode { .. }
         | Operation::RemoveFactors { .. }
         | Operation::Lock { .. }

@@ -1,5 +1,6 @@
 //! Results of commands: the outcome for the client and the events to store.
 
+use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
 use crate::deleted::{LoginNameReservation, Tombstone};
 use crate::id::{ObjectId, RequestId};
@@ -13,6 +14,7 @@ use crate::revocation::CertificateRevocationByHolder;
 use crate::schema::SchemaAttribute;
 use crate::settings::SettingChange;
 use crate::sso::{BackChannelLogoutNotice, SsoConfiguration};
+use crate::staged::{StagedChange, StagedChangeId};
 use crate::token::{AccountToken, TokenId};
 
 /// Effect of a command that was not rejected.
@@ -131,6 +133,27 @@ pub enum StateChangeEvent {
     SuspensionEnded {
         /// Id of the group whose memberships were suspended.
         group: ObjectId,
+    },
+    /// Stores a new staged change, or one with more steps or in another phase.
+    StagedChangeStored(StagedChange),
+    /// Removes a staged change that has no members left.
+    StagedChangeRemoved {
+        /// Id of the staged change.
+        change: StagedChangeId,
+    },
+    /// Stores an account that a staged change adds to its group or removes from it.
+    StagedMemberStored {
+        /// Id of the staged change.
+        change: StagedChangeId,
+        /// The account, and whether it is added.
+        member: GroupMemberChange,
+    },
+    /// Removes an account from a staged change.
+    StagedMemberRemoved {
+        /// Id of the staged change.
+        change: StagedChangeId,
+        /// The account as it was staged.
+        member: GroupMemberChange,
     },
     /// Marks a purged object whose history is not redacted completely, or moves its mark.
     RedactionDeferred {

@@ -32,6 +32,7 @@ use crate::rights::{AuthorizationAction, check_rights};
 use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
 use crate::sso::{check_apps_of_deleted, logout_notices};
+use crate::staged::prepare_deletion;
 use crate::suspended::is_large_group;
 use crate::token::{check_new_grant, end_sessions, find_tokens, is_own_grant};
 use crate::value::AttributeValue;
@@ -158,6 +159,10 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 };
                 change(view, self.revision, self.stamp, before, &changes)
             }
+            Operation::StageMembers { step, members } => self.stage_members(step, members),
+            Operation::CommitStaged(commit) => self.commit_staged(commit),
+            // Finishing a staged change needs no rights: they were checked when it was committed.
+            Operation::FinishStaged { change } => self.finish_staged(*change),
             // Locking an account needs no rights: the lock follows from wrong passwords, not from a request of the
             // client.
             Operation::Lock { account, until } => {
@@ -255,12 +260,14 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         check_apps_of_deleted(view, &object)?;
         check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
         let id = object.id;
-        let mut events = vec![StateChangeEvent::ObjectRemoved { id }];
+        let mut events = Vec::new();
+        let unrecorded = prepare_deletion(view, &object, &mut events)?;
+        events.push(StateChangeEvent::ObjectRemoved { id });
         let tombstone = tombstone(view, revision, stamp, &object)?;
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
         let is_marked = is_large && !is_planted(PlantedBug::SuspensionForgotten);
         events.extend(is_marked.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
-        let left = end_memberships(view, revision, stamp, &object, is_large)?;
+        let left = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
         let memberships = left.memberships;
         let former = memberships.iter().filter(|_| tombstone.is_some());
         let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {

@@ -19,6 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
+//! | 13 | staged changes of members |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -95,8 +96,10 @@ impl FeatureLevel {
     pub const LAST_LOGINS: Self = Self(12);
     /// Feature level from which the account of an unused link for a new operator is deleted.
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
+    /// Feature level from which members of a group can be staged by several commands, and committed at once.
+    pub const STAGED_CHANGES: Self = Self(13);
     /// The highest feature level that this program version supports.
-    pub const SUPPORTED: Self = Self(12);
+    pub const SUPPORTED: Self = Self(13);
 
     /// Feature level from which single sign-on can have keys of this algorithm. Servers of level 8 sign all tokens with
     /// the newest key, whatever its algorithm.
@@ -156,6 +159,14 @@ impl Operation {
                 of_edits(edits)
                     .max(of_verifier(verifier))
                     .max(of_members(with_group))
+            }
+            Operation::StageMembers {
+                step: _,
+                members: _,
+            }
+            | Operation::FinishStaged { change: _ } => FeatureLevel::STAGED_CHANGES,
+            Operation::CommitStaged(commit) => {
+                FeatureLevel::STAGED_CHANGES.max(of_edits(&commit.edits))
             }
             Operation::Delete {
                 target: _,

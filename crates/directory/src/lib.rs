@@ -44,6 +44,7 @@ mod rights;
 mod schema;
 mod settings;
 mod sso;
+mod staged;
 mod suspended;
 mod syntax;
 mod token;
@@ -125,6 +126,9 @@ pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, 
 pub use sso::{
     BackChannelLogoutNotice, LoginPageAppearance, SigningKeyRotationStep, SsoConfiguration,
     SsoSigningKey, is_app, may_open_app,
+};
+pub use staged::{
+    StagedChange, StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
 };
 pub use syntax::{
     AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, InvalidAttributeValue, token_lifetime_ms,

@@ -13,6 +13,7 @@ use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
+use crate::staged::CurrentGroupMembers;
 use crate::suspended::suspended_memberships;
 use crate::view::DirectoryStateReader;
 
@@ -52,6 +53,8 @@ pub enum DirectoryLimit {
     Passkeys,
     /// Number of groups that are direct members of a group that is deleted.
     SubgroupsOfDeleted,
+    /// Number of groups that one request adds to a group and removes from it.
+    SubgroupsChangedAtOnce,
 }
 
 impl DirectoryLimit {
@@ -68,6 +71,7 @@ impl DirectoryLimit {
             Self::Tokens => 64,
             Self::MailedLinks => 1,
             Self::SubgroupsOfDeleted => 2_000,
+            Self::SubgroupsChangedAtOnce => 5_000,
         }
     }
 }
@@ -110,6 +114,10 @@ impl fmt::Display for DirectoryLimit {
                 f,
                 "the group has more than {most} groups as members; remove some of them from it first"
             ),
+            Self::SubgroupsChangedAtOnce => write!(
+                f,
+                "the request adds and removes more than {most} groups as members; change fewer of them at once"
+            ),
             Self::MailedLinks => write!(
                 f,
                 "the account got a link for a new password less than 15 minutes ago; use that one, or ask again later"
@@ -143,31 +151,18 @@ pub(crate) fn change_members<V: DirectoryStateReader>(
     add: &[ObjectSelector],
     remove: &[ObjectSelector],
 ) -> Result<GroupMemberChanges, OperationExecutionError<V::Error>> {
-    if group.kind != ObjectKind::Group && !(add.is_empty() && remove.is_empty()) {
-        return reject(Rejection::WrongKind {
-            id: group.id,
-            expected: ObjectKind::Group,
-            actual: group.kind,
-        });
-    }
-    let mut asked = BTreeMap::new();
-    for (selectors, added) in [(add, true), (remove, false)] {
-        for selector in selectors {
-            let member = find(view, selector)?;
-            let membership = GroupMembership {
-                group: group.id,
-                kind: member.kind,
-                member: member.id,
-            };
-            asked.insert(membership, added);
-        }
-    }
     let mut changed = GroupMemberChanges::default();
+    if add.is_empty() && remove.is_empty() {
+        return Ok(changed);
+    }
+    check_is_group(group)?;
+    let current = CurrentGroupMembers::of(view, &group.id)?;
     let mut check = NewGroupMemberValidator::of(view, group.id);
-    for (membership, added) in asked {
-        if view.is_member(&membership)? == added {
+    for (membership, added) in requested_memberships(view, group.id, add, remove)? {
+        if current.contains(&membership)? == added {
             continue;
         }
+        current.settle(&membership, &mut changed.events)?;
         changed.changes.push(GroupMemberChange {
             kind: membership.kind,
             member: membership.member,
@@ -182,6 +177,41 @@ pub(crate) fn change_members<V: DirectoryStateReader>(
         });
     }
     Ok(changed)
+}
+
+pub(crate) fn check_is_group<E>(
+    object: &DirectoryObject,
+) -> Result<(), OperationExecutionError<E>> {
+    match object.kind {
+        ObjectKind::Group => Ok(()),
+        actual @ (ObjectKind::Person | ObjectKind::Service) => reject(Rejection::WrongKind {
+            id: object.id,
+            expected: ObjectKind::Group,
+            actual,
+        }),
+    }
+}
+
+/// The memberships that a command names, each with whether it should exist. A removal overrides an addition.
+pub(crate) fn requested_memberships<V: DirectoryStateReader>(
+    view: &V,
+    group: ObjectId,
+    add: &[ObjectSelector],
+    remove: &[ObjectSelector],
+) -> Result<BTreeMap<GroupMembership, bool>, OperationExecutionError<V::Error>> {
+    let mut requested = BTreeMap::new();
+    for (selectors, added) in [(add, true), (remove, false)] {
+        for selector in selectors {
+            let member = find(view, selector)?;
+            let membership = GroupMembership {
+                group,
+                kind: member.kind,
+                member: member.id,
+            };
+            requested.insert(membership, added);
+        }
+    }
+    Ok(requested)
 }
 
 /// The memberships that end and the groups that change when an object is deleted.
@@ -213,21 +243,24 @@ pub(crate) fn check_nested_groups<V: DirectoryStateReader>(
 }
 
 /// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the
-/// accounts in a deleted group stay its members.
+/// accounts in a deleted group stay its members. `unrecorded` are groups that the object has left without a history
+/// record; they change too.
 pub(crate) fn end_memberships<V: DirectoryStateReader>(
     view: &V,
     revision: Revision,
     stamp: &ChangeMetadata,
     gone: &DirectoryObject,
     keeps_accounts: bool,
+    unrecorded: Vec<ObjectId>,
 ) -> Result<EndedGroupMemberships, OperationExecutionError<V::Error>> {
     let (mut memberships, mut touched, mut groups) = (Vec::new(), Vec::new(), Vec::new());
-    for group in view.groups_of(&gone.id)? {
-        memberships.push(GroupMembership {
-            group,
-            kind: gone.kind,
-            member: gone.id,
-        });
+    let current = view.groups_of(&gone.id)?;
+    memberships.extend(current.iter().map(|&group| GroupMembership {
+        group,
+        kind: gone.kind,
+        member: gone.id,
+    }));
+    for group in current.into_iter().chain(unrecorded) {
         if let Some(mut group) = view.object(&group)? {
             groups.push(GroupWithChangedMembers {
                 group: group.id,
@@ -340,7 +373,7 @@ pub(crate) struct NewGroupMemberValidator<'v, V> {
 }
 
 impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
-    fn of(view: &'v V, group: ObjectId) -> Self {
+    pub(crate) fn of(view: &'v V, group: ObjectId) -> Self {
         Self {
             view,
             group,

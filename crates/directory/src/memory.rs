@@ -5,7 +5,7 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use crate::change_record::ObjectChangeRecord;
+use crate::change_record::{GroupMemberChange, ObjectChangeRecord};
 use crate::command::Command;
 use crate::decide::decide;
 use crate::deleted::{
@@ -23,6 +23,7 @@ use crate::revocation::CertificateHolderName;
 use crate::schema::Schema;
 use crate::settings::DirectorySetting;
 use crate::sso::{BackChannelLogoutNotice, SsoConfiguration};
+use crate::staged::{StagedChange, StagedChangeId, StagedChangePhase};
 use crate::token::{AccountToken, TokenId};
 use crate::view::{DirectoryObjectReader, DirectoryStateReader, HistoryRecordSummary};
 
@@ -37,6 +38,8 @@ pub struct InMemoryDirectoryState {
     last_logins: BTreeMap<ObjectId, Time>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
+    staged_changes: BTreeMap<StagedChangeId, StagedChange>,
+    staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
     former: BTreeSet<(ObjectId, GroupMembership)>,
@@ -156,6 +159,23 @@ impl InMemoryDirectoryState {
             }
             StateChangeEvent::SuspensionEnded { group } => {
                 assert!(self.suspended.remove(group), "{group} is not suspended");
+            }
+            StateChangeEvent::StagedChangeStored(change) => {
+                self.staged_changes.insert(change.id, change.clone());
+            }
+            StateChangeEvent::StagedChangeRemoved { change } => {
+                let before = self.staged_changes.remove(change);
+                assert!(before.is_some(), "no {change:?} to remove");
+            }
+            StateChangeEvent::StagedMemberStored { change, member } => {
+                self.staged_members
+                    .insert((*change, member.kind, member.member), *member);
+            }
+            StateChangeEvent::StagedMemberRemoved { change, member } => {
+                let before = self
+                    .staged_members
+                    .remove(&(*change, member.kind, member.member));
+                assert_eq!(before, Some(*member), "a staged member to remove");
             }
             StateChangeEvent::RedactionDeferred { object, next } => {
                 self.deferred_redactions.insert(*object, *next);
@@ -313,7 +333,42 @@ impl InMemoryDirectoryState {
         &self.tokens
     }
 
-    /// All group memberships in the directory, including suspended ones.
+    /// The group memberships as readers see them: without suspended ones, and with the effect of committed changes.
+    pub fn current_memberships(&self) -> BTreeSet<GroupMembership> {
+        self.current_memberships_where(|_| true)
+    }
+
+    fn current_memberships_where(
+        &self,
+        is_wanted: impl Fn(&GroupMembership) -> bool,
+    ) -> BTreeSet<GroupMembership> {
+        let stored = self.memberships.iter().copied().filter(&is_wanted);
+        let mut current: BTreeSet<_> = stored
+            .filter(|it| !self.suspended.contains(&it.group))
+            .collect();
+        for (&(change, kind, member), staged) in &self.staged_members {
+            let StagedChange { group, phase, .. } = self.staged_changes[&change];
+            let membership = GroupMembership {
+                group,
+                kind,
+                member,
+            };
+            if phase == StagedChangePhase::Committed && is_wanted(&membership) {
+                match staged.added {
+                    true => current.insert(membership),
+                    false => current.remove(&membership),
+                };
+            }
+        }
+        current
+    }
+
+    /// Number of members in all staged changes.
+    pub fn staged_member_count(&self) -> usize {
+        self.staged_members.len()
+    }
+
+    /// All stored group memberships, including suspended ones.
     pub fn memberships(&self) -> &BTreeSet<GroupMembership> {
         &self.memberships
     }
@@ -365,9 +420,8 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
     }
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
-        let of = self.memberships.iter().filter(|it| it.member == *member);
-        let groups = of.map(|membership| membership.group);
-        Ok(groups.filter(|it| !self.suspended.contains(it)).collect())
+        let memberships = self.current_memberships_where(|it| it.member == *member);
+        Ok(memberships.iter().map(|it| it.group).collect())
     }
 
     fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Infallible> {
@@ -442,6 +496,31 @@ impl DirectoryStateReader for InMemoryDirectoryState {
     fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Infallible> {
         let stored = self.changes.get(&revision);
         Ok(stored.and_then(HistoryRecord::object).cloned())
+    }
+
+    fn staged_changes(&self) -> Result<Vec<StagedChange>, Infallible> {
+        Ok(self.staged_changes.values().cloned().collect())
+    }
+
+    fn staged_member(
+        &self,
+        change: StagedChangeId,
+        kind: ObjectKind,
+        member: &ObjectId,
+    ) -> Result<Option<GroupMemberChange>, Infallible> {
+        Ok(self.staged_members.get(&(change, kind, *member)).copied())
+    }
+
+    fn staged_members(
+        &self,
+        change: StagedChangeId,
+        limit: usize,
+    ) -> Result<Vec<GroupMemberChange>, Infallible> {
+        let of = self
+            .staged_members
+            .iter()
+            .filter(|((of, _, _), _)| *of == change);
+        Ok(of.map(|(_, member)| *member).take(limit).collect())
     }
 
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Infallible> {

@@ -11,6 +11,7 @@ use crate::object::{ObjectKind, SchemaViolation};
 use crate::revert::IrreversibleChangeReason;
 use crate::rights::Role;
 use crate::schema::AttributeNumberAndName;
+use crate::staged::StagedChangeId;
 use crate::token::{TokenId, TokenScope};
 use crate::value::AttributeValue;
 
@@ -170,6 +171,25 @@ pub enum Rejection {
     LimitExceeded {
         /// The limit of the directory that the command would exceed.
         limit: DirectoryLimit,
+    },
+    /// The group has a committed change with staged members, which must be settled first.
+    #[error(
+        "a large change of the members of group {group} is being completed; try again in some seconds"
+    )]
+    MembersNotSettled {
+        /// Id of the group.
+        group: ObjectId,
+        /// Id of the committed change.
+        change: StagedChangeId,
+    },
+    /// Too many changes are staged, or this one was abandoned.
+    #[error(
+        "the members of group {group} were not changed: too many large changes are running, or this one was \
+         interrupted; try again in a minute"
+    )]
+    StagingFailed {
+        /// Id of the group.
+        group: ObjectId,
     },
     /// The object has changed since the client read it.
     #[error(
@@ -346,8 +366,9 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// Whether a retry of the rejected request could succeed, because the client lacked a right or the directory a
-    /// feature level. The outcome of such a request is not stored, so that a retry is executed.
+    /// Whether a retry of the rejected request could succeed, because the client lacked a right, the directory lacked a
+    /// feature level, or a staged change was in the way. The outcome of such a request is not stored, so that a retry is
+    /// executed.
     pub(crate) fn may_succeed_later(&self) -> bool {
         match self {
             Self::PasswordNeeded { .. }
@@ -358,6 +379,8 @@ impl Rejection {
             | Self::AppNotOpen { .. }
             | Self::SecondFactorNeeded { .. }
             | Self::FreshLoginNeeded { .. }
+            | Self::MembersNotSettled { .. }
+            | Self::StagingFailed { .. }
             | Self::FeatureLevel { .. } => true,
             Self::ValueTaken { .. }
             | Self::SchemaViolation { .. }

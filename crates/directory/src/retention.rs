@@ -39,6 +39,8 @@ pub struct OutcomeAndHistoryRetention {
     pub redacted_bytes_max: u64,
     /// Maximum number of groups that a group may have as direct members when it is deleted.
     pub deleted_subgroups_max: usize,
+    /// Maximum number of staged members that one command settles or discards.
+    pub settled_members_max: usize,
 }
 
 impl OutcomeAndHistoryRetention {
@@ -55,6 +57,7 @@ impl OutcomeAndHistoryRetention {
         ended_memberships_max: 1_000,
         redacted_bytes_max: 256 << 10,
         deleted_subgroups_max: DirectoryLimit::SubgroupsOfDeleted.max(),
+        settled_members_max: 1_000,
     };
 
     /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older requests may have been

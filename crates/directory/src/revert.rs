@@ -19,6 +19,7 @@ use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
 use crate::rights::{AuthorizationAction, PasswordChangeToAuthorize};
 use crate::schema::{AttributeNumber, SECOND_FACTORS};
+use crate::staged::{CurrentGroupMembers, is_unsettled_member};
 use crate::view::DirectoryStateReader;
 
 /// Maximum number of later changes of an object that are searched for the one that prevents a revert. The error message
@@ -216,7 +217,7 @@ fn check_untouched<V: DirectoryStateReader>(
         _ => view.mentions(&object.id, None, 1)?.pop(),
     };
     match later.filter(|later| *later > of) {
-        None => Ok(()),
+        None if !is_unsettled_member(view, object)? => Ok(()),
         later => Err(since(of, object.id, object.kind, None, later)),
     }
 }
@@ -249,6 +250,7 @@ fn check_members<V: DirectoryStateReader>(
     group: &DirectoryObject,
     members: &[GroupMemberChange],
 ) -> Result<(), OperationExecutionError<V::Error>> {
+    let current = CurrentGroupMembers::of(view, &group.id)?;
     for change in members {
         let membership = GroupMembership {
             group: group.id,
@@ -256,7 +258,7 @@ fn check_members<V: DirectoryStateReader>(
             member: change.member,
         };
         let is_there = view.object(&change.member)?.is_some();
-        if is_there && view.is_member(&membership)? == change.added {
+        if is_there && current.contains(&membership)? == change.added {
             continue;
         }
         let moves_it = |record: &ObjectChangeRecord| {

@@ -1,6 +1,6 @@
 //! Traits for read access to the directory's state, which the rules need.
 
-use crate::change_record::ObjectChangeRecord;
+use crate::change_record::{GroupMemberChange, ObjectChangeRecord};
 use crate::deleted::{LoginNameReservation, Tombstone, TombstoneOrReservationExpiry};
 use crate::event::CommandOutcome;
 use crate::history::DirectoryHistoryReader;
@@ -13,6 +13,7 @@ use crate::revocation::CertificateHolderName;
 use crate::schema::Schema;
 use crate::settings::DirectorySetting;
 use crate::sso::SsoConfiguration;
+use crate::staged::{StagedChange, StagedChangeId};
 use crate::token::{AccountToken, TokenId};
 
 /// Read access to the objects, groups and tokens in the directory's state.
@@ -31,7 +32,7 @@ pub trait DirectoryObjectReader {
     fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Self::Error>;
 
     /// Ids of the groups that have this object as a direct member, in ascending order. Suspended memberships do not
-    /// count.
+    /// count, and the staged members of committed changes do.
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// The tombstone of a deleted object; `None` if the object exists or cannot be restored.
@@ -71,10 +72,29 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     /// The record of an object's change as it is stored, even if its redaction is deferred.
     fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Self::Error>;
 
-    /// Whether an object is a direct member of a group.
+    /// All staged changes, in the order of their ids. Usually there are none.
+    fn staged_changes(&self) -> Result<Vec<StagedChange>, Self::Error>;
+
+    /// Whether a staged change adds or removes this account; `None` if it does neither.
+    fn staged_member(
+        &self,
+        change: StagedChangeId,
+        kind: ObjectKind,
+        member: &ObjectId,
+    ) -> Result<Option<GroupMemberChange>, Self::Error>;
+
+    /// The first members of a staged change, in the order of kind and id, at most `limit`.
+    fn staged_members(
+        &self,
+        change: StagedChangeId,
+        limit: usize,
+    ) -> Result<Vec<GroupMemberChange>, Self::Error>;
+
+    /// Whether this direct membership is stored. Staged members do not count.
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Self::Error>;
 
     /// Ids of a group's direct members of one kind (persons, services or groups), in ascending order, at most `limit`.
+    /// Staged members do not count.
     fn members(
         &self,
         group: &ObjectId,

@@ -146,6 +146,7 @@ pub struct Metrics {
     deleted: IntGauge,
     changes: IntGauge,
     changes_bytes: IntGauge,
+    staged_changes: IntGauge,
     watchers: IntGauge,
     lately: LastHourServerStatistics,
 }
@@ -317,6 +318,10 @@ impl Metrics {
                 "quorid_changes_bytes",
                 "Room that the kept changes take, as the setting history_bytes counts it",
             ),
+            staged_changes: gauge(
+                "quorid_staged_changes",
+                "Large changes of members that are not finished",
+            ),
             watchers: gauge(
                 "quorid_changes_watchers",
                 "Clients that follow the changes at this server, and browsers that follow a page",
@@ -468,6 +473,7 @@ impl Metrics {
         set(&self.supported_level, status.supports.0.into());
         set(&self.changes, status.changes);
         set(&self.changes_bytes, status.changes_bytes);
+        set(&self.staged_changes, status.staged_changes);
         set(&self.watchers, watchers as u64);
         let mut text = Vec::new();
         TextEncoder::new()

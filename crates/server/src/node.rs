@@ -72,7 +72,8 @@ use openraft::{
     type_config::alias::WatchReceiverOf,
 };
 use quorid_directory::{
-    Command, CommandOutcomeWithObject, FeatureLevel, PlantedBug, Revision, Schema, is_planted,
+    Command, CommandOutcomeWithObject, DirectoryStateReader as _, FeatureLevel, PlantedBug,
+    Revision, Schema, is_planted,
 };
 use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
@@ -150,6 +151,8 @@ pub struct ServerStatus {
     pub changes: u64,
     /// Total size of the changes in the stored history, in bytes.
     pub changes_bytes: u64,
+    /// Number of large changes of members that are being staged, settled or discarded.
+    pub staged_changes: u64,
     /// Size of the Raft log and the directory's state on disk, in bytes.
     pub disk_bytes: u64,
     /// Number of times since the server's start that a connection from the Raft leader closed and
@@ -426,6 +429,7 @@ impl RunningRaftNode {
             deleted: view.count_deleted()?,
             changes,
             changes_bytes,
+            staged_changes: view.staged_changes()?.len() as u64,
             disk_bytes: self.inner.store.disk_bytes() + self.inner.log.disk_bytes(),
             leader_probes: self.inner.deaths.probed(),
             leader_deaths: self.inner.deaths.seen(),

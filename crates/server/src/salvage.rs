@@ -4,18 +4,18 @@
 use std::{path::Path, sync::Arc};
 
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind, Revision,
-    StoredPasswordHash,
+    Command, DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind,
+    Operation, Principal, RequestId, Revision, StagedChangePhase, StoredPasswordHash,
 };
 use quorid_storage::{
-    DataDirectoryError, Fault, IntoStorageFault as _, ReadOnlyDataDirectory,
+    DataDirectoryError, Fault, IntoStorageFault as _, RaftLogPosition, ReadOnlyDataDirectory,
     ServerStorageBackend as _, StateStoreOptions,
 };
 
 use crate::{
     node::apply_entries,
     service::ClientViewOfChange,
-    state::{DirectoryReadView, DirectoryStateStore},
+    state::{DirectoryReadView, DirectoryStateStore, encode_command},
 };
 
 /// The directory of accounts and groups, as read from the files of one stopped server.
@@ -65,10 +65,18 @@ impl DirectoryCopy {
             apply_entries(&state, entries)?;
             committed = committed.max(directory.log().or_fault(READING)?.committed);
         }
+        let committed = Revision(committed.map_or(0, |at| at.index));
+        let is_all_committed = committed >= state.read()?.revision()?;
+        settle_committed_changes(&state)?;
+        let view = state.read()?;
         Ok(Self {
             cluster_id: identity.map(|identity| identity.cluster_id),
-            committed: Revision(committed.map_or(0, |at| at.index)),
-            view: state.read()?,
+            committed: if is_all_committed {
+                view.revision()?
+            } else {
+                committed
+            },
+            view,
             _state: state,
         })
     }
@@ -99,5 +107,31 @@ impl DirectoryCopy {
     /// The password hash of an account.
     pub fn password_hash(&self, account: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
         self.view.verifier(account)
+    }
+}
+
+/// Writes, in memory, the history records that committed large changes of a group's members still lack. Otherwise
+/// `quorid salvage` would redo only a part of such a change.
+fn settle_committed_changes(state: &DirectoryStateStore) -> Result<(), Fault> {
+    loop {
+        let view = state.read()?;
+        let mut changes = view.staged_changes()?.into_iter();
+        let change = changes.find(|it| it.phase == StagedChangePhase::Committed);
+        let (Some(change), Some(last)) = (change, view.position()?.applied) else {
+            return Ok(());
+        };
+        let command = encode_command(&Command {
+            request: RequestId::new(Revision(last.index), change.id.0),
+            time: view.last_time()?,
+            client: change.stamp.client,
+            principal: Principal::Unauthenticated,
+            operation: Operation::FinishStaged { change: change.id },
+        });
+        let at = RaftLogPosition {
+            index: last.index + 1,
+            ..last
+        };
+        let reply = state.write(|batch| batch.command(at, &command))?;
+        reply.outcome.result.or_fault("settling a staged change")?;
     }
 }

@@ -19,6 +19,7 @@ mod failure_counters;
 mod forgotten_passwords;
 mod groups;
 mod guard;
+mod housekeeping;
 mod importing;
 mod invitations;
 mod keyed_lock;
@@ -32,6 +33,7 @@ mod requests;
 mod schema;
 mod sessions;
 mod sso;
+mod staged_members;
 mod tokens;
 mod unused_invitations;
 mod visibility;
@@ -584,14 +586,23 @@ impl DirectoryService {
                 return Err(Fault::new("changing an object", why).into());
             }
         };
-        let sight = match self.sees_all(&principal) {
-            true => Visibility::all(&self.schema()),
-            false => self.sight(&self.node.read()?, &principal)?,
-        };
         Ok(ResultWithRevision {
-            value: self.named(sight.show(object))?,
+            value: self.show_changed(&principal, object)?,
             revision: accepted.revision,
         })
+    }
+
+    /// Reduces a changed object to the attributes that the client may see.
+    fn show_changed(
+        &self,
+        principal: &Principal,
+        object: DirectoryObject,
+    ) -> Result<ClientViewOfObject, ServiceError> {
+        let sight = match self.sees_all(principal) {
+            true => Visibility::all(&self.schema()),
+            false => self.sight(&self.node.read()?, principal)?,
+        };
+        self.named(sight.show(object))
     }
 
     /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
@@ -640,16 +651,23 @@ impl DirectoryService {
         let line = self.command_line(&command);
         // The future that proposes the command is boxed, because the state of `execute_audited`
         // would contain it twice.
-        let propose = Box::pin(async {
-            let reply = match caller.if_not_leader {
-                ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
-                ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
-            };
-            let revision = reply.outcome.revision;
-            AcceptedCommand::of(reply, revision)
-        });
+        let propose = Box::pin(self.propose_command(caller.if_not_leader, command));
         self.execute_audited(line, propose, audit::tell_proposed)
             .await
+    }
+
+    /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is returned as an error.
+    async fn propose_command(
+        &self,
+        if_not_leader: ForwardOrRefusePolicy,
+        command: Command,
+    ) -> Result<AcceptedCommand, ServiceError> {
+        let reply = match if_not_leader {
+            ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
+            ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
+        };
+        let revision = reply.outcome.revision;
+        AcceptedCommand::of(reply, revision)
     }
 
     /// Proposes a command on behalf of this server, not of a client. Fails unless this server is

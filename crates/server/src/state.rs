@@ -27,6 +27,7 @@ mod schema;
 mod search_source;
 mod single_values;
 mod sso;
+mod staged;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -58,6 +59,7 @@ pub mod fuzzing;
 pub use command::{PartlyDecodedLogCommand, decode_command, encode_command};
 pub(crate) use level::first_level;
 pub use level::level_of_membership;
+pub use member::GroupMembersStep;
 pub use membership::MembershipServerIds;
 pub use object::SearchPageLimits;
 pub use outcome::{decode_reply, encode_reply};
@@ -91,6 +93,8 @@ const TABLES: StateTableDefinitions = &[
     &member::SUSPENDED,
     &redaction::TABLE,
     &last_login::TABLE,
+    &staged::TABLE,
+    &staged::MEMBERS,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

@@ -29,6 +29,7 @@ pub struct TableWriteBatch<'t> {
     pub(super) sums: Vec<(u64, StateRowHashSum)>,
     /// Total size of the commands that this batch applies, in bytes.
     pub(super) bytes: u64,
+    changed_rows: usize,
 }
 
 impl<'t> TableWriteBatch<'t> {
@@ -47,6 +48,7 @@ impl<'t> TableWriteBatch<'t> {
             sum_before: sum,
             sums: Vec::new(),
             bytes: 0,
+            changed_rows: 0,
         }
     }
 
@@ -89,12 +91,19 @@ impl<'t> TableWriteBatch<'t> {
     /// Updates the checksum over all rows of the state after a row was replaced, inserted or removed. `before` and
     /// `now` are the hashes of the old and the new row.
     fn changed(&mut self, before: Option<u128>, now: Option<u128>) {
+        self.changed_rows += 1;
         if let Some(row) = before {
             self.sum.subtract(row);
         }
         if let Some(row) = now {
             self.sum.add(row);
         }
+    }
+
+    /// Number of insertions and removals of rows in this batch.
+    #[must_use]
+    pub fn changed_rows(&self) -> usize {
+        self.changed_rows
     }
 
     /// Stores a single value of the state, such as a counter, under a name.

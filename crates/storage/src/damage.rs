@@ -83,9 +83,12 @@ pub(super) fn storage_error(fault: &Fault) -> Option<&StorageError> {
 /// Error for applied changes that were lost from the state. The log still contains them.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "changes were lost when a later one failed; the log has them, and the next start applies them"
+    "changes were lost when a later one failed{}; the log has them, and the next start applies them",
+    cause.as_ref().map_or_else(String::new, |fault| format!(" ({fault})"))
 )]
-pub(super) struct StateChangesLostError;
+pub(super) struct StateChangesLostError {
+    pub(super) cause: Option<Fault>,
+}
 
 /// Whether the state can no longer be read or written after this fault, because the disk failed or changes were lost.
 pub(super) fn is_final(fault: &Fault) -> bool {

@@ -114,6 +114,9 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     fn purge(&self, upto: RaftLogPosition, done: RaftLogFlushCallback) -> io::Result<()>;
     /// Reads the existing log entries from index `from` up to but excluding `to`, in order.
     fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>>;
+    /// Returns the index after the last entry from `from` on that still fits into about `bytes_max`, but at most `to`. The
+    /// first entry always fits. Reads nothing from the disk.
+    fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64;
     /// Size of the records of the Raft log in bytes.
     fn disk_bytes(&self) -> u64;
 }

@@ -113,8 +113,9 @@ enum WriteTransactionStatus {
         batches: u32,
         bytes: u64,
     },
-    /// A transaction with earlier batches failed. The state can no longer be read or written.
-    Lost,
+    /// A transaction with earlier batches failed. The state can no longer be read or written. Contains the fault of
+    /// the batch that caused this; `None` if a commit failed.
+    Lost(Option<Fault>),
 }
 
 impl std::fmt::Debug for StateStore {
@@ -232,13 +233,15 @@ impl StateStore {
         let writing = self.writing.lock();
         let mut made = self.open_batches.lock();
         let (transaction, batches, bytes) =
-            match std::mem::replace(&mut *made, WriteTransactionStatus::Lost) {
+            match std::mem::replace(&mut *made, WriteTransactionStatus::Lost(None)) {
                 WriteTransactionStatus::Open {
                     transaction,
                     batches,
                     bytes,
                 } => (transaction, batches, bytes),
-                WriteTransactionStatus::Lost => return Err(lost("making a batch")),
+                WriteTransactionStatus::Lost(cause) => {
+                    return Err(lost(&mut made, "making a batch", cause));
+                }
                 WriteTransactionStatus::Committed => {
                     *made = WriteTransactionStatus::Committed;
                     // Unlock the open batches while waiting for the write transaction, so that readers are not blocked.
@@ -262,7 +265,7 @@ impl StateStore {
                 *made = if batches == 0 {
                     WriteTransactionStatus::Committed
                 } else {
-                    WriteTransactionStatus::Lost
+                    WriteTransactionStatus::Lost(Some(fault.clone()))
                 };
                 return Err(fault);
             }
@@ -482,19 +485,22 @@ fn batch_of(
 }
 
 fn commit(made: &mut WriteTransactionStatus) -> Result<(), Fault> {
-    match std::mem::replace(made, WriteTransactionStatus::Lost) {
+    match std::mem::replace(made, WriteTransactionStatus::Lost(None)) {
         WriteTransactionStatus::Committed => {}
         WriteTransactionStatus::Open { transaction, .. } => {
             transaction.commit().or_fault("committing a batch")?
         }
-        WriteTransactionStatus::Lost => return Err(lost("reading the state")),
+        WriteTransactionStatus::Lost(cause) => return Err(lost(made, "reading the state", cause)),
     }
     *made = WriteTransactionStatus::Committed;
     Ok(())
 }
 
-fn lost(doing: &'static str) -> Fault {
-    Fault::new(doing, StateChangesLostError)
+/// The fault for any use of a state that has lost changes. It names their cause, because the server may stop with this
+/// fault before the failed batch is reported.
+fn lost(status: &mut WriteTransactionStatus, doing: &'static str, cause: Option<Fault>) -> Fault {
+    *status = WriteTransactionStatus::Lost(cause.clone());
+    Fault::new(doing, StateChangesLostError { cause })
 }
 
 fn open_or_make(

@@ -69,7 +69,8 @@ pub enum TableDigestCoverage {
     },
 }
 
-type RedbIdBytes = [u8; 16];
+/// `redb` stores `[u8; 16]` in the same way, but converts and compares that type byte by byte, with allocations.
+type RedbIdBytes = &'static [u8; 16];
 type RedbByteSlice = &'static [u8];
 type RedbTextKey = &'static str;
 
@@ -159,7 +160,7 @@ impl RedbKeyOrValue for RedbIdBytes {
     }
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {
-        cell
+        *cell
     }
 }
 

@@ -272,6 +272,16 @@ impl DurableRaftLog for FileBackedRaftLog {
         Ok(entries)
     }
 
+    fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64 {
+        let log = self.0.lock();
+        let mut entries = log.entries.locations(from..to);
+        let Some((_, first)) = entries.next() else {
+            return to;
+        };
+        let beyond = entries.find(|(_, bytes)| bytes.end - first.start > bytes_max);
+        beyond.map_or(to, |(at, _)| at.index)
+    }
+
     fn disk_bytes(&self) -> u64 {
         let log = self.0.lock();
         let first = log.full_files.front();

@@ -358,6 +358,13 @@ impl DurableRaftLog for OpenSimRaftLog {
             .collect())
     }
 
+    /// Simulated commands are small, so a few entries stand for any size. Servers then read their logs in many pieces.
+    fn end_index_within(&self, from: u64, to: u64, _: u64) -> u64 {
+        let platter = self.disk.lock();
+        let mut indexes = platter.stored.log.current.entries.range(from..);
+        indexes.nth(8).map_or(to, |(&index, _)| index.min(to))
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.disk.lock().stored.log.current.entries.len() as u64 * 64
     }

@@ -18,7 +18,10 @@ use uuid::Uuid;
 
 use quorid_history::chance::SeededRandomGenerator;
 
-use super::{app_logins::RandomSsoCommandGenerator, second_factors::SecondFactorCommandGenerator};
+use super::{
+    app_logins::RandomSsoCommandGenerator, second_factors::SecondFactorCommandGenerator,
+    staged_changes::StagedChangeCommandGenerator,
+};
 
 /// Time of the first generated command, in ms of Unix time.
 const BEGINNING_MS: u64 = 1_750_000_000_000;
@@ -36,6 +39,7 @@ pub(super) struct RandomRaftLogEntryGenerator {
     entries: u64,
     app_logins: RandomSsoCommandGenerator,
     second_factors: SecondFactorCommandGenerator,
+    staged_changes: StagedChangeCommandGenerator,
 }
 
 impl RandomRaftLogEntryGenerator {
@@ -47,6 +51,7 @@ impl RandomRaftLogEntryGenerator {
             entries: 0,
             app_logins: RandomSsoCommandGenerator::default(),
             second_factors: SecondFactorCommandGenerator::default(),
+            staged_changes: StagedChangeCommandGenerator::default(),
         }
     }
 
@@ -88,13 +93,14 @@ impl RandomRaftLogEntryGenerator {
             }
             return retry;
         }
+        let operator = Principal::Operator(CommonName::of_certificate("olga"));
         let (principal, operation) = match self.chance.in_range(0..=99) {
             0..20 if !self.made.is_empty() => self.app_logins.next(index, &mut self.chance),
             20..35 if !self.made.is_empty() => self.second_factors.next(index, &mut self.chance),
-            _ => {
-                let operator = Principal::Operator(CommonName::of_certificate("olga"));
-                (operator, self.operation())
+            35..55 if !self.made.is_empty() => {
+                (operator, self.staged_changes.next(&mut self.chance))
             }
+            _ => (operator, self.operation()),
         };
         let command = Command {
             request: RequestId::new(Revision(0), self.chance.next()),

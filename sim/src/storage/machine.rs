@@ -150,7 +150,7 @@ impl StorageSimulationHarness {
         let [logins, notices] = self.state.app_logins_and_notices();
         self.report.add("logins to apps at the end", logins);
         self.report.add("notices for apps at the end", notices);
-        for (figure, count) in &self.state.factor_commands {
+        for (figure, count) in &self.state.counted_commands {
             self.report.add(figure, *count);
         }
         let lost = self.folder.lost;

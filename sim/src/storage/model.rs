@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorid_directory::{
     CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
-    DirectoryStateReader as _, InMemoryDirectoryState, Revision,
+    DirectoryStateReader as _, InMemoryDirectoryState, Operation, Revision,
 };
 use quorid_server::state::{DirectoryStateStore, decode_command};
 use quorid_storage::{Fault, RaftLogEntryPayload, RaftLogPosition, RaftLogSummary};
 
-use super::second_factors;
+use super::{second_factors, staged_changes};
 use crate::disk::{SimRaftLogContent, SimRaftLogWrite};
 
 /// Number of the snapshot table that stores the last applied position, the cluster membership, the
@@ -101,8 +101,8 @@ pub(super) struct ExpectedDirectoryState {
     pub(super) applied: Option<RaftLogPosition>,
     directory: InMemoryDirectoryState,
     membership: Vec<u8>,
-    /// Number of accepted commands for second factors, by the name of their counter in the report.
-    pub(super) factor_commands: BTreeMap<&'static str, u64>,
+    /// Number of accepted commands for second factors and staged changes, by the name of their counter in the report.
+    pub(super) counted_commands: BTreeMap<&'static str, u64>,
 }
 
 impl ExpectedDirectoryState {
@@ -135,11 +135,13 @@ impl ExpectedDirectoryState {
                 let command = decode_command(bytes)?;
                 let reply = self.directory.execute(Revision(at.index), &command);
                 let is_retry = reply.outcome.revision.0 != at.index;
-                if let Some(figure) = second_factors::figure_of(&command.operation)
+                let is_commit = matches!(command.operation, Operation::CommitStaged(_));
+                let figure = second_factors::figure_of(&command.operation);
+                if let Some(figure) = figure.or(is_commit.then_some(staged_changes::FIGURE))
                     && reply.outcome.result.is_ok()
                     && !is_retry
                 {
-                    *self.factor_commands.entry(figure).or_default() += 1;
+                    *self.counted_commands.entry(figure).or_default() += 1;
                 }
                 Ok(Some(reply))
             }
@@ -171,6 +173,7 @@ impl ExpectedDirectoryState {
         let directory = &self.directory;
         let Ok(sso) = directory.sso_configuration();
         let Ok(suspended) = directory.suspended_groups();
+        let Ok(staged_changes) = directory.staged_changes();
         let in_index = |object: &DirectoryObject| object.index_keys(directory.schema()).len();
         let expected = directory.objects().len()
             + directory.objects().values().map(in_index).sum::<usize>()
@@ -178,6 +181,8 @@ impl ExpectedDirectoryState {
             + directory.verifiers().len()
             + 2 * directory.memberships().len()
             + suspended.len()
+            + staged_changes.len()
+            + directory.staged_member_count()
             + directory.deferred_redactions().len()
             + directory.tombstones().len()
             + directory.all_former().len()

@@ -178,7 +178,7 @@ fn new_factor(kind: SecondFactorKind, chance: &mut SeededRandomGenerator) -> New
     }
 }
 
-fn create_person(id: ObjectId, chance: &mut SeededRandomGenerator) -> Operation {
+pub(super) fn create_person(id: ObjectId, chance: &mut SeededRandomGenerator) -> Operation {
     let name = format!("person{}", chance.in_range(0..=999_999));
     let hash = format!("$argon2id$v=19$x${:016x}", chance.next());
     Operation::Create {

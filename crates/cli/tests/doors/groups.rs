@@ -289,3 +289,15 @@ async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
     }
     assert_eq!(directory.group("staff")["members"], json!([]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn too_many_members_for_one_request_are_refused_with_a_hint() {
+    let directory = directory(&["staff"]).await;
+    let names: Vec<_> = (0..10_000).map(|it| format!("person{it}")).collect();
+    let mut command = directory.operator(&["group", "add", "staff"]);
+    let output = command.args(names).output().expect("the command runs");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success(), "{errors}");
+    assert!(errors.contains("the request is too large"), "{errors}");
+    assert!(errors.contains("xargs -n 1000"), "{errors}");
+}

@@ -1,10 +1,16 @@
-//! Tests of the error messages that the command line shows while servers are down.
+//! Tests of the messages that operators see while servers are down.
 
-use std::process::Output;
+use std::{io, process::Output};
 
-use tokio::time::{Duration, Instant};
+use quorid_storage::{
+    DataDirectory, RaftLogEntryPayload, RaftLogStorageOptions, ServerStorageBackend as _,
+};
+use tokio::{
+    process::Command,
+    time::{Duration, Instant, timeout},
+};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, program};
 
 /// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -80,4 +86,32 @@ async fn without_a_majority_the_cause_is_reported_and_stale_reads_are_suggested(
     assert_eq!(refused, (Some(5), "NO_QUORUM".to_owned()));
     let status = directory.succeed(&["cluster", "status"]);
     assert!(status.contains("2 of 3 voters do not answer"), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_third_start_that_cannot_apply_the_log_warns_with_the_remedy() {
+    let mut directory = CliTestCluster::start().await;
+    directory.cluster.stop_all().await.expect("stopped");
+    {
+        let data = directory.cluster.data_dir(0).expect("a local server");
+        let disk = DataDirectory::open(&data).expect("a data directory");
+        let log = disk.open_log(&RaftLogStorageOptions::default());
+        let log = log.expect("a log");
+        let mut at = log.state().last.expect("an entry");
+        at.index += 1;
+        // This command ends the server at every start, as one does that needs too much memory.
+        let undecodable = RaftLogEntryPayload::Command(vec![0xff].into());
+        let done = Box::new(|synced: io::Result<()>| synced.expect("synced"));
+        log.append(vec![(at, undecodable)], done).expect("appended");
+    }
+    let config = directory.file(&format!("{}.toml", directory.cluster.name(0)));
+    for start in 1..=3 {
+        let mut serve = Command::new(program());
+        serve.arg("serve").arg("--config").arg(&config);
+        let output = timeout(PATIENCE, serve.kill_on_drop(true).output()).await;
+        let log = errors(&output.expect("it ends").expect("it runs"));
+        let warning = log.lines().find(|it| it.contains("replay_repeated"));
+        let has_remedy = warning.map(|it| it.contains("quorid recover"));
+        assert_eq!(has_remedy, (start == 3).then_some(true), "{start}: {log}");
+    }
 }

@@ -10,6 +10,7 @@ use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::model::Revision;
 use crate::revocation::{CertificateHolderName, CertificateRevocationByHolder};
 use crate::sso::LoginPageAppearance;
+use crate::staged::StagedChangeStep;
 use crate::token::{NewTokenSpec, TokenPurpose};
 use crate::value::AttributeValue;
 
@@ -73,6 +74,13 @@ impl Command {
                 });
                 hash.each(members, RequestFieldHasher::members)
             }
+            Operation::StageMembers { step, members } => hash.tag(27).step(step).members(members),
+            Operation::CommitStaged(commit) => {
+                hash.tag(28).step(&commit.step).flag(commit.creates_group);
+                hash.version(commit.expected_version).edits(&commit.edits);
+                hash.members(&commit.subgroups)
+            }
+            Operation::FinishStaged { change } => hash.tag(29).number(change.0),
             Operation::Lock { account, until } => {
                 let account = ObjectSelector::AccountId(*account);
                 hash.tag(14).selector(&account).number(until.0)
@@ -272,6 +280,11 @@ impl RequestFieldHasher {
         self.text(name).text(syntax).length(*values_max);
         self.each([*accounts, *groups, *unique, *indexed], Self::flag);
         self.text(changed_by.as_str()).text(read_by.as_str())
+    }
+
+    fn step(&mut self, step: &StagedChangeStep) -> &mut Self {
+        self.number(step.change.0).bytes(step.group.as_bytes());
+        self.number(step.earlier_steps.into())
     }
 
     fn members(&mut self, members: &GroupMemberEdits) -> &mut Self {

@@ -7,6 +7,7 @@ use crate::deleted::{TombstoneOrReservation, TombstoneOrReservationExpiry};
 use crate::members::{GroupMembership, all_groups_of};
 use crate::object::{ObjectKind, UniqueValueKey};
 use crate::recorded::HistoryRecord;
+use crate::staged::StagedChangePhase;
 use crate::view::DirectoryObjectReader as _;
 
 impl InMemoryDirectoryState {
@@ -109,7 +110,27 @@ impl InMemoryDirectoryState {
                 .iter()
                 .all(|id| !self.objects.contains_key(id))
         );
+        self.assert_staged_changes();
         self.assert_history();
+    }
+
+    /// Checks that staged members are existing accounts, and that each committed change has an existing group of its own.
+    fn assert_staged_changes(&self) {
+        let kind_of = |id| self.objects.get(id).map(|object| object.kind);
+        for (change, kind, member) in self.staged_members.keys() {
+            assert!(self.staged_changes.contains_key(change) && kind.is_account());
+            assert_eq!(kind_of(member), Some(*kind));
+        }
+        let mut groups = BTreeSet::new();
+        for change in self.staged_changes.values() {
+            if change.phase == StagedChangePhase::Committed {
+                assert_eq!(kind_of(&change.group), Some(ObjectKind::Group));
+                assert!(
+                    groups.insert(change.group),
+                    "{change:?} is not the only one"
+                );
+            }
+        }
     }
 
     /// Checks that the history has every change of each object, back to the records that were removed because of their

@@ -33,6 +33,7 @@ const SMALL: OutcomeAndHistoryRetention = OutcomeAndHistoryRetention {
     ended_memberships_max: 0,
     redacted_bytes_max: 0,
     deleted_subgroups_max: 2,
+    settled_members_max: 1,
 };
 
 fn selectors() -> impl Strategy<Value = ObjectSelector> {
@@ -294,6 +295,10 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::FormerMembershipRemoved { .. }
         | StateChangeEvent::MembershipsSuspended { .. }
         | StateChangeEvent::SuspensionEnded { .. }
+        | StateChangeEvent::StagedChangeStored(_)
+        | StateChangeEvent::StagedChangeRemoved { .. }
+        | StateChangeEvent::StagedMemberStored { .. }
+        | StateChangeEvent::StagedMemberRemoved { .. }
         | StateChangeEvent::NameReserved { .. }
         | StateChangeEvent::ReservationEnded { .. }
         | StateChangeEvent::ChangeRedacted { .. }

@@ -12,6 +12,7 @@ use quorid_directory::{
 
 use crate::{
     site_attributes::badge,
+    staged::{commit, finish, stage},
     support::{
         CommandExecutingTestDirectory, START, account_id, by_login, change, change_verifier,
         command, create, create_group, create_token, create_with, create_with_password, delete,
@@ -283,6 +284,12 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
             },
             FeatureLevel(12),
         ),
+        (
+            stage(1, 9, 0, GroupMemberEdits::default()),
+            FeatureLevel(13),
+        ),
+        (Operation::CommitStaged(commit(1, 9, 1)), FeatureLevel(13)),
+        (finish(1), FeatureLevel(13)),
         (raise(FeatureLevel::SUPPORTED), FeatureLevel::BASE),
         (raise(NEWER), FeatureLevel::BASE),
     ]

@@ -24,6 +24,7 @@ mod services;
 mod settings;
 mod site_attributes;
 mod sso;
+mod staged;
 mod support;
 mod suspended;
 mod tokens;

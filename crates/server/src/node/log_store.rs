@@ -1,7 +1,13 @@
 //! The log storage of `openraft`, on top of a [`DurableRaftLog`].
 
-use std::{fmt::Debug, io, ops::RangeBounds, sync::Arc};
+use std::{
+    fmt::Debug,
+    io,
+    ops::{Bound, Range, RangeBounds},
+    sync::Arc,
+};
 
+use futures_util::{Stream, TryStreamExt as _, stream};
 use openraft::{
     OptionalSend, RaftLogReader,
     storage::{IOFlushed, LogState, RaftLogStorage},
@@ -18,6 +24,9 @@ use super::{
 
 /// Maximum size of the entries that wait in memory for the disk, in bytes. Above it, the Raft engine waits too.
 const UNSYNCED_BYTES_MAX: usize = 8 << 20;
+/// Size of the entries that are read at once for a message to a follower or for the state, in bytes. A larger entry is
+/// read alone.
+const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// The Raft log. The Raft engine writes to the log, and the engine's replication tasks read from
 /// it.
@@ -52,6 +61,32 @@ impl RaftLogStore {
     pub(super) fn flushed(&self) -> &LastSyncedRaftLogIndex {
         &self.flushed
     }
+
+    fn read(&self, indexes: Range<u64>) -> io::Result<Vec<RaftEntry>> {
+        let entries = self.log.read(indexes.start, indexes.end)?.into_iter();
+        let entries = entries.map(|(at, payload)| wire::entry(at, payload));
+        entries.map(|it| it.map_err(io::Error::other)).collect()
+    }
+
+    /// Reads the first entries with these indexes, up to [`READ_BYTES_MAX`].
+    fn read_limited(&self, indexes: Range<u64>) -> io::Result<Vec<RaftEntry>> {
+        let Range { start, end } = indexes;
+        self.read(start..self.log.end_index_within(start, end, READ_BYTES_MAX))
+    }
+}
+
+fn indexes_of(range: &impl RangeBounds<u64>) -> Range<u64> {
+    let from = match range.start_bound() {
+        Bound::Included(&index) => index,
+        Bound::Excluded(&index) => index.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let to = match range.end_bound() {
+        Bound::Included(&index) => index.saturating_add(1),
+        Bound::Excluded(&index) => index,
+        Bound::Unbounded => u64::MAX,
+    };
+    from..to
 }
 
 /// Writes to the Raft log and waits until the data is on disk.
@@ -71,22 +106,36 @@ impl RaftLogReader<TypeConfig> for RaftLogStore {
         &mut self,
         range: RB,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        use std::ops::Bound;
-        let from = match range.start_bound() {
-            Bound::Included(&index) => index,
-            Bound::Excluded(&index) => index.saturating_add(1),
-            Bound::Unbounded => 0,
-        };
-        let to = match range.end_bound() {
-            Bound::Included(&index) => index.saturating_add(1),
-            Bound::Excluded(&index) => index,
-            Bound::Unbounded => u64::MAX,
-        };
-        self.log
-            .read(from, to)?
-            .into_iter()
-            .map(|(at, payload)| wire::entry(at, payload).map_err(io::Error::other))
-            .collect()
+        self.read(indexes_of(&range))
+    }
+
+    /// Reads the entries for one message to a follower, which refuses messages above a size.
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<RaftEntry>, io::Error> {
+        self.read_limited(start..end)
+    }
+
+    /// Reads committed entries for the state piece by piece, because a backlog may not fit into memory. The engine purges
+    /// none of them meanwhile: a checkpoint covers only applied entries, and a received snapshot is installed after these.
+    async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = Result<RaftEntry, io::Error>> + OptionalSend {
+        let Range { start, end } = indexes_of(&range);
+        let store = &*self;
+        let pieces = stream::try_unfold(start, move |next| async move {
+            let piece = match next < end {
+                true => store.read_limited(next..end)?,
+                false => Vec::new(),
+            };
+            let after = piece.last().map(|last| last.log_id.index + 1);
+            let piece = stream::iter(piece.into_iter().map(Ok));
+            Ok::<_, io::Error>(after.map(|after| (piece, after)))
+        });
+        pieces.try_flatten()
     }
 
     async fn read_vote(&mut self) -> Result<Option<RaftVote>, io::Error> {

@@ -21,6 +21,9 @@ use crate::{seams::ServerWorkExecutor, state::DirectoryStateStore};
 /// Time-out for sending one chunk of a snapshot. The transfer fails after that.
 pub(super) const SNAPSHOT_STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Value of a transfer's progress counter after the last message.
+const ALL_SENT: u64 = u64::MAX;
+
 /// The first message of a snapshot transfer. It has the snapshot's log position, membership and
 /// format.
 pub(super) fn snapshot_head(
@@ -47,15 +50,17 @@ pub(super) fn snapshot_parts(
     let part = |part| proto::SnapshotPart { part: Some(part) };
     let head = part(proto::snapshot_part::Part::Head(head));
     let rest = stream::unfold(Some(reader), move |reader| {
-        progress.fetch_add(1, Ordering::Relaxed);
-        let threads = Arc::clone(&threads);
+        let (threads, progress) = (Arc::clone(&threads), Arc::clone(&progress));
         async move {
-            match read_on(reader?, &*threads).await {
+            let reader = reader?;
+            progress.fetch_add(1, Ordering::Relaxed);
+            match read_on(reader, &*threads).await {
                 Ok((Some(chunk), reader)) => {
                     let chunk = proto::snapshot_part::Part::Chunk(chunk.into());
                     Some((part(chunk), Some(reader)))
                 }
                 Ok((None, reader)) => {
+                    progress.store(ALL_SENT, Ordering::Relaxed);
                     let totals = reader.totals();
                     let tail = proto::SnapshotTail {
                         rows: totals.rows,
@@ -88,14 +93,46 @@ pub(super) async fn read_on(
 
 /// Completes when the progress counter of a snapshot transfer did not change within the time-out
 /// for one chunk.
+///
+/// Never completes after the last message. The receiver then checks the whole state, which takes longer the larger it
+/// is, and a time-out would restart the transfer for ever. Pings detect a receiver that is gone.
 pub(super) async fn stalled(progress: Arc<AtomicU64>) {
     let mut before = progress.load(Ordering::Relaxed);
     loop {
         tokio::time::sleep(SNAPSHOT_STEP_TIMEOUT).map(drop).await;
         let now = progress.load(Ordering::Relaxed);
-        if now == before {
+        if now == before && now != ALL_SENT {
             return;
         }
         before = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_storage::{DataDirectory, StateStoreOptions};
+    use tokio::time::timeout;
+
+    use super::*;
+    use crate::seams::CallerThreadExecutor;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_transfer_stalls_only_before_its_last_message() {
+        let folder = tempfile::TempDir::new().expect("a temporary folder");
+        let disk = DataDirectory::open(&folder.path().join("data")).expect("a data directory");
+        let store = DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default());
+        let store = store.expect("a state");
+        for (messages_read, stalls) in [(1, true), (usize::MAX, false)] {
+            let progress = Arc::new(AtomicU64::new(0));
+            let parts = snapshot_parts(
+                proto::SnapshotHead::default(),
+                store.snapshot().expect("a snapshot"),
+                Arc::new(CallerThreadExecutor),
+                Arc::clone(&progress),
+            );
+            assert!(parts.take(messages_read).count().await > 0);
+            let stalled = timeout(SNAPSHOT_STEP_TIMEOUT * 100, stalled(progress)).await;
+            assert_eq!(stalled.is_ok(), stalls);
+        }
     }
 }

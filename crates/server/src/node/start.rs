@@ -395,7 +395,7 @@ impl RunningRaftNode {
         tasks.spawn(engine_ticks::run_when_needed(
             raft.clone(),
             Arc::clone(gate.leader()),
-            Duration::from_millis(config.timing.election_min_ms),
+            config.timing,
         ));
         tasks.spawn(leader_death::watch_for_deaths(
             raft.clone(),

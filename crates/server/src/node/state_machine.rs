@@ -1,6 +1,6 @@
 //! The state machine of `openraft`: it applies committed log entries to the directory's state.
 
-use std::{io, sync::Arc};
+use std::{collections::VecDeque, io, sync::Arc};
 
 use futures_util::{Stream, TryStreamExt as _};
 use openraft::{
@@ -12,7 +12,7 @@ use quorid_directory::{
     is_planted,
 };
 use quorid_storage::{AppliedPositionAndMembership, Fault, IntoStorageFault as _};
-use tokio::time::Instant;
+use tokio::{task::yield_now, time::Instant};
 use tracing::info;
 
 use super::{
@@ -36,6 +36,10 @@ use crate::{
 /// Maximum number of log entries that are applied in one transaction. Applying so many takes some
 /// milliseconds.
 const BATCH_ENTRIES_MAX: usize = 256;
+/// Size of the commands at which a batch ends, in bytes.
+const BATCH_BYTES: usize = 64 << 10;
+/// Number of changed rows at which a batch ends. A command of a few bytes can change thousands of memberships.
+const BATCH_ROWS: usize = 2_500;
 
 /// Applies committed log entries to the directory's state, in batches.
 pub(crate) struct DirectoryRaftStateMachine {
@@ -69,21 +73,39 @@ impl DirectoryRaftStateMachine {
         &self.checkpoints
     }
 
-    /// Applies a batch of log entries to the directory's state in one transaction, then answers the clients that wait
-    /// for these entries.
-    async fn apply_batch(&self, batch: Vec<EntryResponder<TypeConfig>>) -> Result<(), Fault> {
+    /// Applies log entries, and yields between their batches, because heartbeats and votes use this thread too.
+    async fn apply_in_batches(
+        &self,
+        mut waiting: VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fault> {
+        while !waiting.is_empty() {
+            self.apply_batch(&mut waiting).await?;
+            if !waiting.is_empty() {
+                yield_now().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies the first of the waiting log entries to the directory's state in one transaction, then answers the
+    /// clients that wait for these entries.
+    async fn apply_batch(
+        &self,
+        waiting: &mut VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fault> {
         let began = Instant::now();
         let _turn = self.store.lock_writer().await;
-        let mut answers = Vec::with_capacity(batch.len());
-        let index = |entry: Option<&EntryResponder<TypeConfig>>| {
-            entry.map_or(0, |(entry, _)| entry.log_id.index)
-        };
-        let (first, last) = (index(batch.first()), index(batch.last()));
+        let mut answers = Vec::with_capacity(waiting.len());
+        let first = waiting.front().map_or(0, |(entry, _)| entry.log_id.index);
+        let mut last = first;
         let again = is_planted(PlantedBug::CommandAppliedTwice)
             && self.store.durable().applied == self.store.read()?.position()?.applied;
         let (level, raised) = self.store.write(|state| {
             let level = state.level()?;
-            for (entry, responder) in batch {
+            while state.changed_rows() < BATCH_ROWS
+                && let Some((entry, responder)) = waiting.pop_front()
+            {
+                last = entry.log_id.index;
                 let at = wire::log_pos(&entry.log_id);
                 let outcome = match entry.payload {
                     EntryPayload::Blank => {
@@ -173,17 +195,19 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut batch = Vec::new();
+        let (mut waiting, mut bytes) = (VecDeque::new(), 0);
         while let Some(entry) = entries.try_next().await? {
-            batch.push(entry);
-            if batch.len() == BATCH_ENTRIES_MAX {
-                self.apply_batch(std::mem::take(&mut batch)).await?;
+            if let EntryPayload::Normal(command) = &entry.0.payload {
+                bytes += command.0.len();
+            }
+            waiting.push_back(entry);
+            if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
+                self.apply_in_batches(std::mem::take(&mut waiting)).await?;
+                bytes = 0;
+                yield_now().await;
             }
         }
-        if !batch.is_empty() {
-            self.apply_batch(batch).await?;
-        }
-        Ok(())
+        Ok(self.apply_in_batches(waiting).await?)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {

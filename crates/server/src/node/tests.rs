@@ -9,6 +9,7 @@ mod flaky_network;
 mod hand_over;
 mod harness;
 mod heartbeats;
+mod large_commands;
 mod late_snapshot;
 mod leader_death;
 mod leader_silence;
@@ -17,6 +18,7 @@ mod membership;
 mod network;
 mod read_barrier;
 mod secrets;
+mod start;
 mod stories;
 mod strangers;
 

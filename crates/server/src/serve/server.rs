@@ -197,7 +197,7 @@ impl RunningQuoridServer {
         .audited(audit.clone());
         let service = Arc::new(service);
         service.count_guesses();
-        service.delete_unused_invitations_when_due();
+        service.start_housekeeping();
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
         let notices = LogoutNoticeSender {
             service: Arc::downgrade(&service),

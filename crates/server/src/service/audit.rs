@@ -332,6 +332,14 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             };
             (action, line)
         }
+        Operation::StageMembers { step, members } => {
+            let mut line = selector_line(&ObjectSelector::GroupId(step.group));
+            line.added = named_first(members.add.iter());
+            line.removed = named_first(members.remove.iter());
+            ("stage_members", line)
+        }
+        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema, by),
+        Operation::FinishStaged { change: _ } => ("finish_staged_members", AuditLine::default()),
         Operation::Lock { account, until: _ } => {
             ("lock", selector_line(&ObjectSelector::AccountId(*account)))
         }

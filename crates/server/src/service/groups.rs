@@ -60,7 +60,7 @@ impl DirectoryService {
         };
         let authorized = self.authorize_group_change(caller, &removal.target, &operation);
         let principal = authorized.await?;
-        self.propose(caller, principal, removal.request, operation)
+        self.propose_when_settled(caller, principal, removal.request, operation)
             .await
     }
 
@@ -105,6 +105,11 @@ impl DirectoryService {
         request: Option<RequestId>,
         mut operation: Operation,
     ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        if self.needs_staging(request, &operation)? {
+            let members = take_members(&mut operation);
+            // The future is boxed, because it would enlarge that of every create.
+            return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
+        }
         let needed = FeatureLevel::MEMBERS_WITH_GROUP;
         if operation.level() < needed || self.node.read()?.level()? >= needed {
             return self.propose(caller, principal, request, operation).await;
@@ -189,14 +194,15 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<ResultWithRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError>
     {
-        let (view, sight) = self.authorize_reader(caller, consistency).await?;
-        let group = existing(&view, &sight, group)?;
+        let reading = self.reading(caller, consistency).await?;
+        let view = &reading.view;
+        let group = existing(view, &reading.sight, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
             member,
         });
-        let (memberships, more) = sight.members(&view, &group.id, after.as_ref(), limit)?;
+        let (memberships, more) = reading.members_page(&group.id, after, limit).await?;
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;
@@ -207,7 +213,7 @@ impl DirectoryService {
             }));
         }
         let page = ListPage::new(members, more, |last| (last.kind, last.id));
-        ResultWithRevision::read_from(&view, page)
+        ResultWithRevision::read_from(view, page)
     }
 }
 

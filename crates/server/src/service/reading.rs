@@ -2,18 +2,20 @@
 //! SCIM.
 
 mod list_positions;
+mod members;
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use quorid_directory::{
     AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _,
-    GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision,
-    Schema, SearchFilter, Time, referenced_account,
+    GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Schema, SearchFilter,
+    Time, referenced_account,
 };
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
 pub(super) use self::list_positions::RecentListPositions;
+pub use self::members::GroupMemberCursor;
 use super::{
     ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency,
     RequestingClient, ResultWithRevision, ServiceError, visibility::Visibility,
@@ -56,8 +58,8 @@ const IDS_MAX: usize = 1_000;
 /// Read transaction at one revision of the directory, reduced to the data that the client may see.
 #[derive(Clone)]
 pub struct AccessCheckedDirectoryReader {
-    view: DirectoryReadView,
-    sight: Visibility,
+    pub(super) view: DirectoryReadView,
+    pub(super) sight: Visibility,
     revision: Revision,
     now: Time,
     from: Option<source::RateLimitedClientAddress>,
@@ -87,18 +89,6 @@ pub struct RunningDirectorySearch {
     examined: usize,
     has_begun: bool,
     has_ended: bool,
-}
-
-/// Position in a list of group members. The list may contain all accounts of the directory.
-#[derive(Debug, Clone)]
-pub struct GroupMemberCursor {
-    /// Groups whose members are listed, one group after the other.
-    groups: Vec<ObjectId>,
-    /// Position in `groups` of each group, by which an account that is in several groups is listed
-    /// only once. `None` if the list has only the direct members of one group.
-    accounts: Option<BTreeMap<ObjectId, usize>>,
-    at: usize,
-    after: Option<GroupMembership>,
 }
 
 impl DirectoryService {
@@ -459,27 +449,6 @@ impl AccessCheckedDirectoryReader {
         Ok(groups.collect())
     }
 
-    /// Returns the kinds and ids of up to `limit` direct members of a group.
-    pub fn member_ids(
-        &self,
-        group: &ObjectId,
-        limit: usize,
-    ) -> Result<Vec<(ObjectKind, ObjectId)>, ServiceError> {
-        let (members, _) = self.memberships_after(group, None, limit)?;
-        let members = members.into_iter();
-        Ok(members.map(|it| (it.kind, it.member)).collect())
-    }
-
-    /// Returns up to `limit` direct memberships of a group that follow `after`, and whether there are more.
-    pub fn memberships_after(
-        &self,
-        group: &ObjectId,
-        after: Option<&GroupMembership>,
-        limit: usize,
-    ) -> Result<(Vec<GroupMembership>, bool), ServiceError> {
-        Ok(self.sight.members(&self.view, group, after, limit)?)
-    }
-
     /// Returns the login name of the account with which the client reads the directory. Returns
     /// none if the client has no account, or if no login was checked because unauthenticated
     /// clients may read the directory.
@@ -488,85 +457,6 @@ impl AccessCheckedDirectoryReader {
             Some(id) => self.name_of(ObjectKind::Person, &id),
             None => Ok(None),
         }
-    }
-
-    /// Starts listing the direct members of a group.
-    #[must_use]
-    pub fn members(&self, group: &ObjectId) -> GroupMemberCursor {
-        GroupMemberCursor {
-            groups: vec![*group],
-            accounts: None,
-            at: 0,
-            after: None,
-        }
-    }
-
-    /// Starts listing all accounts in a group, including those in nested groups.
-    pub fn accounts_in(&self, group: &ObjectId) -> Result<GroupMemberCursor, ServiceError> {
-        let mut members = self.members(group);
-        let mut places = BTreeMap::from([(*group, 0)]);
-        let mut at = 0;
-        while let Some(group) = members.groups.get(at) {
-            for within in self.view.nested_groups(group)? {
-                let place = members.groups.len();
-                places.entry(within).or_insert_with(|| {
-                    members.groups.push(within);
-                    place
-                });
-            }
-            at += 1;
-        }
-        members.accounts = Some(places);
-        Ok(members)
-    }
-
-    /// Returns the kinds and names of the next group members, at most `limit`. The returned list
-    /// may be empty although more members follow, until the list [has
-    /// ended](GroupMemberCursor::have_ended).
-    pub fn next_members(
-        &self,
-        members: &mut GroupMemberCursor,
-        limit: usize,
-    ) -> Result<Vec<(ObjectKind, String)>, ServiceError> {
-        let Some(group) = members.groups.get(members.at) else {
-            return Ok(Vec::new());
-        };
-        let (found, more) = self.memberships_after(group, members.after.as_ref(), limit)?;
-        let mut named = Vec::with_capacity(found.len());
-        for GroupMembership { kind, member, .. } in &found {
-            if members.accounts.is_some() && !kind.is_account()
-                || self.was_there(members, member)?
-            {
-                continue;
-            }
-            let name = self.name_of(*kind, member)?;
-            named.extend(name.map(|name| (*kind, name)));
-        }
-        members.after = found.last().filter(|_| more).copied();
-        members.at += usize::from(!more);
-        Ok(named)
-    }
-
-    /// Whether the account is also in a group whose members were already listed.
-    fn was_there(
-        &self,
-        members: &GroupMemberCursor,
-        account: &ObjectId,
-    ) -> Result<bool, ServiceError> {
-        let (Some(places), 1..) = (&members.accounts, members.at) else {
-            return Ok(false);
-        };
-        let groups = self.view.groups_of(account)?;
-        let mut places = groups.iter().filter_map(|group| places.get(group));
-        Ok(places.any(|place| *place < members.at))
-    }
-}
-
-impl GroupMemberCursor {
-    /// Whether all members of the group were returned.
-    #[must_use]
-    pub fn have_ended(&self) -> bool {
-        self.at == self.groups.len()
     }
 }
 

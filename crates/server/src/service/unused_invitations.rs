@@ -1,43 +1,18 @@
 //! Deletes the accounts of links for new operators that nobody has used.
 
-use std::{sync::Arc, time::Duration};
-
 use quorid_directory::{
     DirectoryObjectReader as _, INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, Operation,
     is_unused_invitation,
 };
-
-use tokio::time::sleep;
-use tracing::{debug, info};
+use tracing::info;
 
 use super::{DirectoryService, ServiceError};
 
-/// Interval at which the leader looks for unused invitations.
-const INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of login names that the leader examines. Reserved names of used invitations count too.
 const CANDIDATES_MAX: usize = 1_000;
 
 impl DirectoryService {
-    /// Starts a task that deletes unused invitations whenever this server is the Raft leader. The task ends when the
-    /// server stops.
-    pub fn delete_unused_invitations_when_due(self: &Arc<Self>) {
-        let service = Arc::downgrade(self);
-        tokio::spawn(async move {
-            loop {
-                sleep(INTERVAL).await;
-                let Some(service) = service.upgrade() else {
-                    return;
-                };
-                if service.node.check_leader().is_ok()
-                    && let Err(error) = service.delete_unused_invitations().await
-                {
-                    debug!("unused invitations are deleted later: {error}");
-                }
-            }
-        });
-    }
-
-    async fn delete_unused_invitations(&self) -> Result<(), ServiceError> {
+    pub(super) async fn delete_unused_invitations(&self) -> Result<(), ServiceError> {
         for (account, login_name) in self.unused_invitations()? {
             let operation = Operation::DeleteUnusedInvitation { account };
             let command = self.own_command(operation)?;

@@ -4,8 +4,8 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, DirectoryObject, DirectoryObjectReader as _,
-    DirectorySetting, GROUP_NAME, GroupMembership, ObjectId, ObjectKind, ObjectSelector, Rejection,
-    Role, Schema, SearchFilter, Time, VisibleAttributes, roles_of,
+    DirectorySetting, GROUP_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection, Role, Schema,
+    SearchFilter, Time, VisibleAttributes, roles_of,
 };
 use quorid_storage::Fault;
 
@@ -178,34 +178,6 @@ impl Visibility {
             true => view.last_login(account),
             false => Ok(None),
         }
-    }
-
-    /// Up to `limit` visible direct memberships of a group that follow `after`, and whether there are more.
-    pub(super) fn members(
-        &self,
-        view: &DirectoryReadView,
-        group: &ObjectId,
-        after: Option<&GroupMembership>,
-        limit: usize,
-    ) -> Result<(Vec<GroupMembership>, bool), Fault> {
-        if self.groups.is_none() {
-            return view.members(group, after, limit);
-        }
-        // One member more than the limit is read, so that hidden members do not decide whether a page follows.
-        let (mut visible, mut after, mut has_more) = (Vec::new(), after.copied(), true);
-        while has_more && visible.len() <= limit {
-            let members;
-            (members, has_more) = view.members(group, after.as_ref(), limit.saturating_add(1))?;
-            after = members.last().copied();
-            visible.extend(
-                members
-                    .into_iter()
-                    .filter(|it| self.shows_object(it.kind, &it.member)),
-            );
-        }
-        let has_more = visible.len() > limit;
-        visible.truncate(limit);
-        Ok((visible, has_more))
     }
 
     /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides nothing about hidden data.

@@ -79,6 +79,9 @@ stored_oneof! {
         Create { id, kind, edits, verifier, members } => Create(proto::Create { id, kind, edits, verifier, members }),
         Change { target, expected_version, edits, verifier, members } =>
             Change(proto::ChangeObject { target, expected_version, edits, verifier, members }),
+        StageMembers { step, members } => StageMembers(proto::StageMembers { step, members }),
+        CommitStaged(commit) => CommitStaged(commit),
+        FinishStaged { change } => FinishStaged(change),
         Delete { target, expected_version } => Delete(proto::Delete { target, expected_version }),
         Lock { account, until } => Lock(proto::Lock { account_id: account, until_ms: until }),
         Restore { target } => Restore(target),
@@ -131,7 +134,7 @@ stored_oneof! {
     }
 }
 
-stored_struct! { GroupMemberEdits as MemberEdits { add, remove } }
+stored_struct! { GroupMemberEdits as MemberEdits, required as "members" { add, remove } }
 
 stored! {
     SettingChange as proto::SettingChange:

@@ -2,12 +2,13 @@
 
 use quorid_directory::{
     DirectoryHistoryReader as _, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, InMemoryDirectoryState, ObjectKind,
+    DirectoryStateReader as _, InMemoryDirectoryState,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    DirectoryReadView, change, expirations, index, last_login, member, redaction, token, tombstone,
+    DirectoryReadView, change, expirations, index, last_login, member, redaction, staged, token,
+    tombstone,
 };
 
 impl DirectoryReadView {
@@ -33,6 +34,7 @@ impl DirectoryReadView {
             (&change::MENTIONS, model.all_mentions().len()),
             (&redaction::TABLE, model.deferred_redactions().len()),
             (&last_login::TABLE, model.last_logins().len()),
+            (&staged::MEMBERS, model.staged_member_count()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {
@@ -80,6 +82,17 @@ impl DirectoryReadView {
         if self.level()? != level {
             return Ok(Some("the feature level differs"));
         }
+        let Ok(changes) = model.staged_changes();
+        if self.staged_changes()? != changes {
+            return Ok(Some("the staged changes differ"));
+        }
+        for change in changes {
+            let Ok(members) = model.staged_members(change.id, usize::MAX);
+            if self.staged_members(change.id, usize::MAX)? != members {
+                return Ok(Some("the members of a staged change differ"));
+            }
+        }
+        let memberships = model.current_memberships();
         for (id, object) in model.objects() {
             if self.object(id)?.as_ref() != Some(object) {
                 return Ok(Some("an object differs"));
@@ -88,16 +101,11 @@ impl DirectoryReadView {
             if self.groups_of(id)? != groups {
                 return Ok(Some("the groups of an object differ"));
             }
-            let mut members = Vec::new();
-            for &kind in ObjectKind::ALL {
-                let Ok(of_kind) = model.members(id, kind, usize::MAX);
-                members.extend(of_kind.into_iter().map(|member| (kind, member)));
-            }
-            let (kept, _) = self.members(id, None, usize::MAX)?;
-            let kept = kept
+            let members = self.members_step(id, None, usize::MAX)?.members;
+            if !members
                 .iter()
-                .map(|membership| (membership.kind, membership.member));
-            if !kept.eq(members) {
+                .eq(memberships.iter().filter(|it| it.group == *id))
+            {
                 return Ok(Some("the members of a group differ"));
             }
             if self.verifier(id)?.as_ref() != model.verifiers().get(id) {

@@ -2,9 +2,10 @@
 
 use quorid_directory::{
     AccountToken, CertificateHolderName, Command, CommandOutcome, CommandOutcomeAndEvents,
-    DirectoryStateReader, FeatureLevel, GroupMembership, HistoryRecordSummary,
+    DirectoryStateReader, FeatureLevel, GroupMemberChange, GroupMembership, HistoryRecordSummary,
     LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, SsoConfiguration,
-    StoredPasswordHash, Time, TokenId, TombstoneOrReservationExpiry, UniqueValueKey, decide,
+    StagedChange, StagedChangeId, StoredPasswordHash, Time, TokenId, TombstoneOrReservationExpiry,
+    UniqueValueKey, decide,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
@@ -15,7 +16,7 @@ use super::{
     read_view::DirectoryReadView,
     revocation,
     single_values::{self, CHANGES_BYTES, CLOCK, NEXT_NUMBER, TIMED_REQUESTS_FLOOR},
-    sso, token, verifier,
+    sso, staged, token, verifier,
 };
 
 impl DirectoryReadView {

@@ -104,6 +104,27 @@ macro_rules! uncached_lookups {
             Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
         }
 
+        fn staged_changes(&self) -> Result<Vec<StagedChange>, Fault> {
+            staged::all(self.rows())
+        }
+
+        fn staged_member(
+            &self,
+            change: StagedChangeId,
+            kind: ObjectKind,
+            member: &ObjectId,
+        ) -> Result<Option<GroupMemberChange>, Fault> {
+            staged::member(self.rows(), change, kind, member)
+        }
+
+        fn staged_members(
+            &self,
+            change: StagedChangeId,
+            limit: usize,
+        ) -> Result<Vec<GroupMemberChange>, Fault> {
+            staged::members(self.rows(), change, None, limit)
+        }
+
         fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
             member::is_member(self.rows(), membership)
         }

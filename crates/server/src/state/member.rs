@@ -1,15 +1,32 @@
 //! Memberships of groups. Each membership has two rows, so that it can be found both from the group and from the
-//! member.
+//! member. For readers, the staged members of a committed change override these rows.
 
-use quorid_directory::{GroupMembership, ObjectId, ObjectKind, PlantedBug, is_planted};
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    GroupMemberChange, GroupMembership, ObjectId, ObjectKind, PlantedBug, StagedChangeId,
+    is_planted,
+};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
     field::{inconsistent, invalid_row, missing, object_id, sixteen},
     object,
     scan::{first_rows, rows_with_prefix},
-    table,
+    staged, table,
 };
+
+/// Minimum number of stored members, and of staged ones, that one step reads to merge them.
+const MERGED_ROWS_MIN: usize = 256;
+
+/// Result of one step through the direct members of a group.
+#[derive(Debug)]
+pub struct GroupMembersStep {
+    /// Memberships in the order of kind and id. The list may be short or empty although more follow.
+    pub members: Vec<GroupMembership>,
+    /// Position after which the next step begins, which need not be a member; `None` if no members follow.
+    pub next: Option<GroupMembership>,
+}
 
 /// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see `ObjectKind::byte`)
 /// and id of the member (16 bytes). Value: empty.
@@ -128,7 +145,7 @@ pub(super) fn remove(
 }
 
 /// Groups that have the object as a direct member, in the order of group ids. Suspended memberships do not
-/// count.
+/// count, and the staged members of committed changes do.
 pub(super) fn groups_of(
     rows: &impl StateTableReader,
     member: &ObjectId,
@@ -140,10 +157,20 @@ pub(super) fn groups_of(
         let suspended = suspended_groups(rows)?;
         groups.retain(|group| suspended.binary_search(group).is_err());
     }
+    for change in staged::committed(rows)? {
+        for &kind in ObjectKind::ACCOUNTS {
+            let added = staged::member(rows, change.id, kind, member)?.map(|it| it.added);
+            match (added, groups.binary_search(&change.group)) {
+                (Some(true), Err(at)) => groups.insert(at, change.group),
+                (Some(false), Ok(at)) => drop(groups.remove(at)),
+                _ => {}
+            }
+        }
+    }
     Ok(groups)
 }
 
-/// Direct members of a group that are of one kind, either accounts or groups. They are in the order
+/// Stored direct members of a group that are of one kind, either accounts or groups. They are in the order
 /// of their ids, and at most `limit`.
 pub(super) fn of_kind(
     rows: &impl StateTableReader,
@@ -162,23 +189,71 @@ pub(super) fn of_kind(
     Ok(members)
 }
 
-/// One page of the direct members of a group, in the order of kind and id, and whether there are
-/// more members. Begins after the member `after`, and has at most `limit` members.
-pub(super) fn list(
+/// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0. Of each table, it
+/// reads about `limit` rows, or [`MERGED_ROWS_MIN`] if that is more.
+pub(super) fn step(
     rows: &impl StateTableReader,
     group: &ObjectId,
     after: Option<&GroupMembership>,
     limit: usize,
-) -> Result<(Vec<GroupMembership>, bool), Fault> {
-    let (mut members, mut more) = (Vec::new(), false);
+) -> Result<GroupMembersStep, Fault> {
+    assert!(limit > 0, "a step without members would not advance");
+    match staged::committed(rows)?
+        .iter()
+        .find(|it| it.group == *group)
+    {
+        Some(change) => merged_step(rows, group, change.id, after, limit),
+        None => stored_step(rows, group, after, limit),
+    }
+}
+
+/// Like [`step`], for a group with a committed change.
+fn merged_step(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    change: StagedChangeId,
+    after: Option<&GroupMembership>,
+    limit: usize,
+) -> Result<GroupMembersStep, Fault> {
+    let rows_max = limit.max(MERGED_ROWS_MIN);
+    let stored = stored_step(rows, group, after, rows_max)?;
+    let staged = staged::members(rows, change, after.map(|it| (it.kind, it.member)), rows_max)?;
+    let membership = |it: &GroupMemberChange| GroupMembership {
+        group: *group,
+        kind: it.kind,
+        member: it.member,
+    };
+    // Beyond the end of a full list, rows of its table may be missing.
+    let staged_end = staged.get(rows_max - 1).map(membership);
+    let mut next = [stored.next, staged_end].into_iter().flatten().min();
+    let mut merged = BTreeMap::from_iter(stored.members.into_iter().map(|it| (it, true)));
+    merged.extend(staged.iter().map(|it| (membership(it), it.added)));
+    merged.retain(|it, is_member| *is_member && next.is_none_or(|end| *it <= end));
+    let mut members = Vec::from_iter(merged.into_keys());
+    if members.len() > limit {
+        members.truncate(limit);
+        next = members.last().copied();
+    }
+    Ok(GroupMembersStep { members, next })
+}
+
+/// Like [`step`], without staged members.
+fn stored_step(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    after: Option<&GroupMembership>,
+    limit: usize,
+) -> Result<GroupMembersStep, Fault> {
+    let (mut members, mut has_more) = (Vec::new(), false);
     scan(rows, group, after.map(row_key).as_deref(), |membership| {
-        more = members.len() == limit;
-        if !more {
+        has_more = members.len() == limit;
+        if !has_more {
             members.push(membership);
         }
-        !more
+        !has_more
     })?;
-    Ok((members, more))
+    let next = members.last().filter(|_| has_more).copied();
+    Ok(GroupMembersStep { members, next })
 }
 
 fn scan(

@@ -1,6 +1,9 @@
 //! Read transactions on the directory's state.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use quorid_directory::{
     AccountToken, AttributeNumber, AttributeSearchIndexKey, BackChannelLogoutNotice,
@@ -13,7 +16,8 @@ use quorid_directory::{
 use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
 
 use super::{
-    change, expirations, index, member,
+    change, expirations, index,
+    member::{self, GroupMembersStep},
     object::{self, SearchPageLimits},
     revocation,
     search_source::SearchCandidateSource,
@@ -324,35 +328,40 @@ impl DirectoryReadView {
         object::text_of(&*self.rows, id, attribute)
     }
 
-    /// All accounts and groups that are members of a group, directly or through other groups, with
-    /// their kinds. They are in the order of their ids.
-    pub fn members_at_any_depth(
+    /// The ids of all accounts and groups that are members of a group, directly or through other groups, in order. `None`
+    /// if that takes reading more than `limit` memberships.
+    pub(super) fn members_at_any_depth(
         &self,
         group: &ObjectId,
-    ) -> Result<Vec<(ObjectId, ObjectKind)>, Fault> {
-        let mut found = BTreeMap::new();
+        mut limit: usize,
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        let mut found = BTreeSet::new();
         // A deleted group may have suspended memberships.
         let mut groups = Vec::from_iter(self.object(group)?.map(|it| it.id));
         while let Some(group) = groups.pop() {
-            let (members, _) = self.members(&group, None, usize::MAX)?;
+            let GroupMembersStep { members, next } =
+                self.members_step(&group, None, limit.max(1))?;
+            if next.is_some() || members.len() > limit {
+                return Ok(None);
+            }
+            limit -= members.len();
             for GroupMembership { member, kind, .. } in members {
-                if found.insert(member, kind).is_none() && kind == ObjectKind::Group {
+                if found.insert(member) && kind == ObjectKind::Group {
                     groups.push(member);
                 }
             }
         }
-        Ok(found.into_iter().collect())
+        Ok(Some(found.into_iter().collect()))
     }
 
-    /// One page of the direct members of a group, in the order of kind and id, and whether there
-    /// are more members. Begins after the member `after`, and has at most `limit` members.
-    pub fn members(
+    /// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0.
+    pub fn members_step(
         &self,
         group: &ObjectId,
         after: Option<&GroupMembership>,
         limit: usize,
-    ) -> Result<(Vec<GroupMembership>, bool), Fault> {
-        member::list(&*self.rows, group, after, limit)
+    ) -> Result<GroupMembersStep, Fault> {
+        member::step(&*self.rows, group, after, limit)
     }
 
     /// Number of accounts in the directory.

@@ -46,6 +46,8 @@ stored_oneof! {
         FreshLoginNeeded { account } => FreshLoginNeeded(account),
         FactorRefused { token } => FactorRefused(token),
         CodesLocked { until } => CodesLocked(until),
+        MembersNotSettled { group, change } => MembersNotSettled(proto::MembersNotSettled { group, change }),
+        StagingFailed { group } => StagingFailed(group),
         OutOfScope { needed } => OutOfScope(needed),
         RequestReused { request } => RequestReused(request),
     }

@@ -113,11 +113,10 @@ impl DirectoryReadView {
                 SearchCandidateSource::Ids(all)
             }
             SearchFilter::MemberOf { group, .. } if *left > 0 => {
-                let all = taken(self.members_at_any_depth(group)?, left).into_iter();
-                SearchCandidateSource::Ids(all.map(|(id, _)| id).collect())
+                candidates_of(self.members_at_any_depth(group, *left)?, left)
             }
             SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *left > 0 => {
-                SearchCandidateSource::Ids(taken(self.all_groups()?, left))
+                candidates_of(self.all_groups(*left)?, left)
             }
             SearchFilter::Undefined => SearchCandidateSource::Ids(Vec::new()),
             SearchFilter::Not(_)
@@ -138,17 +137,32 @@ impl DirectoryReadView {
         })
     }
 
-    fn all_groups(&self) -> Result<Vec<ObjectId>, Fault> {
+    /// The ids of all groups, in order. `None` if there are more than `limit`.
+    fn all_groups(&self, limit: usize) -> Result<Option<Vec<ObjectId>>, Fault> {
         let mut ids = Vec::new();
         unique::scan(self.rows(), GROUP_NAME, None, |id| {
             ids.push(id);
-            Ok(true)
+            Ok(ids.len() <= limit)
         })?;
+        if ids.len() > limit {
+            return Ok(None);
+        }
         // The index of unique values also has earlier names and the names of deleted groups, so an id may be missing in
         // the table of objects or occur twice.
         ids.sort_unstable();
         ids.dedup();
-        Ok(ids)
+        Ok(Some(ids))
+    }
+}
+
+/// The search reads these ids. With `None` there were too many, so the search reads all objects and collects no more ids.
+fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidateSource {
+    match ids {
+        Some(ids) => SearchCandidateSource::Ids(taken(ids, left)),
+        None => {
+            *left = 0;
+            SearchCandidateSource::All
+        }
     }
 }
 

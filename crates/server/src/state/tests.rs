@@ -2,6 +2,7 @@
 
 mod levels;
 mod snapshots;
+mod staged;
 mod suspended;
 
 use std::{fs, os::unix::fs::MetadataExt as _, sync::Arc};
@@ -599,6 +600,76 @@ fn a_read_after_a_change_sees_the_change() {
     assert_eq!(
         store.read().expect("view").count_accounts().expect("count"),
         6
+    );
+}
+
+#[test]
+fn the_members_of_a_group_are_collected_only_up_to_a_limit() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let store = store(&folder);
+    let group_with = |id: u8, with: Vec<ObjectSelector>| {
+        let mut operation = create_group(id, id);
+        if let Operation::Create { members, .. } = &mut operation {
+            *members = with;
+        }
+        operation
+    };
+    let account = |id| ObjectSelector::AccountId(object_id(id));
+    let inner = ObjectSelector::GroupId(object_id(2));
+    let operations = [
+        create(0, 0, false),
+        create(1, 1, false),
+        group_with(2, vec![account(0)]),
+        group_with(3, vec![account(1), inner]),
+    ];
+    for (index, operation) in (1..).zip(operations) {
+        let at = RaftLogPosition { term: 1, index };
+        let command = encode_command(&command(index, operation));
+        let applied = store.write(|state| state.command(at, &command));
+        applied.expect("written").outcome.result.expect("created");
+    }
+    let view = store.read().expect("a view");
+    let members = |limit| view.members_at_any_depth(&object_id(3), limit);
+    let all = [0, 1, 2].map(object_id).to_vec();
+    assert_eq!(members(3).expect("read"), Some(all));
+    assert_eq!(members(2).expect("read"), None);
+}
+
+/// A row in the middle of a table makes the next checkpoint write a page for this row alone.
+#[test]
+fn a_create_inserts_in_the_middle_only_of_the_index_of_names() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let store = store(&folder);
+    let create_and_list_keys = |id: u8, name: u8| {
+        let index = u64::from(id) + 1;
+        let command = Command {
+            // Clients begin a request id with the last revision that they have seen.
+            request: RequestId::new(Revision(index - 1), u64::MAX - index),
+            ..command(index, create(id, name, true))
+        };
+        let at = RaftLogPosition { term: 1, index };
+        let applied = store.write(|state| state.command(at, &encode_command(&command)));
+        applied.expect("written").outcome.result.expect("created");
+        let view = store.view().expect("a view");
+        let keys = |table| scan::first_rows(&*view, table, None, 10, |key, _| Ok(key.to_vec()));
+        // The first table has a fixed number of rows.
+        Vec::from_iter(TABLES[1..].iter().map(|table| keys(table).expect("read")))
+    };
+    let before = create_and_list_keys(0, 9);
+    let after = create_and_list_keys(1, 1);
+    let tables = TABLES[1..].iter().zip(before.iter().zip(&after));
+    let changed = tables.filter(|(_, (before, after))| before != after);
+    let is_appended =
+        changed.map(|(table, (before, after))| (table.name, after.starts_with(before)));
+    assert_eq!(
+        Vec::from_iter(is_appended),
+        [
+            ("objects", true),
+            ("unique", false),
+            ("verifiers", true),
+            ("changes", true),
+            ("outcomes", true)
+        ]
     );
 }
 

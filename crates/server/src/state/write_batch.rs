@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorid_directory::{
     AccountToken, CertificateHolderName, CommandOutcome, CommandOutcomeWithObject,
-    DirectoryStateReader, FeatureLevel, GroupMembership, HistoryRecord, HistoryRecordSummary,
-    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema, SsoConfiguration,
-    StateChangeEvent, StoredPasswordHash, Time, TokenId, TombstoneOrReservation,
-    TombstoneOrReservationExpiry, UniqueValueKey, decide, reject_above_level,
+    DirectoryStateReader, FeatureLevel, GroupMemberChange, GroupMembership, HistoryRecord,
+    HistoryRecordSummary, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema,
+    SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StoredPasswordHash, Time,
+    TokenId, TombstoneOrReservation, TombstoneOrReservationExpiry, UniqueValueKey, decide,
+    reject_above_level,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, RaftLogPosition, StateTableReader as _, TableWriteBatch,
@@ -24,7 +25,7 @@ use super::{
         self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, LEVEL, NEXT_NUMBER, SERVER_ID_MAX,
         TIMED_REQUESTS_FLOOR,
     },
-    sso, token, tombstone, unique, verifier,
+    sso, staged, token, tombstone, unique, verifier,
 };
 
 /// A write transaction for several log entries. Keeps the stored values that commands need in
@@ -47,6 +48,8 @@ pub struct StateWriteBatch<'b, 't> {
     level_changed: bool,
     /// The oldest request ids that have a stored outcome, read ahead as a cache.
     oldest: VecDeque<RequestId>,
+    /// Number of outcomes that the next prefetch reads. The first one is small, because many batches have one command.
+    outcomes_ahead: usize,
     outcome_count: u64,
     recorded: PendingHistorySizeAndStart,
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read, `Some(None)` if
@@ -68,9 +71,10 @@ struct PendingHistorySizeAndStart {
     oldest: VecDeque<HistoryRecordSummary>,
 }
 
-/// Number of the oldest request ids, and of the oldest records of changes, that a write batch reads
-/// ahead.
+/// Maximum number of rows that a write batch prefetches from the oldest outcomes, and from the oldest history records.
 const OLDEST_AHEAD: usize = 64;
+/// Number of cached request ids below which a write batch reads ahead again.
+const OUTCOMES_AHEAD_MIN: usize = 8;
 
 /// Values that a write batch has changed and that must be copied to the caches of the directory's
 /// state.
@@ -93,6 +97,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             level: single_values::level(batch)?,
             level_changed: false,
             oldest: VecDeque::new(),
+            outcomes_ahead: OUTCOMES_AHEAD_MIN,
             first_due: None,
             outcome_count: batch.count(&outcome::TABLE)?,
             recorded: PendingHistorySizeAndStart {
@@ -108,6 +113,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
     pub(super) fn rows(&self) -> &TableWriteBatch<'t> {
         self.batch
+    }
+
+    /// Number of insertions and removals of rows so far.
+    #[must_use]
+    pub fn changed_rows(&self) -> usize {
+        self.batch.changed_rows()
     }
 
     /// Executes an encoded command of the Raft log entry at this position, and stores its effects.
@@ -215,6 +226,14 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::SuspensionEnded { group } => {
                 self.batch.remove(&member::SUSPENDED, group.as_bytes())
+            }
+            StateChangeEvent::StagedChangeStored(change) => staged::put(self.batch, change),
+            StateChangeEvent::StagedChangeRemoved { change } => staged::remove(self.batch, *change),
+            StateChangeEvent::StagedMemberStored { change, member } => {
+                staged::put_member(self.batch, *change, member)
+            }
+            StateChangeEvent::StagedMemberRemoved { change, member } => {
+                staged::remove_member(self.batch, *change, member)
             }
             StateChangeEvent::TombstoneStored(tombstone) => {
                 self.first_due = None;
@@ -327,8 +346,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
     /// Fills the caches of the oldest outcomes and changes, so that deleting them needs no search.
     fn read_ahead(&mut self) -> Result<(), Fault> {
-        if self.oldest.len() < 8 && self.oldest.len() as u64 != self.outcome_count {
-            self.oldest = outcome::oldest(self.batch, OLDEST_AHEAD)?;
+        if self.oldest.len() < OUTCOMES_AHEAD_MIN && self.oldest.len() as u64 != self.outcome_count
+        {
+            self.oldest = outcome::oldest(self.batch, self.outcomes_ahead)?;
+            self.outcomes_ahead = OLDEST_AHEAD;
         }
         if self.first_due.is_none() {
             self.first_due = Some(expirations::first(self.batch, 1)?.pop());

@@ -6,6 +6,7 @@
 
 pub(crate) mod client;
 mod controls;
+mod large_changes;
 mod long_lists;
 mod modifications;
 mod programs;

@@ -129,6 +129,7 @@ fn after_a_failed_batch_lost_earlier_ones_nothing_can_be_read() {
     ] {
         let fault = result.expect_err("a fault").to_string();
         assert!(fault.contains("changes were lost"), "{fault}");
+        assert!(fault.contains("testing: it fails"), "{fault}");
     }
     drop(store);
     assert_eq!(seen(&open(&folder)), (1, 1));

@@ -14,7 +14,9 @@ pub(super) fn reason(rejection: &Rejection) -> Reason {
         Rejection::SchemaViolation { .. } => Reason::SchemaViolation,
         Rejection::ReferenceInvalid { .. } => Reason::ReferenceInvalid,
         Rejection::NoChange { .. } => Reason::ChangeNotFound,
-        Rejection::ChangedSince { .. } => Reason::ChangedSince,
+        Rejection::ChangedSince { .. }
+        | Rejection::MembersNotSettled { .. }
+        | Rejection::StagingFailed { .. } => Reason::ChangedSince,
         Rejection::NotReversible { .. } => Reason::NotReversible,
         Rejection::AttributeExists { .. } => Reason::AttributeExists,
         Rejection::NotPermitted { .. } | Rejection::AppNotOpen { .. } => Reason::NotPermitted,

@@ -285,6 +285,10 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::FormerMembershipRemoved { .. }
             | StateChangeEvent::MembershipsSuspended { .. }
             | StateChangeEvent::SuspensionEnded { .. }
+            | StateChangeEvent::StagedChangeStored(_)
+            | StateChangeEvent::StagedChangeRemoved { .. }
+            | StateChangeEvent::StagedMemberStored { .. }
+            | StateChangeEvent::StagedMemberRemoved { .. }
             | StateChangeEvent::RedactionEnded { .. }
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }

@@ -89,6 +89,9 @@ impl DirectoryModelFromCommittedLog {
             Asks::CountWrongCode { factor } => is_own(factor),
             // No test client sends these commands when it is logged in as an account, so they count as not allowed.
             Asks::Delete { .. }
+            | Asks::StageMembers { .. }
+            | Asks::CommitStaged(_)
+            | Asks::FinishStaged { .. }
             | Asks::Restore { .. }
             | Asks::Purge { .. }
             | Asks::FreeName { .. }

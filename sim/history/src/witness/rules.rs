@@ -55,6 +55,10 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::FormerMembershipRemoved { .. }
             | StateChangeEvent::MembershipsSuspended { .. }
             | StateChangeEvent::SuspensionEnded { .. }
+            | StateChangeEvent::StagedChangeStored(_)
+            | StateChangeEvent::StagedChangeRemoved { .. }
+            | StateChangeEvent::StagedMemberStored { .. }
+            | StateChangeEvent::StagedMemberRemoved { .. }
             | StateChangeEvent::NameReserved { .. }
             | StateChangeEvent::ReservationEnded { .. }
             | StateChangeEvent::ChangeRedacted { .. }

@@ -27,7 +27,7 @@ use crate::{
 };
 
 const KIND: &str = "text/event-stream";
-/// Interval at which the server computes a live page again. A change of the Raft leader triggers this at once.
+/// Interval at which the server checks whether a live page has changed. A change of the Raft leader triggers this at once.
 const LOOK: Duration = Duration::from_secs(1);
 /// Maximum duration of a stream with live updates of a web console page.
 const LASTS: Duration = Duration::from_secs(5 * 60);

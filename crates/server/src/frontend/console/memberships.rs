@@ -119,7 +119,7 @@ pub(super) async fn members(
 ) -> Result<Vec<PageSection>, ServiceError> {
     let (here, text) = (path(group.kind, group.id), visit.query.get("q").trim());
     let table = match text {
-        "" => all_members(visit, reading, group, allowed)?,
+        "" => all_members(visit, reading, group, allowed).await?,
         text => matches(reading, group, allowed, text).await?,
     };
     let search = PageForm {
@@ -145,7 +145,7 @@ pub(super) async fn members(
     Ok(sections)
 }
 
-fn all_members(
+async fn all_members(
     visit: &LoggedInConsoleRequest,
     reading: &AccessCheckedDirectoryReader,
     group: &DirectoryObject,
@@ -163,7 +163,7 @@ fn all_members(
         kind,
         member,
     });
-    let (memberships, has_more) = reading.memberships_after(&group.id, after.as_ref(), PAGE)?;
+    let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
         rows.extend(

@@ -116,6 +116,8 @@ fn rejected(rejection: &Rejection) -> StatusCode {
         | Rejection::TokenNotFound { .. } => StatusCode::NOT_FOUND,
         Rejection::VersionMismatch { .. }
         | Rejection::ChangedSince { .. }
+        | Rejection::MembersNotSettled { .. }
+        | Rejection::StagingFailed { .. }
         | Rejection::ValueTaken { .. } => StatusCode::CONFLICT,
         Rejection::SchemaViolation { .. }
         | Rejection::ReferenceInvalid { .. }

@@ -237,6 +237,28 @@ pub(super) fn entry(
     object: &DirectoryObject,
     wanted: &RequestedLdapAttributes,
 ) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    build_entry(reading, tree, object, wanted, false)
+}
+
+/// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in steps, which
+/// matters if many of them were removed.
+pub(super) fn entry_to_stream(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    wanted: &RequestedLdapAttributes,
+) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    // A search for attribute names alone must know at once whether the group has members.
+    build_entry(reading, tree, object, wanted, !wanted.only_types)
+}
+
+fn build_entry(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    wanted: &RequestedLdapAttributes,
+    streams_unsettled: bool,
+) -> Result<AccountOrGroupLdapEntry, ServiceError> {
     let name = match object.kind {
         ObjectKind::Person | ObjectKind::Service => object.login_name(),
         ObjectKind::Group => object.group_name(),
@@ -246,7 +268,7 @@ pub(super) fn entry(
     filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
     own(reading, tree, object, &mut filling)?;
     match object.kind {
-        ObjectKind::Group => members(reading, tree, object, &mut filling)?,
+        ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
         ObjectKind::Person | ObjectKind::Service => account(reading, object, &mut filling)?,
     }
     filling.operational("memberOf", || {
@@ -356,8 +378,15 @@ fn members(
     reading: &AccessCheckedDirectoryReader,
     tree: &LdapTreeLayout,
     group: &DirectoryObject,
+    streams_unsettled: bool,
     filling: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
+    let held = |members: &GroupMemberCursor| {
+        if streams_unsettled && reading.has_unsettled_members(members)? {
+            return Ok(None);
+        }
+        all_if_few(reading, members.clone())
+    };
     let wants = |name: &&'static str| filling.wanted.has(name, false);
     let of_own: Vec<_> = ["member", "uniqueMember"]
         .into_iter()
@@ -366,14 +395,14 @@ fn members(
     let of_accounts = wants(&"memberUid");
     if !of_own.is_empty() {
         let own = reading.members(&group.id);
-        let few = all_if_few(reading, own.clone())?;
+        let few = held(&own)?;
         for name in of_own {
             filling.list(tree, name, &own, few.as_deref())?;
         }
     }
     if of_accounts {
         let accounts = reading.accounts_in(&group.id)?;
-        let few = all_if_few(reading, accounts.clone())?;
+        let few = held(&accounts)?;
         filling.list(tree, "memberUid", &accounts, few.as_deref())?;
     }
     Ok(())

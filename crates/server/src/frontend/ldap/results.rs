@@ -188,7 +188,10 @@ fn rejected(rejection: &Rejection) -> LdapResultCode {
         Rejection::PasswordNeeded { .. }
         | Rejection::PasswordChanged { .. }
         | Rejection::TokenEnded { .. } => LdapResultCode::InvalidCredentials,
-        Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => LdapResultCode::Busy,
+        Rejection::VersionMismatch { .. }
+        | Rejection::ChangedSince { .. }
+        | Rejection::MembersNotSettled { .. }
+        | Rejection::StagingFailed { .. } => LdapResultCode::Busy,
         Rejection::NoChange { .. }
         | Rejection::NotReversible { .. }
         | Rejection::AttributeExists { .. }

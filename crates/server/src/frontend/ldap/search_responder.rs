@@ -15,7 +15,7 @@ use super::{
     connection::LdapMessageStream,
     controls::{LdapDereferenceSpec, dereferenced},
     dn::LdapDistinguishedName,
-    entry::{AccountOrGroupLdapEntry, RequestedLdapAttributes, entry},
+    entry::{AccountOrGroupLdapEntry, RequestedLdapAttributes, entry, entry_to_stream},
     results::LdapError,
     session::LdapRequestFailure,
     tree::{LdapEntryNamedByDn, LdapTreeLayout},
@@ -77,7 +77,7 @@ impl LdapSearchResponder<'_> {
         &mut self,
         object: &DirectoryObject,
     ) -> Result<(), LdapRequestFailure> {
-        let controls = match self.dereferenced(object)? {
+        let controls: Vec<_> = match self.dereferenced(object)? {
             Some(control) => control.into_iter().collect(),
             None if self.needs_derefs => {
                 // After the error `unavailableCriticalExtension`, LDAP programs request the group's members and look
@@ -88,7 +88,11 @@ impl LdapSearchResponder<'_> {
             }
             None => Vec::new(),
         };
-        let found = entry(&self.reading, self.tree, object, &self.wanted)?;
+        // An entry that is sent in pieces has no controls.
+        let found = match controls.is_empty() {
+            true => entry_to_stream(&self.reading, self.tree, object, &self.wanted)?,
+            false => entry(&self.reading, self.tree, object, &self.wanted)?,
+        };
         if !found.lists.is_empty() {
             return self.send_in_pieces(found).await;
         }
@@ -110,7 +114,7 @@ impl LdapSearchResponder<'_> {
             .map(Tag::from)
             .map(ber::written);
         let short: Vec<_> = short.flatten().collect();
-        let (mut lengths, mut attributes) = (Vec::new(), short.len());
+        let (mut sent_lists, mut attributes) = (Vec::new(), short.len());
         for list in &lists {
             let (mut members, mut length) = (list.members.clone(), 0);
             while !members.have_ended() {
@@ -119,8 +123,11 @@ impl LdapSearchResponder<'_> {
                 self.check_deadline()?;
                 self.reading.turn().await;
             }
-            attributes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
-            lengths.push(length);
+            // An attribute without values is left out, as in an entry that is sent whole.
+            if length > 0 {
+                attributes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
+                sent_lists.push((list, length));
+            }
         }
         let name = HEAD + entry.dn.len();
         let id = ber::written(Tag::Integer(Integer {
@@ -138,7 +145,7 @@ impl LdapSearchResponder<'_> {
             &short,
         ];
         self.wire.feed(begun.concat()).await?;
-        for (list, length) in lists.iter().zip(lengths) {
+        for (list, length) in sent_lists {
             let attribute = (HEAD + list.name.len()) + (HEAD + length);
             let begun = [
                 &head(SEQUENCE, attribute)?[..],

@@ -133,10 +133,10 @@ impl ScimBodyWriter {
             None => return Ok(()),
         };
         self.reading.turn().await;
-        let (members, has_more) =
-            self.reading
-                .memberships_after(&group, after.as_ref(), STEP_MEMBERS)?;
-        for GroupMembership { kind, member, .. } in &members {
+        let step = self
+            .reading
+            .members_step(&group, after.as_ref(), STEP_MEMBERS)?;
+        for GroupMembership { kind, member, .. } in &step.members {
             let Some(of) = type_of(*kind) else {
                 continue;
             };
@@ -149,11 +149,10 @@ impl ScimBodyWriter {
                 kind: of.name(),
             }));
         }
-        if has_more {
-            let after = members.last().copied();
+        if step.next.is_some() {
             self.parts.push_front(ScimBodyPart::Members {
                 group,
-                after,
+                after: step.next,
                 is_first,
             });
         }

@@ -31,6 +31,8 @@ const TRIES: usize = 64;
 /// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the response has no body,
 /// unless the request has the parameter `attributes`.
 const SHOWN_MEMBERS_MAX: usize = 1_000;
+/// Number of group members that a SCIM request reads or looks up before it yields to other tasks.
+const MEMBERS_PER_YIELD: usize = 250;
 /// Maximum number of left-out values that a response names.
 const WARNINGS_MAX: usize = 8;
 
@@ -121,7 +123,8 @@ impl ScimRequest {
                 &reading,
                 &changes.members.add,
                 UnknownScimMemberPolicy::Refused,
-            )?,
+            )
+            .await?,
             password: match changes.password {
                 RequestedPasswordChange::Set(password) => Some(password),
                 RequestedPasswordChange::Keep
@@ -198,7 +201,7 @@ impl ScimRequest {
             let is_long = of == ScimResourceType::Group
                 && matches!(change, ScimPutOrPatchBody::Operations(_))
                 && !self.parameters.wanted(of).names_some()
-                && reading.member_ids(&id, SHOWN_MEMBERS_MAX + 1)?.len() > SHOWN_MEMBERS_MAX;
+                && reading.members_page(&id, None, SHOWN_MEMBERS_MAX).await?.1;
             let response = match is_long {
                 true => super::empty(),
                 false => self.shown(StatusCode::OK, of, &reading, &object).await?,
@@ -215,7 +218,7 @@ impl ScimRequest {
         object: &DirectoryObject,
         changes: ScimDraftChanges,
     ) -> Result<Option<(DirectoryObject, Revision)>, ScimError> {
-        let members = members(reading, object, &changes.members)?;
+        let members = members(reading, object, &changes.members).await?;
         let keeps_attributes =
             changes.edits.is_empty() && matches!(changes.password, RequestedPasswordChange::Keep);
         if keeps_attributes && members.is_none() {
@@ -300,7 +303,7 @@ fn check(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError>
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
-fn members(
+async fn members(
     reading: &AccessCheckedDirectoryReader,
     group: &DirectoryObject,
     asked: &ScimMemberChanges,
@@ -308,20 +311,39 @@ fn members(
     if asked.are_kept() {
         return Ok(None);
     }
-    let (mut add, mut remove) = (asked.add.clone(), asked.remove.clone());
-    if asked.replace {
-        let now = reading.member_ids(&group.id, usize::MAX)?.into_iter();
-        // SCIM does not show service accounts, so a client's list of all group members does not include them. They stay
-        // in the group.
-        let now = now.filter(|(kind, _)| type_of(*kind).is_some());
-        let now: BTreeSet<_> = now.map(|(_, id)| id).collect();
-        remove = now.difference(&asked.add).copied().collect();
-        add.retain(|id| !now.contains(id));
-    }
-    let add = selectors(reading, &add, UnknownScimMemberPolicy::Refused)?;
-    let remove = selectors(reading, &remove, UnknownScimMemberPolicy::PassedOver)?;
+    let mut add = asked.add.clone();
+    let remove = match asked.replace {
+        true => members_not_listed(reading, &group.id, &mut add).await?,
+        false => selectors(reading, &asked.remove, UnknownScimMemberPolicy::PassedOver).await?,
+    };
+    let add = selectors(reading, &add, UnknownScimMemberPolicy::Refused).await?;
     let is_same = add.is_empty() && remove.is_empty();
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
+}
+
+/// Returns the members of a group that are not in `listed`, and removes the other members from `listed`.
+async fn members_not_listed(
+    reading: &AccessCheckedDirectoryReader,
+    group: &ObjectId,
+    listed: &mut BTreeSet<ObjectId>,
+) -> Result<Vec<ObjectSelector>, ScimError> {
+    let (mut not_listed, mut after) = (Vec::new(), None);
+    loop {
+        let step = reading.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
+        for membership in &step.members {
+            // SCIM does not show service accounts, so a client's list of all members lacks them. They stay in the group.
+            if let Some(of) = type_of(membership.kind)
+                && !listed.remove(&membership.member)
+            {
+                not_listed.push(of.selector(membership.member));
+            }
+        }
+        after = step.next;
+        if after.is_none() {
+            return Ok(not_listed);
+        }
+        reading.turn().await;
+    }
 }
 
 /// Whether a SCIM member id that belongs to no user or group is an error or is ignored.
@@ -333,13 +355,16 @@ enum UnknownScimMemberPolicy {
 
 /// Creates selectors for users and groups from their ids. An id does not show whether it belongs to a user or a group,
 /// so both are looked up.
-fn selectors(
+async fn selectors(
     reading: &AccessCheckedDirectoryReader,
     ids: &BTreeSet<ObjectId>,
     missing: UnknownScimMemberPolicy,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let mut selectors = Vec::with_capacity(ids.len());
-    for id in ids {
+    for (index, id) in ids.iter().enumerate() {
+        if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
+            reading.turn().await;
+        }
         let named = ScimResourceType::ALL.map(|of| of.selector(*id));
         let mut found = None;
         for selector in named {

@@ -254,6 +254,9 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         | Rejection::PasswordChanged { .. }
         | Rejection::TokenEnded { .. } => ScimError::new(StatusCode::UNAUTHORIZED, detail),
         Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => ScimError::changed(),
+        Rejection::MembersNotSettled { .. } | Rejection::StagingFailed { .. } => {
+            ScimError::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+        }
         // The feature level of the directory is too low for the requested change. An operator can raise the level.
         Rejection::FeatureLevel { .. } => ScimError::new(StatusCode::NOT_IMPLEMENTED, detail),
         Rejection::NoChange { .. }

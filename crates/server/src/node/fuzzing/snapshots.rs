@@ -208,7 +208,8 @@ fn install(store: &Arc<DirectoryStateStore>, snapshot: RaftSnapshot) {
         assert_eq!(found.as_ref(), Some(object));
         view.all_groups_of(&object.id)
             .expect("an end of the search");
-        view.members(&object.id, None, usize::MAX).expect("members");
+        view.members_step(&object.id, None, usize::MAX)
+            .expect("members");
     }
     send_on(store);
 

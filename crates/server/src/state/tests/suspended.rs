@@ -4,6 +4,27 @@ use quorid_directory::{DirectoryStateReader as _, OutcomeAndHistoryRetention, de
 
 use super::*;
 
+/// Executes a command with other retention limits, and stores its events on disk and in the model.
+pub(super) fn write_with(
+    retention: &OutcomeAndHistoryRetention,
+    store: &DirectoryStateStore,
+    model: &mut InMemoryDirectoryState,
+    index: u64,
+    command: &Command,
+) {
+    let written = store.write(|state| {
+        let decision = decide_with(retention, &*state, Revision(index), command)?;
+        assert!(decision.outcome.result.is_ok(), "{decision:?}");
+        for event in &decision.events {
+            state.record(event)?;
+            model.apply(event);
+        }
+        state.applied(RaftLogPosition { term: 1, index });
+        Ok(())
+    });
+    written.expect("written");
+}
+
 #[test]
 fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
     let retention = OutcomeAndHistoryRetention {
@@ -45,18 +66,13 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
     let (store, mut model) = (store(&folder), InMemoryDirectoryState::new());
 
     for (index, (operation, is_suspended)) in (1..).zip(accounts.chain(story)) {
-        let command = command(index, operation);
-        let written = store.write(|state| {
-            let decision = decide_with(&retention, &*state, Revision(index), &command)?;
-            assert!(decision.outcome.result.is_ok(), "{decision:?}");
-            for event in &decision.events {
-                state.record(event)?;
-                model.apply(event);
-            }
-            state.applied(RaftLogPosition { term: 1, index });
-            Ok(())
-        });
-        written.expect("written");
+        write_with(
+            &retention,
+            &store,
+            &mut model,
+            index,
+            &command(index, operation),
+        );
 
         let view = store.read().expect("a view");
         assert_eq!(view.difference(&model).expect("read"), None, "{index}");

@@ -13,16 +13,16 @@ use crate::support::{LDAP_BASE, TestServer};
 /// Number of members of the test group, more than twice as many as the server loads together with an LDAP entry.
 const MEMBERS: usize = 2_500;
 const CLIENTS: usize = 25;
-const MANY: &str = "cn=many,ou=groups,dc=example,dc=org";
+pub(super) const MANY: &str = "cn=many,ou=groups,dc=example,dc=org";
 
-fn dn(number: usize) -> String {
+pub(super) fn dn(number: usize) -> String {
     format!("uid=p{number},ou=people,dc=example,dc=org")
 }
 
-async fn add_people(server: &TestServer) {
+pub(super) async fn add_people(server: &TestServer, count: usize) {
     let clients = (0..CLIENTS).map(|client| async move {
         let mut operator = LdapTestClient::operator(server).await;
-        for number in (client..MEMBERS).step_by(CLIENTS) {
+        for number in (client..count).step_by(CLIENTS) {
             let code = operator.add(&dn(number), &[("cn", "Somebody")]).await;
             assert_eq!(code, LdapResultCode::Success, "{number}");
         }
@@ -34,7 +34,7 @@ async fn add_people(server: &TestServer) {
 async fn all_members_of_a_large_group_are_found() {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let mut operator = filled(&server).await;
-    add_people(&server).await;
+    add_people(&server, MEMBERS).await;
     let ok = LdapResultCode::Success;
     // The account ana is a member of this group twice: directly, and through the group staff.
     let named = [("member", super::ANA), ("description", "All of them")];

@@ -55,6 +55,9 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             .with(id_of(*kind), id)
             .with_optional("attribute", attribute.as_ref().map(|it| &it.name))
             .with_optional("later_revision", *later),
+        Rejection::MembersNotSettled { group, .. } | Rejection::StagingFailed { group } => {
+            info(Aborted, Reason::ChangedSince).with("group_id", group)
+        }
         Rejection::NotReversible { revision, .. } => {
             info(FailedPrecondition, Reason::NotReversible).with("revision", revision)
         }

@@ -366,3 +366,11 @@ fn busy_error_has_a_retry_delay() {
     let retry = status.get_details_retry_info().expect("retry info");
     assert_eq!(retry.retry_delay, Some(RETRY_AFTER));
 }
+
+/// `quorid cluster add` repeats its request while the error has this key.
+#[test]
+fn a_server_that_is_catching_up_is_named_in_the_metadata() {
+    let name = "s4".to_owned();
+    let (_, _, metadata) = wire(ClusterMembershipChangeError::CatchingUp { name });
+    assert_eq!(metadata["catching_up"], "s4");
+}

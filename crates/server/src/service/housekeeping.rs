@@ -1,0 +1,36 @@
+//! Periodic work of the Raft leader that no request starts.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+use tracing::debug;
+
+use super::DirectoryService;
+
+/// Interval at which the leader looks for work.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+impl DirectoryService {
+    /// Starts a task that finishes interrupted changes of members and deletes unused invitations, whenever this server is
+    /// the Raft leader. The task ends when the server stops.
+    pub fn start_housekeeping(self: &Arc<Self>) {
+        let service = Arc::downgrade(self);
+        tokio::spawn(async move {
+            loop {
+                sleep(INTERVAL).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                if service.node.check_leader().is_err() {
+                    continue;
+                }
+                if let Err(error) = service.finish_interrupted_changes().await {
+                    debug!("interrupted changes of members are finished later: {error}");
+                }
+                if let Err(error) = service.delete_unused_invitations().await {
+                    debug!("unused invitations are deleted later: {error}");
+                }
+            }
+        });
+    }
+}

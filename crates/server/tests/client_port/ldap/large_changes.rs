@@ -1,0 +1,263 @@
+//! Tests of requests that change more than 5,000 members of a group.
+
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
+
+use futures_util::FutureExt as _;
+use ldap3_proto::proto::{LdapModifyType, LdapResultCode};
+use quorid_directory::{
+    ClientAddress, CommonName, DirectoryLimit, GroupMemberEdits, LoginName, ObjectSelector,
+    Rejection, Revision, ValidatedGroupName,
+};
+use quorid_server::{
+    access::AnonymousAccessMode,
+    service::{
+        DirectoryService, ForwardOrRefusePolicy, ObjectChangeRequest, ObjectDeletionRequest,
+        ReadConsistency, RequestingClient, ServiceError,
+    },
+};
+use serde_json::json;
+
+use super::{
+    client::{LdapTestClient, filled, values},
+    long_lists::{MANY, add_people, dn},
+};
+use crate::{
+    scim::ScimTestClient,
+    support::{LDAP_BASE, TestServer},
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ldap_and_scim_change_all_of_5001_members_or_none() {
+    const COUNT: usize = 5_001;
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let [server] = &servers;
+    let mut operator = filled(server).await;
+    add_people(server, COUNT).await;
+    let (channel, mut audit) = (server.connect_as_operator().await, server.audit());
+    let members = async |operator: &mut LdapTestClient| {
+        let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+        found.first().map(|it| values(it, "member").len())
+    };
+    let everybody = Vec::from_iter((0..COUNT).map(dn)).join("|");
+    let with_unknown = format!("{everybody}|{}", dn(COUNT * 10));
+    let (ok, unknown) = (LdapResultCode::Success, LdapResultCode::NoSuchObject);
+
+    assert_eq!(
+        operator.add(MANY, &[("member", &with_unknown)]).await,
+        unknown
+    );
+    assert_eq!(members(&mut operator).await, None);
+    audit.new_ones(&channel).await;
+    assert_eq!(operator.add(MANY, &[("member", &everybody)]).await, ok);
+    let lines = audit.new_ones(&channel).await;
+    let actions = Vec::from_iter(lines.iter().filter_map(|it| it["action"].as_str()));
+    assert_eq!(actions, [&["stage_members"; 6][..], &["create"]].concat());
+    assert_eq!(members(&mut operator).await, Some(COUNT));
+
+    // The cycle is found by the commit, after all removals were staged.
+    let cycle = [(LdapModifyType::Replace, ("member", MANY))];
+    assert_eq!(
+        operator.modify(MANY, &cycle).await,
+        LdapResultCode::ConstraintViolation
+    );
+    assert_eq!(members(&mut operator).await, Some(COUNT));
+
+    let mut scim = ScimTestClient::operator(&servers);
+    let path = "/Groups?filter=displayName%20eq%20%22many%22&attributes=id";
+    let id = &scim.get(path).await.body["Resources"][0]["id"];
+    let path = format!("/Groups/{}", id.as_str().expect("an id"));
+    let emptied = json!({"displayName": "nobody", "members": []});
+    let answer = scim.ask("PUT", &path, emptied).await;
+    assert_eq!(
+        (answer.status, &answer.body["displayName"]),
+        (200, &json!("nobody"))
+    );
+    assert_eq!(answer.body["members"].as_array().map_or(0, Vec::len), 0);
+    assert_eq!(answer.body["meta"], scim.get(&path).await.body["meta"]);
+}
+
+/// Number of accounts in the test of interruptions. It exceeds the 1,000 members that a commit writes to the history.
+const PEOPLE: usize = 1_200;
+
+/// An operator who calls the service directly, and so can stop a request between two of its commands.
+struct ServiceTestClient<'s> {
+    service: &'s DirectoryService,
+    caller: RequestingClient,
+    group: ObjectSelector,
+}
+
+impl<'s> ServiceTestClient<'s> {
+    fn new(server: &'s TestServer, dry_run: bool) -> Self {
+        let caller = RequestingClient {
+            address: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
+            operator: Some(CommonName::of_certificate("olga")),
+            certificate: None,
+            login: None,
+            principal: None,
+            if_not_leader: ForwardOrRefusePolicy::Forward,
+            state_is_current: false,
+            dry_run,
+            checks_second_factor: false,
+        };
+        Self {
+            service: server.server.service(),
+            caller,
+            group: ObjectSelector::GroupName(ValidatedGroupName::parse("many").expect("valid")),
+        }
+    }
+
+    /// Adds or removes all accounts. Each is named five times, so that the request is staged.
+    async fn change_all(&self, added: bool) -> Result<(), ServiceError> {
+        let name = |number| LoginName::parse(&format!("p{}", number % PEOPLE)).expect("valid");
+        let all = (0..5 * PEOPLE).map(name).map(ObjectSelector::LoginName);
+        let (add, remove) = all.partition(|_| added);
+        let request = ObjectChangeRequest {
+            members: Some(GroupMemberEdits { add, remove }),
+            ..ObjectChangeRequest::new(self.group.clone(), Vec::new())
+        };
+        self.service.modify(&self.caller, request).await.map(drop)
+    }
+
+    /// The directory's revision and the number of members. Asserts that the group is either empty or complete.
+    async fn read(&self) -> (Revision, usize) {
+        let page = self.service.members(
+            &self.caller,
+            &self.group,
+            None,
+            PEOPLE,
+            ReadConsistency::Stale,
+        );
+        let page = page.await.expect("read");
+        let count = page.value.items.len();
+        assert!([0, PEOPLE].contains(&count), "{count} members");
+        (page.revision, count)
+    }
+
+    /// Begins to change all accounts, and drops the request when `is_reached` accepts the result of [`read`](Self::read).
+    async fn interrupt(&self, added: bool, is_reached: impl Fn((Revision, usize)) -> bool) {
+        let mut request = pin!(self.change_all(added));
+        while !is_reached(self.read().await) {
+            let result = (&mut request).now_or_never();
+            assert!(result.is_none(), "the request has ended: {result:?}");
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Number of members in the history records after a revision.
+    async fn recorded_since(&self, since: Revision) -> usize {
+        let page = self
+            .service
+            .changes(&self.caller, since, 100, ReadConsistency::Stale);
+        let changes = page.await.expect("read").value.changes;
+        changes.iter().map(|it| it.members.len()).sum()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_with_more_than_5000_groups_as_members_is_refused() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let client = ServiceTestClient::new(&server, false);
+    let request = ObjectChangeRequest {
+        members: Some(GroupMemberEdits {
+            add: vec![client.group.clone(); 5_001],
+            remove: Vec::new(),
+        }),
+        ..ObjectChangeRequest::new(client.group.clone(), Vec::new())
+    };
+    let refused = client
+        .service
+        .modify(&client.caller, request)
+        .await
+        .map(drop);
+    assert!(
+        matches!(
+            refused,
+            Err(ServiceError::Rejected {
+                rejection: Rejection::LimitExceeded {
+                    limit: DirectoryLimit::SubgroupsChangedAtOnce
+                },
+                ..
+            })
+        ),
+        "{refused:?}"
+    );
+}
+
+/// Waits for a result of the leader's periodic work.
+async fn wait_for_leader(is_done: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(90);
+    while !is_done().await {
+        assert!(
+            Instant::now() < deadline,
+            "the leader has not finished the change"
+        );
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_after_it() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let mut operator = filled(&server).await;
+    let code = operator.add(MANY, &[("description", "All of them")]).await;
+    assert_eq!(code, LdapResultCode::Success);
+    add_people(&server, PEOPLE).await;
+    let [client, dry_run] = [false, true].map(|it| ServiceTestClient::new(&server, it));
+
+    let (began, _) = client.read().await;
+    dry_run.change_all(true).await.expect("valid");
+    assert_eq!(client.read().await, (began, 0));
+    for _ in 0..16 {
+        let (before, _) = client.read().await;
+        client
+            .interrupt(true, |(revision, _)| revision > before)
+            .await;
+    }
+    let refused = client.change_all(true).await;
+    assert!(
+        matches!(
+            refused,
+            Err(ServiceError::Rejected {
+                rejection: Rejection::StagingFailed { .. },
+                ..
+            })
+        ),
+        "{refused:?}"
+    );
+    let metrics = server.get("/metrics").await;
+    assert!(metrics.contains("quorid_staged_changes 16\n"), "{metrics}");
+    server.clock.advance(Duration::from_secs(61));
+    wait_for_leader(async || dry_run.change_all(true).await.is_ok()).await;
+    assert_eq!(
+        (client.read().await.1, client.recorded_since(began).await),
+        (0, 0)
+    );
+
+    client.interrupt(true, |(_, count)| count == PEOPLE).await;
+    wait_for_leader(async || client.recorded_since(began).await == PEOPLE).await;
+
+    client.interrupt(false, |(_, count)| count == 0).await;
+    let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+    let names = Vec::from_iter(found[0].attributes.iter().map(|it| it.atype.as_str()));
+    assert!(
+        names.contains(&"cn") && !names.contains(&"member"),
+        "{names:?}"
+    );
+
+    // A deletion does not wait for the leader: it settles the members itself.
+    let deletion = ObjectDeletionRequest {
+        target: client.group.clone(),
+        expected_version: None,
+        current_password: None,
+        request: None,
+    };
+    client
+        .service
+        .delete(&client.caller, deletion)
+        .await
+        .expect("deleted");
+    assert_eq!(client.recorded_since(began).await, 2 * PEOPLE);
+}
