@@ -35,7 +35,7 @@ Examples:
   quorid bench mail --names 1000000          lookups by mail address, compared with lookups by login name
   quorid bench title --names 100000          searches by title, compared with lookups by login name
 
-The accounts it creates are named <prefix>-<run>-<n> and stay; the run differs every time.
+The accounts it creates stay. They have about 250 bytes, and names <prefix>-<key> in random order.
 `member`, `groups`, `mail` and `title` need an operator. They compare two kinds of requests in
 alternating rounds. RATIO is the time of the second kind over that of the first, the median of the rounds.
 LONGEST GAP is the longest time in which no request at all succeeded.";
@@ -166,6 +166,12 @@ async fn load(
         .await?;
     progress.finish_and_clear();
     report::show(args, &measured, context.out)?;
+    if connections.created_names_only() {
+        context.out.warn(
+            "the accounts were created without attributes, which is faster; \
+             run `bench` as an operator to measure whole accounts",
+        );
+    }
     measured
         .into_result()
         .map_err(|error| CommandFailure::from(error).after("not a single request succeeded"))

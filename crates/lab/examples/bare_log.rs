@@ -19,8 +19,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Size of a record, about that of a command that creates an account.
-const RECORD_BYTES: usize = 200;
+/// Size of a record: an account of `quorid bench`, with its id, its time and the id of its request.
+const RECORD_BYTES: usize = 300;
 /// Number of clients that share a connection, as in the load for Quorid.
 const CLIENTS_PER_CONNECTION: usize = 16;
 

@@ -1,5 +1,6 @@
 //! A load test: many clients send requests, each in its own task with its own measurements.
 
+mod account;
 mod quorid;
 mod threads;
 
@@ -20,6 +21,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 pub(crate) use self::quorid::known_names;
 pub use self::{
+    account::{AccountSeries, BenchAccount},
     quorid::{LoadTestConnections, LoadTestLookupOptions, QuoridLoadTestClient},
     threads::LoadTestThreads,
 };
@@ -45,8 +47,7 @@ pub trait LoadTestClient: Send + 'static {
     /// Sends a request that creates an account.
     fn create(
         &self,
-        login_name: String,
-        real_name: String,
+        account: &BenchAccount,
     ) -> impl Future<Output = Result<(), FailedLoadTestRequest>> + Send;
 
     /// Sends a request that reads an account.
@@ -103,8 +104,8 @@ pub struct PreparedLoadTest<S> {
 
 struct LoadTestPlan {
     options: LoadTestOptions,
-    /// Prefix of the login names that the load test creates: `<prefix>-<run>`.
-    name: String,
+    /// Accounts that the load test creates.
+    accounts: AccountSeries,
     /// Login names of existing accounts, from which lookups choose.
     known: Vec<String>,
     pace: LoadTestProgress,
@@ -223,7 +224,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         Ok(Self {
             sessions,
             plan: Arc::new(LoadTestPlan {
-                name: format!("{}-{:08x}", options.prefix, rand::random::<u32>()),
+                accounts: AccountSeries::new(&options.prefix),
                 known,
                 options,
                 pace: LoadTestProgress::default(),
@@ -281,12 +282,10 @@ async fn work(
         let result = match lookup {
             Some(name) => session.lookup(name).await,
             None => {
-                let name = format!("{}-{number}", plan.name);
-                let created = session
-                    .create(name.clone(), format!("Bench {number}"))
-                    .await;
+                let account = plan.accounts.account(number);
+                let created = session.create(&account).await;
                 if created.is_ok() && options.kind == LoadTestRequestKind::Mixed {
-                    made.push(name);
+                    made.push(account.login_name);
                 }
                 created
             }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_compared_kinds_of_requests_are_made() {
@@ -36,9 +36,40 @@ async fn both_compared_kinds_of_requests_are_made() {
     // added.
     assert_eq!(large["members"].as_array().map(Vec::len), Some(15));
     let users = directory.succeed(&["get", "users", "--where", "mail=*"]);
-    assert_eq!(users.lines().count(), 20);
+    // Every account has a mail address: those of `create`, `member`, `groups`, `mail` and `title`.
+    assert_eq!(users.lines().count(), 10 + 5 + 1 + 20 + 20);
     let titled = directory.succeed(&["get", "users", "--where", "title=title-of-*"]);
     assert_eq!(titled.lines().count(), 20);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_prefix_may_have_53_characters() {
+    let directory = CliTestCluster::start().await;
+    let prefix = "p".repeat(53);
+    for _ in 0..2 {
+        directory.succeed(&["bench", "create", "--count", "20", "--prefix", &prefix]);
+    }
+    let users = directory.succeed(&["get", "users", "--where", "mail=*"]);
+    let created = users.lines().filter(|it| it.starts_with(&prefix));
+    assert_eq!(created.count(), 40);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_may_not_set_attributes_creates_accounts_without_them() {
+    let cluster = testbed().servers(1).setting("access", "open");
+    let cluster = cluster.start().await.expect("a cluster");
+    let directory = CliTestCluster { cluster };
+    let password = directory.write_file("password", "open sesame");
+    directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
+
+    let words = ["bench", "create", "--count", "5", "--clients", "2"];
+    let output = directory.run_as("eve", "open sesame", &words);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{errors}");
+    assert!(errors.contains("without attributes"), "{errors}");
+    assert_eq!(directory.succeed(&["get", "users"]).lines().count(), 6);
+    let with_mail = directory.succeed(&["get", "users", "--where", "mail=*"]);
+    assert_eq!(with_mail, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

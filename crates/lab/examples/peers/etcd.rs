@@ -1,13 +1,14 @@
 //! Client for etcd: the two gRPC calls of etcd's API version 3 that a load test with accounts needs.
 //!
-//! An account has two keys, so that its id and its login name are unique: `name/<login name>` contains the record, and
-//! `id/<id>` the login name. A transaction creates both keys if neither exists.
+//! An account has a key for each index that Quorid has of it. `name/<login name>` contains the record. `id/<id>`,
+//! `mail/<address>` and `department/<department>/<id>` contain the login name. A transaction creates all keys if the
+//! first three, which are unique, do not exist.
 
 use anyhow::Context as _;
 use prost::Message;
 use quorid_lab::{
     DemoOrLoadTestError,
-    load::{FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
+    load::{BenchAccount, FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
 };
 use tokio::runtime::Handle;
 use tonic::{
@@ -19,7 +20,7 @@ use tonic::{
 use tonic_prost::ProstCodec;
 use uuid::Uuid;
 
-use crate::{EtcdOrLdapLoadTestArgs, record};
+use crate::EtcdOrLdapLoadTestArgs;
 
 const NAMES: &str = "name/";
 /// First etcd key after all keys that begin with `name/`.
@@ -95,24 +96,20 @@ impl EtcdClient {
 }
 
 impl LoadTestClient for EtcdClient {
-    async fn create(
-        &self,
-        login_name: String,
-        real_name: String,
-    ) -> Result<(), FailedLoadTestRequest> {
+    async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         let id = Uuid::now_v7().to_string();
-        let fields = record(&id, &login_name, &real_name);
-        let value: Vec<String> = fields
-            .iter()
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect();
+        let login_name = &account.login_name;
         let name_key = format!("{NAMES}{login_name}");
         let id_key = format!("id/{id}");
+        let mail_key = format!("mail/{}", account.mail);
+        let department_key = format!("department/{}/{id}", account.department);
         let request = EtcdTransactionRequest {
-            compare: vec![absent(&name_key), absent(&id_key)],
+            compare: vec![absent(&name_key), absent(&id_key), absent(&mail_key)],
             success: vec![
-                put(name_key, value.join("\n")),
+                put(name_key, record(&id, account)),
                 put(id_key, login_name.clone()),
+                put(mail_key, login_name.clone()),
+                put(department_key, login_name.clone()),
             ],
         };
         let done: EtcdTransactionResponse = self
@@ -139,6 +136,23 @@ impl LoadTestClient for EtcdClient {
             true => Err(wrong(format!("{login_name} does not exist"))),
         }
     }
+}
+
+/// Encodes an account with what Quorid adds to it: its id, and when and by whom it was created and changed.
+fn record(id: &str, account: &BenchAccount) -> String {
+    let now = "2026-01-01T00:00:00.000000Z";
+    let client = "127.0.0.1:40000";
+    let fields = [
+        ("id", id),
+        ("login_name", account.login_name.as_str()),
+        ("real_name", account.real_name.as_str()),
+        ("created", now),
+        ("created_by", client),
+        ("changed", now),
+        ("changed_by", client),
+    ];
+    let fields = fields.into_iter().chain(account.attributes());
+    Vec::from_iter(fields.map(|(name, value)| format!("{name}={value}"))).join("\n")
 }
 
 fn failed(status: tonic::Status) -> FailedLoadTestRequest {

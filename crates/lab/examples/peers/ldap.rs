@@ -5,7 +5,7 @@ use std::{io, path::Path, sync::Arc};
 use anyhow::{Context as _, bail};
 use quorid_lab::{
     DemoOrLoadTestError,
-    load::{FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
+    load::{BenchAccount, FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
 };
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
@@ -16,9 +16,8 @@ use tokio::{
     sync::Mutex,
 };
 use tokio_rustls::TlsConnector;
-use uuid::Uuid;
 
-use crate::{BaselineLoadTestRequestKind, EtcdOrLdapLoadTestArgs, record};
+use crate::{BaselineLoadTestRequestKind, EtcdOrLdapLoadTestArgs};
 
 const BASE: &str = "ou=people,dc=bench";
 const PASSWORD: &str = "bench";
@@ -123,27 +122,22 @@ pub(crate) async fn known_names(
 }
 
 impl LoadTestClient for LdapLoadTestClient {
-    async fn create(
-        &self,
-        login_name: String,
-        real_name: String,
-    ) -> Result<(), FailedLoadTestRequest> {
-        let id = Uuid::now_v7().to_string();
-        let fields = record(&id, &login_name, &real_name);
-        let about: Vec<&str> = fields[3..]
-            .iter()
-            .map(|(_, value)| value.as_str())
-            .collect();
+    async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
+        let surname = account.real_name.rsplit(' ').next().unwrap_or_default();
+        // The server adds the id, and when and by whom the entry was created and changed.
         let attributes = [
             attribute("objectClass", "inetOrgPerson"),
-            attribute("uid", &login_name),
-            attribute("cn", &real_name),
-            attribute("sn", &real_name),
-            attribute("employeeNumber", &id),
-            attribute("description", &about.join(" ")),
+            attribute("uid", &account.login_name),
+            attribute("cn", &account.real_name),
+            attribute("sn", surname),
+            attribute("mail", &account.mail),
+            attribute("telephoneNumber", &account.phone),
+            attribute("departmentNumber", &account.department),
+            attribute("preferredLanguage", account.locale),
+            attribute("description", account.description),
         ]
         .concat();
-        let name = format!("uid={login_name},{BASE}");
+        let name = format!("uid={},{BASE}", account.login_name);
         let request = [text(&name), tagged(SEQUENCE, attributes)].concat();
         let answers = self.call(tagged(ADD, request), ADD_DONE).await;
         let answers = answers.map_err(|error| wrong(error.to_string()))?;

@@ -80,15 +80,24 @@ async fn main() -> anyhow::Result<()> {
         BenchmarkBaselineProgram::Openldap => options.clients,
     };
     let threads = LoadTestThreads::start(connections as usize)?;
+    let looks_up = options.kind != BaselineLoadTestRequestKind::Create;
     match options.peer {
         BenchmarkBaselineProgram::Etcd => {
             let sessions = etcd::sessions(&options, &threads).await?;
-            let known = etcd::known_names(&sessions, options.names).await?;
+            let known = if looks_up {
+                etcd::known_names(&sessions, options.names).await?
+            } else {
+                Vec::new()
+            };
             measure(options, sessions, threads, known).await
         }
         BenchmarkBaselineProgram::Openldap => {
             let sessions = ldap::sessions(&options, &threads).await?;
-            let known = ldap::known_names(&sessions, options.names).await?;
+            let known = if looks_up {
+                ldap::known_names(&sessions, options.names).await?
+            } else {
+                Vec::new()
+            };
             measure(options, sessions, threads, known).await
         }
     }
@@ -119,19 +128,4 @@ async fn measure(
         .await?;
     writeln!(std::io::stdout(), "{}", measured.to_json())?;
     Ok(measured.into_result()?)
-}
-
-/// Fields of an account as the load test stores them in etcd or an LDAP server. Quorid stores the same data.
-fn record(id: &str, login_name: &str, real_name: &str) -> [(&'static str, String); 7] {
-    let now = "2026-01-01T00:00:00.000000Z";
-    let client = "127.0.0.1:40000";
-    [
-        ("id", id.to_owned()),
-        ("login_name", login_name.to_owned()),
-        ("real_name", real_name.to_owned()),
-        ("created", now.to_owned()),
-        ("created_by", client.to_owned()),
-        ("changed", now.to_owned()),
-        ("changed_by", client.to_owned()),
-    ]
 }

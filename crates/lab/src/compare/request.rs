@@ -1,19 +1,25 @@
 //! Requests of a benchmark that compares two kinds of requests, and the checks of their responses.
 
+use std::sync::Arc;
+
 use futures_util::StreamExt as _;
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, ChangeMembers, Client, GroupName, MemberName,
-    NewAccount, NewGroup, Read, UpdateAccount,
+    AccountName, Attribute, AttributeEdit, ChangeMembers, Client, GroupName, MemberName, NewGroup,
+    Read, UpdateAccount,
 };
 
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::{
+    error::{DemoOrLoadTestError, LabResult},
+    load::AccountSeries,
+};
 
 /// A request that a comparison measures, or that prepares its test data.
 pub(super) enum BenchmarkedRequest {
-    /// Creates an account.
+    /// Creates the account with this number. It is built when it is sent, because millions of requests may wait.
     Create {
-        login_name: String,
-        attributes: Vec<Attribute>,
+        accounts: Arc<AccountSeries>,
+        number: u64,
+        title: Option<String>,
     },
     /// Creates a group with this name.
     CreateGroup(String),
@@ -49,15 +55,15 @@ impl BenchmarkedRequest {
     pub(super) async fn send(&self, client: &Client) -> LabResult {
         match self {
             Self::Create {
-                login_name,
-                attributes,
+                accounts,
+                number,
+                title,
             } => {
-                let new = NewAccount {
-                    login_name: login_name.clone(),
-                    real_name: "Bench".to_owned(),
-                    attributes: attributes.clone(),
-                    ..NewAccount::default()
-                };
+                let mut new = accounts.account(*number).to_request();
+                new.attributes.extend(title.iter().map(|title| Attribute {
+                    name: "title".to_owned(),
+                    values: vec![title.clone()],
+                }));
                 client.create_account(new).await?;
             }
             Self::CreateGroup(name) => {

@@ -1,6 +1,8 @@
 //! Test data for a benchmark that compares two kinds of requests, and the requests of each round.
 
-use quorid_api::{Attribute, Client, GroupName, MemberName, Read};
+use std::sync::Arc;
+
+use quorid_api::{Client, GroupName, MemberName, Read};
 use rand::RngExt as _;
 use tokio::runtime::Handle;
 
@@ -11,7 +13,7 @@ use super::{
 };
 use crate::{
     error::{DemoOrLoadTestError, LabResult},
-    load::known_names,
+    load::{AccountSeries, known_names},
 };
 
 /// Number of groups that the test account belongs to: the maximum that the directory allows.
@@ -29,7 +31,8 @@ pub(super) struct ComparisonBenchmarkData {
     requests: usize,
     /// Name of the test group to which the measured requests add members.
     group: String,
-    /// Login names of the accounts that the measured requests change or look up.
+    accounts: Arc<AccountSeries>,
+    /// Login names of the accounts that the measured requests change or look up, by their numbers in `accounts`.
     names: Vec<String>,
     /// Description of the test data, such as `a group of 100000 members`.
     pub(super) setting: String,
@@ -47,6 +50,7 @@ impl ComparisonBenchmarkData {
             read: options.read,
             requests: options.requests,
             group: format!("{run}-group"),
+            accounts: Arc::new(AccountSeries::new(&options.prefix)),
             names: Vec::new(),
             setting: String::new(),
         };
@@ -58,24 +62,25 @@ impl ComparisonBenchmarkData {
                 send_all(sessions, vec![group]).await?;
                 send_all(sessions, set_up.members(&members, true)).await?;
                 set_up.setting = format!("a group of {} members", members.len());
-                set_up.names = numbered(&run, options.requests);
-                send_all(sessions, set_up.new_accounts(None)).await?;
+                set_up.names = set_up.login_names(options.requests);
+                send_all(sessions, set_up.new_accounts()).await?;
             }
             BenchmarkComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
-                set_up.names = numbered(&run, 1);
+                set_up.names = set_up.login_names(1);
                 set_up.join_groups(sessions).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
             BenchmarkComparisonKind::Mail | BenchmarkComparisonKind::Title => {
-                let (attribute, values) = match options.pair == BenchmarkComparisonKind::Mail {
-                    true => ("mail", "mail addresses"),
-                    false => ("title", "titles"),
+                let values = if options.pair == BenchmarkComparisonKind::Mail {
+                    "mail addresses"
+                } else {
+                    "titles"
                 };
                 set_up.setting = format!("{} accounts with {values}", options.accounts);
                 progress(set_up.setting.clone());
-                set_up.names = numbered(&run, options.accounts);
-                send_all(sessions, set_up.new_accounts(Some(attribute))).await?;
+                set_up.names = set_up.login_names(options.accounts);
+                send_all(sessions, set_up.new_accounts()).await?;
             }
         }
         Ok(set_up)
@@ -117,21 +122,33 @@ impl ComparisonBenchmarkData {
                     groups: GROUPS,
                     read,
                 },
-                (BenchmarkComparisonKind::Mail, _) => find("mail", &login_name, read),
-                (BenchmarkComparisonKind::Title, _) => find("title", &login_name, read),
+                (BenchmarkComparisonKind::Mail, _) => BenchmarkedRequest::Find {
+                    attribute: "mail",
+                    value: self.accounts.account(index as u64).mail,
+                    read,
+                },
+                (BenchmarkComparisonKind::Title, _) => BenchmarkedRequest::Find {
+                    attribute: "title",
+                    value: title(&login_name),
+                    read,
+                },
             }
         });
         requests.collect()
     }
 
-    /// Returns requests that create the test accounts, each with its own value of `attribute` if one is given.
-    fn new_accounts(&self, attribute: Option<&str>) -> Vec<BenchmarkedRequest> {
-        let new = self.names.iter().map(|name| BenchmarkedRequest::Create {
-            login_name: name.clone(),
-            attributes: Vec::from_iter(attribute.map(|attribute| Attribute {
-                name: attribute.to_owned(),
-                values: vec![own(attribute, name)],
-            })),
+    fn login_names(&self, count: usize) -> Vec<String> {
+        let accounts = (0..count as u64).map(|number| self.accounts.account(number));
+        accounts.map(|account| account.login_name).collect()
+    }
+
+    /// Returns requests that create the test accounts, with titles if the comparison searches for them.
+    fn new_accounts(&self) -> Vec<BenchmarkedRequest> {
+        let numbered = self.names.iter().zip(0..);
+        let new = numbered.map(|(name, number)| BenchmarkedRequest::Create {
+            accounts: Arc::clone(&self.accounts),
+            number,
+            title: (self.pair == BenchmarkComparisonKind::Title).then(|| title(name)),
         });
         new.collect()
     }
@@ -156,7 +173,7 @@ impl ComparisonBenchmarkData {
     /// Adds the test account to the innermost of the nested test groups, and each group to a group
     /// at the next nesting level.
     async fn join_groups(&self, sessions: &[(Client, Handle)]) -> LabResult {
-        send_all(sessions, self.new_accounts(None)).await?;
+        send_all(sessions, self.new_accounts()).await?;
         let groups = numbered(&self.group, GROUPS);
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
         send_all(sessions, new.collect()).await?;
@@ -201,18 +218,7 @@ fn account(name: &str) -> MemberName {
     MemberName::Account(login(name))
 }
 
-fn find(attribute: &'static str, login_name: &str, read: Read) -> BenchmarkedRequest {
-    BenchmarkedRequest::Find {
-        attribute,
-        value: own(attribute, login_name),
-        read,
-    }
-}
-
-/// Returns a value of the attribute that no other test account has.
-fn own(attribute: &str, login_name: &str) -> String {
-    match attribute {
-        "mail" => format!("{login_name}@bench.example"),
-        _ => format!("title-of-{login_name}"),
-    }
+/// Returns a title that no other test account has.
+fn title(login_name: &str) -> String {
+    format!("title-of-{login_name}")
 }

@@ -1,12 +1,17 @@
 //! Load tests of a Quorid cluster.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Client, Error, NewAccount, Read};
+use quorid_api::{AccountName, Client, Code, Error, NewAccount, Read};
 use tokio::runtime::Handle;
 
 use super::{
-    FailedLoadTestRequest, LoadTestClient, LoadTestOptions, LoadTestRequestKind, LoadTestThreads,
-    PreparedLoadTest,
+    BenchAccount, FailedLoadTestRequest, LoadTestClient, LoadTestOptions, LoadTestRequestKind,
+    LoadTestThreads, PreparedLoadTest,
 };
 use crate::error::LabResult;
 
@@ -29,6 +34,7 @@ const OPENED_AT_ONCE: usize = 256;
 pub struct LoadTestConnections {
     clients: Vec<(Client, Handle)>,
     threads: LoadTestThreads,
+    names_only: Arc<AtomicBool>,
 }
 
 impl LoadTestConnections {
@@ -40,7 +46,13 @@ impl LoadTestConnections {
         Ok(Self {
             clients: clients.collect(),
             threads,
+            names_only: Arc::default(),
         })
+    }
+
+    /// Whether a load test has created accounts without attributes, because its clients may not set them.
+    pub fn created_names_only(&self) -> bool {
+        self.names_only.load(Ordering::Relaxed)
     }
 
     /// Opens the connections to the cluster and finds the leader before the measurement begins.
@@ -70,6 +82,8 @@ impl LoadTestConnections {
 pub struct QuoridLoadTestClient {
     client: Client,
     reading: LoadTestLookupOptions,
+    /// Whether the cluster permits only accounts without attributes. All clients of a load test share it.
+    names_only: Arc<AtomicBool>,
 }
 
 impl PreparedLoadTest<QuoridLoadTestClient> {
@@ -87,7 +101,12 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
             if let Read::AtLeast(revision) = reading.read {
                 client.raise_session_revision(revision);
             }
-            (QuoridLoadTestClient { client, reading }, thread)
+            let session = QuoridLoadTestClient {
+                client,
+                reading,
+                names_only: Arc::clone(&connections.names_only),
+            };
+            (session, thread)
         });
         let known = match options.kind {
             LoadTestRequestKind::Create => Vec::new(),
@@ -101,17 +120,22 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
 }
 
 impl LoadTestClient for QuoridLoadTestClient {
-    async fn create(
-        &self,
-        login_name: String,
-        real_name: String,
-    ) -> Result<(), FailedLoadTestRequest> {
+    async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
+        if !self.names_only.load(Ordering::Relaxed) {
+            match self.client.create_account(account.to_request()).await {
+                // In an open directory anyone creates accounts, but only user managers set mail addresses.
+                Err(Error::Rejected(rejected)) if rejected.code == Code::PermissionDenied => {}
+                created => return self.counted(created),
+            }
+        }
         let new = NewAccount {
-            login_name,
-            real_name,
-            ..NewAccount::default()
+            attributes: Vec::new(),
+            ..account.to_request()
         };
         let created = self.client.create_account(new).await;
+        if created.is_ok() {
+            self.names_only.store(true, Ordering::Relaxed);
+        }
         self.counted(created)
     }
 
