@@ -33,6 +33,7 @@ from urllib.parse import urlencode
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
 from authenticator_app import AuthenticatorApp  # noqa: E402
+from accounts import account, to_csv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from oidc_client import FORM, PASSWORD, Fields, LoginClient, LoginError, Provider, found  # noqa: E402
 from processes import Processes  # noqa: E402
@@ -95,10 +96,9 @@ def measure(cluster: Cluster, pool: ProcessPoolExecutor, folder: Path, arguments
     """Runs the attack and prints the results. Returns the reasons why the run failed."""
     clients, seconds = arguments.clients, arguments.seconds
     provider = set_up(cluster)
-    names = [f"attacked-{number}" for number in range(arguments.accounts)]
-    names += [f"honest-{number}" for number in range(seconds)]
-    lines = [f'{name},Person,"{HASH}"\n' for name in names]
-    (folder / "people.csv").write_text("".join(["login_name,real_name,password_hash\n", *lines]))
+    accounts = [account(number) | {"password_hash": HASH} for number in range(arguments.accounts + seconds)]
+    names = [it["login_name"] for it in accounts]
+    (folder / "people.csv").write_text(to_csv(accounts))
     cluster.run("import", str(folder / "people.csv"))
     people = [enrol(provider, name, number) for number, name in enumerate(names)]
     attacked, honest = people[: arguments.accounts], people[arguments.accounts :]

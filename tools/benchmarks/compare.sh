@@ -14,14 +14,16 @@ usage() {
 usage: compare.sh [options]
 $TURNS_OPTIONS
     --tls           measure PostgreSQL with TLS, too
+    --tls-only      measure PostgreSQL only with TLS
     --peers LIST    beside which programs (\`postgres,etcd,openldap\`); all that are installed, PostgreSQL at least
     --bare-log      measure a bare replicated log, too; only with cells of creates, such as --cells create
 Quorid is as \`quorid demo\` starts it: three servers, TLS. PostgreSQL is a primary and two standbys, one of which
 has to sync a commit before it counts; its connections are on loopback, without TLS. etcd has three servers,
-OpenLDAP a provider and two consumers, without TLS, too.
+OpenLDAP a provider and two consumers, without TLS, too. All get the same accounts (accounts.py), and index their
+login names, mail addresses and departments.
 Needs the release build (\$QUORID is the program) and python3, and of Debian's packages:
     postgresql                    its server programs and pgbench; \$PG_BIN is where they are
-    openssl                       for --tls
+    openssl                       for --tls and --tls-only
     etcd-server, etcd-client      for etcd
     slapd, ldap-utils             for OpenLDAP
 The load generator for the last two is made by \`cargo build --release -p quorid-lab --example peers\`; \$PEERS is it.
@@ -29,11 +31,12 @@ The bare log is made by \`cargo build --release -p quorid-lab --example bare_log
 END
 }
 
-tls='' wanted='' has_bare_log=''
+postgres_systems=(postgres) wanted='' has_bare_log=''
 while (($#)); do
     case $1 in
         --help) usage && exit ;;
-        --tls) tls=yes && shift ;;
+        --tls) postgres_systems=(postgres postgres_tls) && shift ;;
+        --tls-only) postgres_systems=(postgres_tls) && shift ;;
         --bare-log) has_bare_log=yes && shift ;;
         --peers)
             wanted=${2-}
@@ -75,8 +78,7 @@ for peer in postgres etcd openldap; do
     [[ ,${wanted:-postgres,etcd,openldap}, == *,$peer,* ]] || continue
     lacks=$(obstacle "$peer")
     if [[ ! $lacks ]]; then
-        systems+=("$peer")
-        [[ $peer != postgres || ! $tls ]] || systems+=(postgres_tls)
+        if [[ $peer == postgres ]]; then systems+=("${postgres_systems[@]}"); else systems+=("$peer"); fi
     elif [[ $wanted || $peer == postgres ]]; then
         echo "error: $peer can't be measured; try: $lacks" >&2
         exit 2

@@ -19,6 +19,9 @@ import sys
 import time
 from urllib.parse import urlencode
 
+sys.dont_write_bytecode = True
+from accounts import account, to_csv  # noqa: E402
+
 PASSWORD = "four words of ana"
 # What a page may take: 99 of 100 requests, ms, and its bytes.
 P99_MS, BYTES = 50, 100_000
@@ -63,9 +66,9 @@ def fill(program, said, accounts):
     run("create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
     run("group", "create", "admins", "--set", "role=operator")
     run("group", "add", "admins", "ana")
-    names = [f"u{number:07}" for number in range(accounts)]
-    rows = (f"{name},Person {n * 7919 % accounts},{name}@example.org,Unit {n % 200}\n" for n, name in enumerate(names))
-    run("import", "-", typed="login_name,real_name,mail,department\n" + "".join(rows))
+    people = [account(number) for number in range(accounts)]
+    names = [person["login_name"] for person in people]
+    run("import", "-", typed=to_csv(people))
     run("group", "create", "all")
     for start in range(0, accounts, 1_000):
         run("group", "add", "all", *names[start : start + 1_000])
@@ -110,7 +113,7 @@ class Console:
             ("of the group with all accounts", "/accounts?group=all"),
             ("disabled ones, of which there are none", "/accounts?state=disabled"),
             ("logged in within 7 days", "/accounts?login=7"),
-            ("suggestions for a name", "/suggestions?kind=members&q=u00"),
+            ("suggestions for a name", "/suggestions?kind=members&q=ben"),
             ("suggestions for what nobody has", "/suggestions?kind=members&q=xyzzy"),
             ("one account", path),
             ("the group with all accounts", group),

@@ -45,7 +45,8 @@ on_disk() { # folder of the demo; pattern of the file names
 printf '%-8s %14s %12s %12s\n' version 'memory MiB' 'state MiB' 'log MiB'
 for version in old new; do
     start_quorid "${!version}" "$version"
-    fill_quorid "${!version}" "$version" "$accounts"
+    # The accounts of `quorid bench` may differ between versions.
+    fill_quorid "$new" "$version" "$accounts"
     printf '%-8s %14s %12s %12s\n' "$version" "$(memory "$version")" \
         "$(on_disk "$version" 'state.redb*')" "$(on_disk "$version" '*.wal')"
     end_quorid

@@ -3,9 +3,9 @@
 
     import_memory.py PROGRAM [--accounts 10000 100000 500000]
 
-The accounts have POSIX numbers, a password hash and a random description. They come from a CSV file, from an LDIF file
-and from OpenLDAP (Debian's package slapd). For each size, three servers run as `quorid demo` starts them. The first
-import creates the accounts, and the others find them unchanged.
+The accounts have mail addresses, POSIX numbers, a password hash and a random description. They come from a CSV file, an
+LDIF file and OpenLDAP (Debian's package slapd). For each size, three servers run as `quorid demo` starts them. The
+first import creates the accounts, and the others find them unchanged.
 """
 
 from __future__ import annotations
@@ -23,12 +23,14 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
+from accounts import account  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Processes, free_port  # noqa: E402
 
 SLAPD_CONF = """\
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
+include /etc/ldap/schema/inetorgperson.schema
 include /etc/ldap/schema/nis.schema
 modulepath /usr/lib/ldap
 moduleload back_mdb
@@ -68,15 +70,17 @@ def write_files(folder: Path, accounts: int) -> tuple[Path, Path]:
     """Writes the same accounts as CSV and as LDIF."""
     paths = folder / "accounts.csv", folder / "accounts.ldif"
     with paths[0].open("w") as csv, paths[1].open("w") as ldif:
-        csv.write("login_name,real_name,posix_number,home,description,password_hash\n")
+        csv.write("login_name,real_name,family_name,mail,posix_number,home,description,password_hash\n")
         ldif.write("dn: dc=example,dc=org\nobjectClass: domain\ndc: example\n\n")
         for number in range(100_000, 100_000 + accounts):
-            name, description = f"u{number}", random.randbytes(100).hex()
+            person, description = account(number), random.randbytes(100).hex()
+            name, mail = person["login_name"], person["mail"]
             password_hash = "{SSHA}" + base64.b64encode(random.randbytes(24)).decode()
-            csv.write(f"{name},Person,{number},/srv/{name},{description},{password_hash}\n")
+            csv.write(f"{name},Person,Person,{mail},{number},/srv/{name},{description},{password_hash}\n")
             ldif.write(
-                f"dn: uid={name},dc=example,dc=org\nobjectClass: account\nobjectClass: posixAccount\nuid: {name}\n"
-                f"cn: Person\nuidNumber: {number}\ngidNumber: {number}\nhomeDirectory: /srv/{name}\n"
+                f"dn: uid={name},dc=example,dc=org\nobjectClass: inetOrgPerson\nobjectClass: posixAccount\n"
+                f"uid: {name}\ncn: Person\nsn: Person\nmail: {mail}\n"
+                f"uidNumber: {number}\ngidNumber: {number}\nhomeDirectory: /srv/{name}\n"
                 f"description: {description}\nuserPassword: {password_hash}\n\n"
             )
     return paths

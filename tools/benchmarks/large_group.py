@@ -27,6 +27,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
+from accounts import account, login_name, to_csv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Processes  # noqa: E402
 
@@ -62,8 +63,9 @@ def main() -> None:
 
 def fill(cluster: Cluster, folder: Path, accounts: int) -> None:
     """Creates the accounts, and the group `all` with all of them."""
-    names = [f"u{number:07}" for number in range(accounts)]
-    (folder / "accounts.csv").write_text("login_name,real_name\n" + "".join(f"{name},Person\n" for name in names))
+    people = [account(number) for number in range(accounts)]
+    names = [person["login_name"] for person in people]
+    (folder / "accounts.csv").write_text(to_csv(people))
     cluster.run("import", str(folder / "accounts.csv"))
     (folder / "group.jsonl").write_text(json.dumps({"group_name": "all", "members": names}) + "\n")
     fill_group(cluster, folder)
@@ -125,7 +127,7 @@ def steps(cluster: Cluster, folder: Path, accounts: int) -> list[tuple[str, Call
         ("read the group by SCIM", lambda: ScimClient(cluster).get("/Groups")),
         (f"read it by LDAP, {LDAP_READERS} clients at once", read_by_ldap),
         ("read its history", lambda: cluster.run("history", "group:all")),
-        ("search for `u00099*`", lambda: cluster.run("get", "users", "--where", "login_name=u00099*")),
+        ("search for `bench-a0*`", lambda: cluster.run("get", "users", "--where", "login_name=bench-a0*")),
         ("read 20 pages by `startIndex`", read_last_pages),
         ("empty the group by SCIM", lambda: empty_group_by_scim(cluster)),
         ("fill it by `group import`", lambda: fill_group(cluster, folder)),
@@ -169,7 +171,7 @@ def look_up_until(client: ScimClient, has_ended: threading.Event) -> float:
     while True:
         is_last = has_ended.is_set()
         try:
-            client.get("/Users?filter=userName%20eq%20%22u0000000%22")
+            client.get(f"/Users?filter=userName%20eq%20%22{login_name(0)}%22")
         except RuntimeError:
             # A server without a leader refuses the lookup, which is a part of the wait.
             continue

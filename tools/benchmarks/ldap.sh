@@ -13,6 +13,7 @@ usage() {
     cat <<END
 usage: ldap.sh [options]
 $TURNS_OPTIONS
+    --tls-only      measure only with TLS
 Both have the same accounts and passwords, and get the same requests of the same clients, each with a connection, with TLS and
 without. Quorid has three servers, and its leader is asked; each search sees all that was acknowledged before. OpenLDAP has one
 server. A search is by \`uid\`, for all attributes. 100 people log in, again and again.
@@ -22,9 +23,11 @@ END
 }
 
 cells=(lookup:1 lookup:16 lookup:64 lookup:256 bind:64)
+tls_only=''
 while (($#)); do
     case $1 in
         --help) usage && exit ;;
+        --tls-only) tls_only=yes && shift ;;
         *) turns_option "$1" "${2-}" && shift 2 ;;
     esac
 done
@@ -52,6 +55,7 @@ systems=(quorid openldap quorid_plain openldap_plain)
 titles=([quorid]='Quorid with TLS' [openldap]='OpenLDAP with TLS' [quorid_plain]=Quorid [openldap_plain]=OpenLDAP)
 declare -A address
 for system in "${systems[@]}"; do address[$system]=127.0.0.1:$(free_port); done
+[[ ! $tls_only ]] || systems=(quorid openldap)
 # The password of all: bench.
 hash='{SSHA}Ozgqy3YmIygzI69TVTZNa5tJXKdzYWx0'
 
@@ -111,32 +115,31 @@ rootdn cn=admin,dc=bench
 rootpw bench
 directory $dir/slapd
 maxsize 4294967296
-index objectClass,entryUUID,uid eq
+index objectClass,entryUUID,uid,mail,departmentNumber eq
 END
     {
         printf 'dn: dc=bench\nobjectClass: domain\ndc: bench\n\n'
         printf 'dn: ou=people,dc=bench\nobjectClass: organizationalUnit\nou: people\n\n'
-        people 'dn: uid=%s,ou=people,dc=bench\nobjectClass: inetOrgPerson\nuid: %s\ncn: Bench %s\nsn: Bench\nuserPassword: %s\n\n'
+        people ldif
     } | slapadd -q -w -f slapd.conf
     slapd -f slapd.conf -h "ldaps://${address[openldap]} ldap://${address[openldap_plain]}" -d 0 >slapd.log 2>&1 &
     slapd=$!
 }
 
-people() { # format of awk, of name, name, number and hash
-    awk -v accounts="$accounts" -v format="$1" -v hash="$hash" \
-        'BEGIN { for (n = 1; n <= accounts; n++) { name = "bench-" n; printf format, name, name, n, hash } }'
+people() { # csv or ldif
+    python3 "$root/tools/benchmarks/accounts.py" "$1" "$accounts" --password-hash "$hash"
 }
 
 fill() {
     case $1 in
         quorid)
             start_quorid_servers
-            { echo login_name,ignored,real_name,password_hash && people '%s,%s,Bench %s,%s\n'; } | cut -d, -f1,3,4 >people.csv
+            people csv >people.csv
             "$quorid" import people.csv >/dev/null
             ;;
         openldap) start_slapd ;;
     esac
-    until load "$1" lookup 1 >/dev/null 2>&1; do sleep 0.1; done
+    until seconds=1 load "$1" lookup 1 >/dev/null 2>&1; do sleep 0.1; done
 }
 
 load() { # system; kind; clients

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Sourced by compare.sh: OpenLDAP, a provider and two consumers without TLS. The provider syncs an entry before it
 # answers; the consumers get it some time later, so that it may be on one disk only. $peers is the load generator,
-# $dir an empty directory.
+# $dir an empty directory, $root the repository.
 
-: "${peers:?}" "${dir:?}"
+: "${peers:?}" "${dir:?}" "${root:?}"
 openldap_servers=() # process ids
 
 start_openldap() { # a new folder
@@ -19,6 +19,7 @@ include /etc/ldap/schema/inetorgperson.schema
 modulepath /usr/lib/ldap
 moduleload back_mdb
 moduleload syncprov
+moduleload unique
 serverID ${name#l}
 pidfile $dir/$1/$name.pid
 sizelimit unlimited
@@ -28,10 +29,12 @@ rootdn cn=admin,dc=bench
 rootpw bench
 directory $dir/$1/$name
 maxsize 4294967296
-index objectClass,entryUUID,entryCSN,uid eq
+index objectClass,entryUUID,entryCSN,uid,mail,departmentNumber eq
 END
         if [[ $name == l1 ]]; then
             echo 'overlay syncprov'
+            echo 'overlay unique'
+            echo 'unique_uri ldap:///?mail?sub'
         else
             echo "syncrepl rid=1 provider=ldap://$openldap_provider type=refreshAndPersist retry=\"1 +\""
             echo '    searchbase=dc=bench bindmethod=simple binddn=cn=admin,dc=bench credentials=bench'
@@ -39,21 +42,13 @@ END
     done
 }
 
-# It adds a thousand accounts a second, whatever the number of clients, so all servers begin with the same file.
+# Adding the accounts by LDAP would take minutes, so all servers begin with the same file.
 fill_openldap() { # folder; how many accounts
     local name address
     {
         printf 'dn: dc=bench\nobjectClass: domain\ndc: bench\n\n'
         printf 'dn: ou=people,dc=bench\nobjectClass: organizationalUnit\nou: people\n\n'
-        awk -v accounts="$2" 'BEGIN {
-            time = "2026-01-01T00:00:00.000000Z 127.0.0.1:40000"
-            for (n = 1; n <= accounts; n++) {
-                printf "dn: uid=bench-0badcafe-%d,ou=people,dc=bench\nobjectClass: inetOrgPerson\n", n
-                printf "uid: bench-0badcafe-%d\ncn: Bench %d\nsn: Bench %d\n", n, n, n
-                printf "employeeNumber: 00000000-0000-7000-8000-%012d\n", n
-                printf "description: %s %s\n\n", time, time
-            }
-        }'
+        python3 "$root/tools/benchmarks/accounts.py" ldif "$2"
     } | slapadd -q -w -f "$1/l1.conf"
     for name in l2 l3; do cp "$1/l1/data.mdb" "$1/$name/"; done
     for name in l1 l2 l3; do

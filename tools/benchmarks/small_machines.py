@@ -48,7 +48,7 @@ def main() -> None:
             fill(cluster, Path(folder), arguments.accounts)
             for number in range(LOGINS):
                 cluster.run("create", f"login{number}", "Person", "--password-stdin", typed=PASSWORD)
-            cluster.restart_with()
+            cluster.restart()
             print(f"\n{program}\n\n| step | result | servers alive |\n| --- | --- | --- |")
             for name, step in steps(cluster, Path(folder)):
                 try:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How fast people log in to apps by single sign-on, also while leaders are killed, and beside Glewlwyd.
 
-    sso.py PROGRAM [--seconds 30] [--rounds 5] [--turn 2] [--json]
+    sso.py PROGRAM [--seconds 30] [--rounds 5] [--turn 5] [--json]
 
 PROGRAM is a release build. Three servers with TLS run as `quorid demo` starts them. First, people log in with their
 passwords, without and with changes of the leader. Then people who are logged in open an app, and the app renews its
@@ -29,6 +29,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
 import glewlwyd  # noqa: E402
+from accounts import account, to_csv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from oidc_client import (  # noqa: E402
     REDIRECT_URI,
@@ -50,6 +51,7 @@ LOGGED_IN = 64
 LOADS = [("logins", 1), ("logins", 16), ("refreshes", 1), ("refreshes", 16)]
 # Time between the return of a killed server and the next kill.
 BETWEEN_KILLS_S = 1
+WARM_UP_S = 1
 
 
 @dataclass
@@ -67,7 +69,7 @@ def main() -> None:
     parser.add_argument("program", type=Path, help="a release build of quorid")
     parser.add_argument("--seconds", type=int, default=30, help="how long people log in with passwords, twice (30)")
     parser.add_argument("--rounds", type=int, default=5, help="how often each provider has its turn with a load (5)")
-    parser.add_argument("--turn", type=int, default=2, help="seconds of a turn (2)")
+    parser.add_argument("--turn", type=int, default=5, help="seconds of a turn (5)")
     parser.add_argument("--json", action="store_true", help="print JSON instead of tables")
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
@@ -93,9 +95,9 @@ def measure(
 ) -> dict[str, Any]:
     seconds = arguments.seconds
     provider = set_up(cluster)
-    names = [f"person-{number}" for number in range(LOGGED_IN + 2 * PASSWORD_CLIENTS * PEOPLE_PER_SECOND * seconds)]
-    lines = [f'{name},Person,{name}@example.org,"{HASH}"\n' for name in names]
-    (folder / "people.csv").write_text("".join(["login_name,real_name,mail,password_hash\n", *lines]))
+    people = [account(number) for number in range(LOGGED_IN + 2 * PASSWORD_CLIENTS * PEOPLE_PER_SECOND * seconds)]
+    names = [person["login_name"] for person in people]
+    (folder / "people.csv").write_text(to_csv([person | {"password_hash": HASH} for person in people]))
     cluster.run("import", str(folder / "people.csv"))
     logged_in, *groups = names[:LOGGED_IN], names[LOGGED_IN::2], names[LOGGED_IN + 1 :: 2]
 
@@ -110,7 +112,9 @@ def measure(
         other = glewlwyd.Glewlwyd(processes, folder, cluster.authority, certificate, key)
         providers.append(other.provider)
         servers["Glewlwyd"] = [other.process.popen.pid]
-        sessions["Glewlwyd"] = [other.add_person(name, "Person", f"{name}@example.org") for name in logged_in]
+        sessions["Glewlwyd"] = [
+            other.add_person(it["login_name"], it["real_name"], it["mail"]) for it in people[:LOGGED_IN]
+        ]
     else:
         print("Glewlwyd is not installed, so Quorid is measured alone", file=sys.stderr)
     loads, share = compare(pool, providers, sessions, arguments)
@@ -205,14 +209,12 @@ def compare(
         figures = {provider.name: Figures() for provider in providers}
         # The first round only warms up.
         for number in range(arguments.rounds + 1):
+            seconds = arguments.turn if number else WARM_UP_S
             # No provider always has the first turn.
             for provider in providers[:: 1 if number % 2 else -1]:
                 people = sessions[provider.name]
                 total = finish(
-                    [
-                        pool.submit(open_apps, provider, it, people[it::clients], load, arguments.turn)
-                        for it in range(clients)
-                    ]
+                    [pool.submit(open_apps, provider, it, people[it::clients], load, seconds) for it in range(clients)]
                 )
                 if number == 0:
                     continue

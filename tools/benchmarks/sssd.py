@@ -23,6 +23,7 @@ ROOT = Path(__file__).resolve().parents[2]
 os.environ.setdefault("QUORID", str(ROOT / "target/release/quorid"))
 sys.path.insert(0, str(ROOT / "tools/integrations"))
 
+from accounts import account, login_name, to_ldif  # noqa: E402
 from trial import page, stage  # noqa: E402
 from trial.checks import said, until  # noqa: E402
 from trial.cluster import HOME, PASSWORD, Cluster, quorid  # noqa: E402
@@ -70,14 +71,9 @@ def main():
 def people(count):
     """ana, and others."""
     for number in range(count):
-        name = f"person{number}" if number else "ana"
-        yield f"""\
-dn: uid={name},ou=people,{BASE}
-objectClass: inetOrgPerson
+        name = login_name(number) if number else "ana"
+        yield to_ldif(account(number) | {"login_name": name}, f"ou=people,{BASE}") + f"""\
 objectClass: posixAccount
-uid: {name}
-cn: {name.title()} Lima
-sn: Lima
 uidNumber: {20_000 + number}
 gidNumber: {20_000 + number}
 homeDirectory: /home/{name}
@@ -91,7 +87,7 @@ def groups(options):
     for level in reversed(range(options.levels)):
         for place in range(BELOW_EACH**level):
             # Two of the seven groups below the highest one have ana in all that is below them.
-            name = "ana" if place * BELOW_EACH < 2 * BELOW_EACH**level else f"person{place % (options.accounts - 1) + 1}"
+            name = "ana" if place * BELOW_EACH < 2 * BELOW_EACH**level else login_name(place % (options.accounts - 1) + 1)
             members = [f"uid={name},ou=people,{BASE}"]
             if level + 1 < options.levels:
                 below = range(place * BELOW_EACH, (place + 1) * BELOW_EACH)
@@ -115,7 +111,7 @@ def openldap(entries):
         "modulepath /usr/lib/ldap", "moduleload back_mdb", *includes, "sizelimit unlimited",
         "database mdb", f"suffix {BASE}", f"directory {folder}/data", "maxsize 4294967296",
         f"rootdn cn=root,{BASE}", f'rootpw "{PASSWORD}"',
-        "index objectClass,uid,cn,uidNumber,gidNumber,member,memberUid eq", "",
+        "index objectClass,uid,cn,mail,departmentNumber,uidNumber,gidNumber,member,memberUid eq", "",
     ]))
     above = "".join(
         f"dn: {dn}{BASE}\nobjectClass: {kind}\n{name}\n\n"
@@ -183,7 +179,7 @@ class sssd:
         with LOG.open("w") as log:
             self.process = subprocess.Popen(["sssd", "--interactive", "--logger=stderr"], stdout=log, stderr=log)
         # Asks the server for one account.
-        until("sssd knows an account", lambda: said("getent", "passwd", "person1"))
+        until("sssd knows an account", lambda: said("getent", "passwd", login_name(1)))
 
     def __exit__(self, *_):
         self.process.terminate()

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Tests of the table of tools/benchmarks."""
+"""Tests of the accounts and the table of tools/benchmarks."""
 
 import unittest
 
+import accounts
 import join
 import table
 
@@ -23,6 +24,20 @@ rate create 1 1 postgres 60 0
 memory after quorid 660 1234
 memory after postgres 330 2345""".splitlines()
 ]
+
+
+class Accounts(unittest.TestCase):
+    def test_accounts_are_those_of_quorid_bench(self) -> None:
+        """crates/lab/src/load/account.rs expects the same values."""
+        account = accounts.account(1)
+        self.assertEqual(account["login_name"], "bench-30a7a78846")
+        self.assertEqual(account["mail"], "a924461730@people.bench.example")
+
+    def test_names_and_mail_addresses_are_unique_and_in_random_order(self) -> None:
+        for attribute in ("login_name", "mail"):
+            values = [accounts.account(number)[attribute] for number in range(10_000)]
+            self.assertEqual(len(set(values)), 10_000)
+            self.assertAlmostEqual(sum(one < other for one, other in zip(values, values[1:])), 5_000, delta=200)
 
 
 class Tables(unittest.TestCase):

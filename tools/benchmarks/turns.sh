@@ -9,12 +9,12 @@
 #     memory     SYSTEM: prints the memory of its servers, MiB
 #     count      SYSTEM: prints how many accounts it has
 
-rounds=5 seconds=4 accounts=100000 json=''
+rounds=5 seconds=5 accounts=100000 json=''
 cells=(lookup:1 lookup:16 lookup:64 lookup:256 mixed:64 create:1 create:64 create:256)
 systems=()
 declare -A titles
 TURNS_OPTIONS='    --rounds N      how often each system has its turn with each cell (5)
-    --seconds N     how long a turn is (4)
+    --seconds N     how long a turn is (5)
     --accounts N    how many accounts each system has before the first turn (100000)
     --cells LIST    which cells: kinds (`create,lookup`), cells (`lookup:1,mixed:64`), or both; all of them
     --json FILE     write every figure to this file, too'
@@ -54,7 +54,7 @@ choose_cells() { # list
 # Fills all systems, makes all turns, and prints the table. Every other round begins with the last system, so that
 # none has the better place.
 measure_in_turns() {
-    local system cell kind clients round place order written
+    local system cell kind clients round place order written before
     : >turns
     for system in "${systems[@]}"; do
         echo "${titles[$system]}: creating accounts" >&2
@@ -64,6 +64,7 @@ measure_in_turns() {
     done
     for cell in "${cells[@]}"; do
         IFS=: read -r kind clients <<<"$cell"
+        [[ $kind != create ]] || written=$(bytes_written)
         for ((round = 1; round <= rounds; round++)); do
             order=()
             for ((place = 0; place < ${#systems[@]}; place++)); do
@@ -74,9 +75,11 @@ measure_in_turns() {
                 fi
             done
             for system in "${order[@]}"; do
-                [[ $kind != create ]] || written=$(bytes_written)
                 echo "rate $kind $clients $round $system $(load "$system" "$kind" "$clients")" >>turns
-                [[ $kind != create ]] || echo "bytes $clients $round $system $(($(bytes_written) - written))" >>turns
+                [[ $kind == create ]] || continue
+                before=$written
+                written=$(bytes_written)
+                echo "bytes $clients $round $system $((written - before))" >>turns
             done
             said_of_round "$kind" "$clients" "$round" >&2
         done
@@ -100,8 +103,8 @@ bytes_written() {
 # Memory while 64 clients look up: some servers have a process for each.
 note_memory() { # when; system
     local mib
-    seconds=3 load "$2" lookup 64 >/dev/null &
-    sleep 2
+    seconds=5 load "$2" lookup 64 >/dev/null &
+    sleep 4
     mib=$(memory "$2")
     wait "$!"
     echo "memory $1 $2 $mib $(count "$2")" >>turns

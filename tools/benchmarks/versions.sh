@@ -41,8 +41,9 @@ cd "$dir"
 systems=(new old)
 titles=([new]=new [old]=old)
 for system in "${systems[@]}"; do start_quorid "${program_of[$system]}" "$system"; done
-fill() { fill_quorid "${program_of[$1]}" "$1" "$accounts"; }
-load() { load_quorid "${program_of[$1]}" "$1" "$2" "$3" "$seconds" "$accounts"; }
+# Both get their requests from NEW, because the accounts of `quorid bench` may differ between versions.
+fill() { fill_quorid "${program_of[new]}" "$1" "$accounts"; }
+load() { load_quorid "${program_of[new]}" "$1" "$2" "$3" "$seconds" "$accounts"; }
 memory() {
     # shellcheck disable=SC2046 # process ids
     mib_of $(servers_of_quorid "$1")

@@ -38,15 +38,15 @@ Figures = Iterator[tuple[str, Figure]]
 
 # Runs of the demonstration on three hosts. Each gives one time for each failure.
 TOURS = [f"tour-{number}" for number in range(1, 6)]
-TURNS = "--rounds 3 --seconds 2 --json $RESULT"
+TURNS = "--rounds 3 --seconds 5 --json $RESULT"
 # Shell commands that write their results to the file $RESULT.
 BENCHMARKS = {
     "trace": "$QUORID demo --trace $RESULT",
     "bench": "$QUORID demo --bench --output json >$RESULT",
-    "databases": "tools/benchmarks/compare.sh --tls --peers postgres,etcd,openldap"
+    "databases": "tools/benchmarks/compare.sh --tls-only --peers postgres,etcd,openldap"
     f" --cells create:1,create:64,lookup:1,lookup:64 {TURNS}",
-    "ldap": f"tools/benchmarks/ldap.sh --cells lookup:1,lookup:64,bind:64 {TURNS}",
-    "sso": "tools/benchmarks/sso.py $QUORID --seconds 20 --rounds 3 --json >$RESULT",
+    "ldap": f"tools/benchmarks/ldap.sh --tls-only --cells lookup:1,lookup:64,bind:64 {TURNS}",
+    "sso": "tools/benchmarks/sso.py $QUORID --seconds 20 --rounds 3 --turn 5 --json >$RESULT",
     "console": "tools/benchmarks/console.py $QUORID --requests 200 --json >$RESULT",
     **dict.fromkeys(TOURS, "deploy/hosts/demo.sh --record $RESULT"),
 }
@@ -61,7 +61,7 @@ PROGRAMS = {
 }
 # Largest share of the processors' time that other programs may use before a benchmark begins.
 BUSY_MAX = 0.1
-MIB = 1 << 20
+KIB, MIB = 1 << 10, 1 << 20
 
 
 def main() -> None:
@@ -144,11 +144,14 @@ def figures(results: dict[str, Result]) -> dict[str, Figure]:
 
 
 def of_databases(result: Result) -> Figures:
-    # PostgreSQL without TLS is left out, because Quorid runs with TLS.
     shown = {"PostgreSQL with TLS": "PostgreSQL", "etcd": "etcd", "OpenLDAP": "OpenLDAP"}
     for cell in result["cells"]:
         yield f"{cell['kind']}s_{cell['clients']}", of_cell(cell, shown)
     yield "create_ms", {"value": result["costs"]["p99 of creates, ms, 64 clients"][0]}
+    written = dict(zip(result["names"], result["costs"]["bytes written for a create, 64 clients"], strict=True))
+    # Only a block device counts its bytes.
+    if all(written.values()):
+        yield "create_kib", beside(written["Quorid"] / KIB, {shown[name]: written[name] / KIB for name in shown})
     memory = {name: used["mib"] for name, used in result["memory"]["before"].items()}
     yield "memory_mib", beside(memory["Quorid"], {shown[name]: memory[name] for name in shown})
 

@@ -17,6 +17,7 @@ TABLE = {
         "creates_1": "creates per second, 1 client",
         "creates_64": "creates per second, 64 clients",
         "create_ms": "p99 of these creates, ms",
+        "create_kib": "written to disk for one of these creates, all servers, KiB",
         "lookups_1": "lookups per second, 1 client",
         "lookups_64": "lookups per second, 64 clients",
         "stale_lookups": "stale lookups per second, 64 clients, in a separate run",
@@ -60,6 +61,8 @@ TABLE = {
         "stale_max_ms": "worst",
     },
 }
+# Figures that not every machine can measure. The table has no row for a missing one.
+OPTIONAL = {"create_kib"}
 
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {
@@ -95,6 +98,8 @@ def table(measured: dict[str, Any]) -> str:
     for heading, rows in TABLE.items():
         lines.append(f"| **{heading}** | | |")
         for name, description in rows.items():
+            if name in OPTIONAL and name not in measured["figures"]:
+                continue
             figure = measured["figures"][name]
             worst = f" ({number(figure['worst'])})" if "worst" in figure else ""
             others = [
