@@ -319,7 +319,7 @@ pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEve
 }
 
 /// Adds events that remove some expired tombstones and reservations, except those that the current command already
-/// changes.
+/// ends.
 pub(crate) fn remove_expired<V: DirectoryStateReader>(
     view: &V,
     now: Time,
@@ -329,8 +329,11 @@ pub(crate) fn remove_expired<V: DirectoryStateReader>(
     if view.next_expirations(1)?.iter().all(|due| due.time > now) {
         return Ok(());
     }
+    let can_be_delayed = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
     for due in view.next_expirations(ENDED_MAX)? {
-        if due.time > now || events.iter().any(|event| is_about(event, &due.item)) {
+        let is_left =
+            |event| ends(event, &due.item) || can_be_delayed && adds_membership(event, &due.item);
+        if due.time > now || events.iter().any(is_left) {
             continue;
         }
         match due.item {
@@ -341,6 +344,8 @@ pub(crate) fn remove_expired<V: DirectoryStateReader>(
                 let Some(tombstone) = view.tombstone(&id)? else {
                     continue;
                 };
+                // A suspended membership that the command adds is removed later, with the others of its group.
+                events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
                 for membership in view.former_memberships(&id)? {
                     let gone = id;
@@ -354,17 +359,10 @@ pub(crate) fn remove_expired<V: DirectoryStateReader>(
     Ok(())
 }
 
-fn is_about(event: &StateChangeEvent, ends: &TombstoneOrReservation) -> bool {
-    match (event, ends) {
+fn ends(event: &StateChangeEvent, item: &TombstoneOrReservation) -> bool {
+    match (event, item) {
         (StateChangeEvent::TombstoneRemoved { id }, TombstoneOrReservation::Tombstone(of)) => {
             id == of
-        }
-        (
-            StateChangeEvent::FormerMembershipStored { gone, .. },
-            TombstoneOrReservation::Tombstone(of),
-        ) => gone == of,
-        (StateChangeEvent::MemberAdded(membership), TombstoneOrReservation::Tombstone(of)) => {
-            membership.group == *of
         }
         (
             StateChangeEvent::ReservationEnded { reserved },
@@ -372,6 +370,19 @@ fn is_about(event: &StateChangeEvent, ends: &TombstoneOrReservation) -> bool {
         ) => reserved == of,
         _ => false,
     }
+}
+
+/// Whether the event gives a deleted object a former or a suspended membership.
+fn adds_membership(event: &StateChangeEvent, item: &TombstoneOrReservation) -> bool {
+    let TombstoneOrReservation::Tombstone(id) = item else {
+        return false;
+    };
+    stores_former_membership(event, id)
+        || matches!(event, StateChangeEvent::MemberAdded(membership) if membership.group == *id)
+}
+
+fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
+    matches!(event, StateChangeEvent::FormerMembershipStored { gone, .. } if gone == id)
 }
 
 /// Current owner of a unique value that a command wants to assign to an object.

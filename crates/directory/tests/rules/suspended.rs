@@ -144,6 +144,35 @@ fn a_long_history_is_redacted_in_steps_and_reads_as_redacted_at_once() {
     assert_eq!(stepwise.directory.changes(), at_once.directory.changes());
 }
 
+#[test]
+fn from_feature_level_13_a_restore_does_not_delay_the_expiry_of_other_objects() {
+    let both_orders = [[account(0), group(0)], [group(0), account(0)]];
+    for [restored, expiring] in both_orders {
+        for ended_memberships_max in [0, usize::MAX] {
+            let is_kept = |level| {
+                let mut log = filled(level, ended_memberships_max, 2);
+                let story = [
+                    (100, delete(restored.clone())),
+                    (101, Operation::Configure(keep(4, 0))),
+                    (102, delete(expiring.clone())),
+                    (200, restore(restored.clone())),
+                ];
+                for (ms, operation) in story {
+                    log.execute(&command(request_at(ms, 0), ms, operation))
+                        .result
+                        .expect("done");
+                    log.directory.assert_invariants();
+                }
+                let ids = [account_id(0), account_id(FIRST_GROUP)];
+                ids.iter().any(|id| log.directory.tombstone(id) != Ok(None))
+            };
+            assert!(!is_kept(FeatureLevel::SUPPORTED));
+            // Servers of older versions must come to the same state.
+            assert!(ended_memberships_max == 0 || is_kept(FeatureLevel(12)));
+        }
+    }
+}
+
 fn operation() -> impl Strategy<Value = Operation> {
     let object = prop_oneof![(0_u8..3).prop_map(account), (0_u8..3).prop_map(group)];
     let kept_ms = proptest::sample::select(&[0, 4, 1_000][..]);
