@@ -311,7 +311,10 @@ impl DirectoryService {
             let operation = Operation::Revert {
                 revision: *revision,
             };
-            let command = self.command(&caller.address, principal.clone(), None, operation);
+            // A new request id may have a later revision than the view, which would refuse it.
+            let request = RequestId::new(view.revision()?, u64::from_be_bytes(self.random_bytes()));
+            let command =
+                self.command(&caller.address, principal.clone(), Some(request), operation);
             if !self.is_forbidden_renaming(&view, &principal, record)?
                 && view.dry_run(&command)?.outcome.result.is_ok()
             {

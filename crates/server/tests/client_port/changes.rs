@@ -1,6 +1,9 @@
 //! Tests of the directory's change history over gRPC: lists of changes, the history of an object,
 //! and the stream of changes.
 
+use std::{collections::BTreeSet, pin::pin};
+
+use futures_util::FutureExt as _;
 use quorid_api::proto::{
     Account, AttributeEdit, Change, ChangeMembersRequest, CreateAccountRequest, CreateGroupRequest,
     DeleteAccountRequest, GetChangeRequest, Group, ListChangesRequest, ListHistoryRequest,
@@ -10,12 +13,13 @@ use quorid_api::proto::{
     changes_client::ChangesClient,
     groups_client::GroupsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_directory::Revision;
+use quorid_server::{access::AnonymousAccessMode, service::ChangePageLimits};
 use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{
     rights::group,
-    support::{TestServer, accounts, refusal, revision, with_login},
+    support::{TestServer, accounts, operator_caller, refusal, revision, with_login},
 };
 
 fn changes(channel: &Channel) -> ChangesClient<Channel> {
@@ -479,4 +483,27 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
     made.reverse();
     assert_eq!(revisions(&all), made);
     assert!(all.iter().all(|change| change.members.len() == 200));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_is_revertible_although_others_are_made_meanwhile() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let operator = server.connect_as_operator().await;
+    let (_, created) = create(&operator, "ana").await;
+    let (service, caller) = (server.server.service(), operator_caller());
+    let limits = ChangePageLimits {
+        changes: 1,
+        member_names: 0,
+    };
+    let latest = service.latest_changes(&caller, limits).await;
+    let latest = latest.expect("read").value;
+
+    let mut revertible = pin!(service.revertible(&caller, &latest));
+    assert!(
+        revertible.as_mut().now_or_never().is_none(),
+        "it waits for its turn"
+    );
+    create(&operator, "ben").await;
+    let revertible = revertible.await.expect("answered");
+    assert_eq!(revertible, BTreeSet::from([Revision(created)]));
 }

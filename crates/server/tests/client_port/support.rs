@@ -20,13 +20,13 @@ use quorid_api::proto::{
     cluster_client::ClusterClient, exchange_request::Request as Asked,
     exchange_response::Answer as Answered, requests_client::RequestsClient,
 };
-use quorid_directory::{FeatureLevel, RequestId, Revision, Time};
+use quorid_directory::{ClientAddress, CommonName, FeatureLevel, RequestId, Revision, Time};
 use quorid_server::{
     access::AnonymousAccessMode,
     audit::AuditLogDestination,
     config::{
-        LdapConfigSection, PasswordConfigSection, ServerSettings, TlsConfigSection,
-        ValidatedServerConfig,
+        LdapConfigSection, PasswordConfigSection, RaftTimingPreset, ServerSettings,
+        TlsConfigSection, ValidatedServerConfig,
     },
     named_server::ServerNameAndAddresses,
     seams::{
@@ -34,6 +34,7 @@ use quorid_server::{
         SystemClock, SystemRandomByteSource, SystemThreadExecutor, TcpNetwork,
     },
     serve::RunningQuoridServer,
+    service::{ForwardOrRefusePolicy, RequestingClient},
     tls::{ServerTls, ServerTlsFilePaths},
 };
 use quorid_storage::{DataDirectory, DataDirectoryError};
@@ -418,6 +419,7 @@ async fn start_server(
         },
         audit_log: Some(AuditLogDestination::File(ca.dir.path().join("audit.log"))),
         access: Some(access),
+        timing: Some(RaftTimingPreset::Busy),
         password: PasswordConfigSection {
             memory_kib: Some(8),
             iterations: Some(1),
@@ -585,5 +587,20 @@ pub(crate) fn outcome(answer: ExchangeResponse) -> Result<Answered, Status> {
         | Answered::Accounts(_)
         | Answered::Group(_)
         | Answered::Deleted(_)) => Ok(answered),
+    }
+}
+
+/// An operator who calls the service directly.
+pub(crate) fn operator_caller() -> RequestingClient {
+    RequestingClient {
+        address: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
+        operator: Some(CommonName::of_certificate("olga")),
+        certificate: None,
+        login: None,
+        principal: None,
+        if_not_leader: ForwardOrRefusePolicy::Forward,
+        state_is_current: false,
+        dry_run: false,
+        checks_second_factor: false,
     }
 }

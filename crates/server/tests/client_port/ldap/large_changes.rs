@@ -8,14 +8,14 @@ use std::{
 use futures_util::FutureExt as _;
 use ldap3_proto::proto::{LdapModifyType, LdapResultCode};
 use quorid_directory::{
-    ClientAddress, CommonName, DirectoryLimit, GroupMemberEdits, LoginName, ObjectSelector,
-    Rejection, Revision, ValidatedGroupName,
+    DirectoryLimit, GroupMemberEdits, LoginName, ObjectSelector, Rejection, Revision,
+    ValidatedGroupName,
 };
 use quorid_server::{
     access::AnonymousAccessMode,
     service::{
-        DirectoryService, ForwardOrRefusePolicy, ObjectChangeRequest, ObjectDeletionRequest,
-        ReadConsistency, RequestingClient, ServiceError,
+        DirectoryService, ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency,
+        RequestingClient, ServiceError,
     },
 };
 use serde_json::json;
@@ -26,10 +26,11 @@ use super::{
 };
 use crate::{
     scim::ScimTestClient,
-    support::{LDAP_BASE, TestServer},
+    support::{LDAP_BASE, TestServer, operator_caller},
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     const COUNT: usize = 5_001;
     let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
@@ -92,15 +93,8 @@ struct ServiceTestClient<'s> {
 impl<'s> ServiceTestClient<'s> {
     fn new(server: &'s TestServer, dry_run: bool) -> Self {
         let caller = RequestingClient {
-            address: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
-            operator: Some(CommonName::of_certificate("olga")),
-            certificate: None,
-            login: None,
-            principal: None,
-            if_not_leader: ForwardOrRefusePolicy::Forward,
-            state_is_current: false,
             dry_run,
-            checks_second_factor: false,
+            ..operator_caller()
         };
         Self {
             service: server.server.service(),
