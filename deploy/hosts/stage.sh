@@ -3,7 +3,7 @@
 # that describes the hosts. Needs root. The program is $QUORID, otherwise target/debug/quorid.
 #     stage.sh [SETTING..] -- COMMAND [ARGUMENT..]
 # A SETTING is a line for the servers' quorid.toml. The exit code is that of COMMAND, or 77 if such hosts are not
-# possible here.
+# possible here. $STAGE_TIMING is the preset of the servers' time-outs, lan by default.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -20,6 +20,7 @@ done
 shift || true
 [[ $# -gt 0 ]] || { echo 'error: no command; try: stage.sh -- COMMAND' >&2 && exit 2; }
 printf 'config=%s\n' 'log_format = "json"' >>"$LAB_INVENTORY"
+printf 'timing=%s\n' "${STAGE_TIMING:-lan}" >>"$LAB_INVENTORY"
 hosts=("$here/hosts.sh" --inventory "$LAB_INVENTORY")
 "${hosts[@]}" prepare >/dev/null
 "${hosts[@]}" put

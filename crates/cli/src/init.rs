@@ -44,7 +44,7 @@ pub(crate) struct InitClusterArgs {
     /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in
     #[arg(long, value_enum, default_value_t)]
     access: AnonymousAccessMode,
-    /// Raft time-outs for servers at one site (lan) or in several regions (wan)
+    /// Raft time-outs for servers at one site (lan), in several regions (wan), or on overloaded machines (busy)
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
     /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the distinguished name above all

@@ -15,7 +15,7 @@ mod writers;
 use std::{env, path::PathBuf, time::Duration};
 
 use clap::Args;
-use quorid_server::access::AnonymousAccessMode;
+use quorid_server::{access::AnonymousAccessMode, config::RaftTimingPreset};
 
 use super::{
     error::{IoErrorContextExt as _, LabResult},
@@ -53,6 +53,9 @@ pub struct DemoCommandArgs {
     /// certificate, `open` all [default: closed, or as in the files of --dir]
     #[arg(long, value_enum)]
     access: Option<AnonymousAccessMode>,
+    /// Preset of the servers' time-outs [default: lan, or as in the files of --dir; busy for --tour]
+    #[arg(long, value_enum, conflicts_with_all = ["stage", "trace"])]
+    timing: Option<RaftTimingPreset>,
     /// Show elections, crashes and recoveries on three servers, with checks, and exit
     #[arg(long, conflicts_with = "servers")]
     tour: bool,
@@ -100,6 +103,10 @@ async fn demonstrate(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult
         .default_setting("access", AnonymousAccessMode::default().to_string());
     if let Some(access) = args.access {
         builder = builder.setting("access", access.to_string());
+    }
+    // The tour checks that the leader stays unless it fails, so a busy machine must not cause an election.
+    if let Some(timing) = args.timing.or(args.tour.then_some(RaftTimingPreset::Busy)) {
+        builder = builder.timing(timing);
     }
     if let Some(dir) = &args.dir {
         builder = builder.directory(dir);

@@ -56,6 +56,8 @@ pub enum RaftTimingPreset {
     Lan,
     /// Raft timing for servers in several regions, with high latencies.
     Wan,
+    /// Raft timing for servers in one location whose machines may stall for a second or two.
+    Busy,
 }
 
 impl RaftTimingPreset {
@@ -72,6 +74,11 @@ impl RaftTimingPreset {
                 heartbeat_ms: 500,
                 election_min_ms: 2000,
                 election_max_ms: 4000,
+            },
+            Self::Busy => RaftHeartbeatAndElectionTiming {
+                heartbeat_ms: 200,
+                election_min_ms: 700,
+                election_max_ms: 2500,
             },
         }
     }

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+use clap::ValueEnum as _;
+use quorid_server::config::RaftTimingPreset;
+
 use super::{
     LocalOrRemoteTestbedServers, Testbed, TestbedResult,
     layout::{TestbedFolderLayout, merge},
@@ -57,6 +60,12 @@ impl TestbedBuilder {
     pub fn setting(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
         merge(&mut self.settings, table_of(key, value.into()));
         self
+    }
+
+    /// Sets the time-outs of the servers. Default: `lan`.
+    pub fn timing(self, preset: RaftTimingPreset) -> Self {
+        let name = preset.to_possible_value().expect("each preset has a name");
+        self.setting("timing", name.get_name())
     }
 
     /// Like [`setting`](Self::setting), but a value that the configuration files of an earlier run have stays.

@@ -170,7 +170,7 @@ settings! {
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
         /// Preset of time-outs: `lan` for servers in one location, `wan` for servers in several
-        /// regions [default: lan]
+        /// regions, `busy` for overloaded machines [default: lan]
         #[arg(long, with_env(), value_enum)]
         pub timing: Option<RaftTimingPreset>,
         /// Interval between two heartbeats of the leader, ms [default: by --timing]

@@ -12,8 +12,9 @@ use super::{
 use crate::error::LabResult;
 
 const PACE: Duration = Duration::from_millis(10);
-/// Time limit for the old leader to stop serving. It is several times the leader lease, to allow for a busy machine.
-const STOPS_WITHIN: Duration = Duration::from_secs(2);
+/// Time limit for the old leader to stop serving, from when a client hears of the new one. Both follow the end of the
+/// same lease, so the limit only allows for a busy machine.
+const STOPS_WITHIN: Duration = Duration::from_millis(1500);
 /// Number of account creations to wait for in each phase: before the leader is cut off, while it is
 /// cut off, and after it is connected again.
 const CREATES: usize = 300;
@@ -36,6 +37,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         .await?;
     let name = tour.name(old);
     let heard = tour.watcher.leader_since(cut.process, Some(&name)).await?;
+    let replaced = cut.wall + (heard.at - cut.process);
     let new = tour.cluster.leader(PATIENCE).await?;
     let lost = tour.wait_event(old, "majority_lost", cut).await?;
     writers.more(CREATES).await?;
@@ -62,7 +64,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     failover.show(tour, &written)?;
     failover.check(tour, &written)?;
     tour.narrator.check(
-        lost.at < cut.wall + STOPS_WITHIN,
+        lost.at < replaced + STOPS_WITHIN,
         "the old leader stopped serving by itself",
         format!("{name}, {} ms after the cut", cut.ms_until_wall(lost.at)),
     )?;
