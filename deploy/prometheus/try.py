@@ -34,7 +34,7 @@ def main():
     if not shutil.which(program):
         sys.exit(f"error: there is no {program}; try: make build")
     with tempfile.TemporaryDirectory() as folder, Ended() as ended:
-        demo = ended.later([program, "demo", "--output", "json"], stdout=subprocess.PIPE)
+        demo = ended.later([program, "demo", "--timing", "busy", "--output", "json"], stdout=subprocess.PIPE)
         cluster = json.loads(demo.stdout.readline())
         prometheus = Prometheus(Path(folder), cluster, ended)
         prometheus.wait_for('sum(up{job="quorid"}) == 3', "three servers are scraped")

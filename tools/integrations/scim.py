@@ -61,7 +61,7 @@ def main():
     environment.enter(work / "venv", HERE / "requirements.txt", (3, 11), "--can" in sys.argv[1:])
     if not QUORID.exists():
         environment.fail(f"there is no {QUORID}", "make build")
-    demo = subprocess.Popen([QUORID, "demo", "--output", "json"], stdout=subprocess.PIPE)
+    demo = subprocess.Popen([QUORID, "demo", "--timing", "busy", "--output", "json"], stdout=subprocess.PIPE)
     try:
         cluster = json.loads(demo.stdout.readline())
         make_tester(cluster)

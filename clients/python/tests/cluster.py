@@ -24,7 +24,7 @@ class Cluster:
         self._restarted: list[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> "Cluster":
-        command = [str(PROGRAM), "demo", "--output", "json", "--dir", str(self._directory)]
+        command = [str(PROGRAM), "demo", "--timing", "busy", "--output", "json", "--dir", str(self._directory)]
         self._demo = subprocess.Popen(command, stdout=subprocess.PIPE)
         assert self._demo.stdout
         # The demo prints this line once the servers have a leader. The line is empty if the program ends first.

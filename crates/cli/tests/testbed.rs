@@ -11,10 +11,16 @@ use std::{
 };
 
 use quorid_api::{AccountName, NewAccount, Read};
-use quorid_lab::testbed::{Testbed, TestbedError};
+use quorid_lab::testbed::{Testbed, TestbedBuilder, TestbedError};
+use quorid_server::config::RaftTimingPreset;
 use rustix::process::{Pid, Signal, kill_process};
 
 const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Configures a cluster whose leader stays on a busy machine.
+fn testbed() -> TestbedBuilder {
+    Testbed::builder(env!("CARGO_BIN_EXE_quorid")).timing(RaftTimingPreset::Busy)
+}
 
 fn runs(process: u32) -> bool {
     Path::new(&format!("/proc/{process}/stat")).exists()
@@ -22,11 +28,7 @@ fn runs(process: u32) -> bool {
 
 /// Starts a test cluster of one server, and stops it again.
 async fn with_a_stopped_server() -> Testbed {
-    let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .servers(1)
-        .start()
-        .await
-        .expect("started");
+    let mut cluster = testbed().servers(1).start().await.expect("started");
     cluster.stop(0).await.expect("a clean end");
     cluster
 }
@@ -69,16 +71,14 @@ fn new_account(login_name: &str) -> NewAccount {
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_are_started_killed_restarted_and_end_with_the_cluster() {
     let began = SystemTime::now();
-    let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .start()
-        .await
-        .expect("started");
-    let elected = cluster
-        .wait_event(began, PATIENCE, |event| event.is("elected"))
-        .await
-        .expect("an election");
+    let mut cluster = testbed().start().await.expect("started");
     let leader = cluster.leader(PATIENCE).await.expect("a leader");
-    assert_eq!(elected.server, leader);
+    cluster
+        .wait_event(began, PATIENCE, |event| {
+            event.is("elected") && event.server == leader
+        })
+        .await
+        .expect("its election");
 
     let operator = cluster.operator().expect("a client");
     operator
@@ -120,9 +120,7 @@ async fn servers_are_started_killed_restarted_and_end_with_the_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_found_again_in_its_directory() {
     let dir = tempfile::tempdir().expect("directory");
-    let builder = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .servers(1)
-        .directory(dir.path());
+    let builder = testbed().servers(1).directory(dir.path());
     let mut cluster = builder.clone().start().await.expect("started");
     let operator = cluster.operator().expect("a client");
     operator
@@ -141,7 +139,7 @@ async fn a_cluster_is_found_again_in_its_directory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_cannot_start_is_reported_with_the_end_of_its_log() {
-    let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let mut cluster = testbed()
         .servers(1)
         .setting("heartbeat_ms", 1)
         .create()
@@ -208,10 +206,7 @@ async fn a_server_whose_port_is_in_use_asks_only_a_service_manager_for_a_restart
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_reports_whether_a_server_is_ready_and_why_not() {
-    let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .start()
-        .await
-        .expect("started");
+    let mut cluster = testbed().start().await.expect("started");
     let config = cluster.directory().join("s1.toml");
     let health = || {
         let output = Command::new(env!("CARGO_BIN_EXE_quorid"))

@@ -43,6 +43,7 @@ mod wait;
 
 use std::{
     io,
+    mem::ManuallyDrop,
     path::{Path, PathBuf},
     process::ExitStatus,
     time::{Duration, SystemTime},
@@ -115,9 +116,12 @@ impl LocalOrRemoteTestbedServers {
     }
 }
 
-/// Returns free ports of this machine, for servers that do not belong to a testbed.
+/// Returns free ports of this machine, for servers that do not belong to a testbed. No testbed gets them until this
+/// process ends.
 pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
-    ports::ReservedLoopbackPorts::reserve(count)?.numbers()
+    let mut ports = ports::ReservedLoopbackPorts::reserve(count)?;
+    ports.release();
+    ManuallyDrop::new(ports).numbers()
 }
 
 impl Testbed {

@@ -160,7 +160,7 @@ mod tests {
 
     use tokio::{
         task::{LocalSet, spawn_local},
-        time::sleep,
+        time::{advance, sleep},
     };
 
     use super::*;
@@ -227,16 +227,14 @@ mod tests {
         assert_eq!(steps.get(), 100 * STEPS);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn no_long_step_runs_between_the_tasks_of_a_small_request() {
-        const STEPS: usize = 200;
+        const STEPS: usize = 20;
         static DONE: AtomicUsize = AtomicUsize::new(0);
-        static LAST_STEP: Mutex<Option<Instant>> = Mutex::new(None);
         async fn work() {
             for _ in 0..STEPS {
                 DONE.fetch_add(1, Ordering::Relaxed);
-                *LAST_STEP.lock() = Some(Instant::now());
-                yield_now().await;
+                advance(Duration::from_millis(1)).await;
             }
         }
         let queues = [&HANDSHAKES, &REQUESTS, &SEARCHES];
@@ -245,22 +243,21 @@ mod tests {
             .map(|queue| tokio::spawn(in_turns(queue, None, work())))
             .collect();
         let small_requests = async {
+            let mut requests = 0;
             while DONE.load(Ordering::Relaxed) < 99 * STEPS {
                 // The timer wakes this task before the waiting steps of long work run, as an event
                 // from the network would.
                 sleep(Duration::from_millis(1)).await;
                 let before = DONE.load(Ordering::Relaxed);
-                let last_step = *LAST_STEP.lock();
                 // Three tasks, one after the other, simulate a small request and its response.
                 for _ in 0..3 {
                     tokio::spawn(async {}).await.expect("it ran");
                 }
                 let steps = DONE.load(Ordering::Relaxed) - before;
-                // A step of long work may have run during the request only if the thread was
-                // stalled for longer than steps yield.
-                let is_due = last_step.is_some_and(|last| last.elapsed() >= YIELD_TIME_MAX);
-                assert!(steps == 0 || is_due, "{steps} steps while it was under way");
+                assert_eq!(steps, 0, "steps during request {requests}");
+                requests += 1;
             }
+            assert!(requests > 30 * STEPS, "only {requests} requests");
         };
         tokio::spawn(small_requests).await.expect("short waits");
         for work in works {

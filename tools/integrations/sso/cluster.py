@@ -26,9 +26,9 @@ PAGE = Path(__file__).resolve().parents[3] / "docs/operations/sso.md"
 class Cluster:
     """Three servers with single sign-on. Their issuer is the address of the balancer."""
 
-    def __init__(self, program: Path, processes: Processes) -> None:
+    def __init__(self, program: Path, processes: Processes, *demo_options: str) -> None:
         self.program, self.processes = program, processes
-        command: list[str | Path] = [program, "demo", "--output", "json"]
+        command: list[str | Path] = [program, "demo", "--output", "json", *demo_options]
         self.demo = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         assert self.demo.stdout
         # The demo prints this line once the servers have a leader. The line is empty if the program ends first.
@@ -39,8 +39,6 @@ class Cluster:
         self.environment: dict[str, str] = {**os.environ, **started["environment"]}
         self.authority = Path(started["environment"]["QUORID_CA"])
         self.restarted: list[Process] = []
-        # Options of `quorid serve` for servers that start again.
-        self.serve_options: tuple[str, ...] = ()
         self.pids: dict[str, int] = {it["name"]: it["process"] for it in started["servers"]}
         self.ports: dict[str, int] = {
             it["name"]: int(it["client_address"].rsplit(":", 1)[1]) for it in started["servers"]
@@ -116,9 +114,8 @@ class Cluster:
         finally:
             self._wait_until_ready(self._start(server))
 
-    def restart_with(self, *options: str) -> None:
-        """Restarts all servers with options of `quorid serve` that `quorid demo` does not offer."""
-        self.serve_options = options
+    def restart(self) -> None:
+        """Restarts all servers."""
         for server in self.ports:
             self._kill(server)
         for process in [self._start(server) for server in self.ports]:
@@ -131,7 +128,7 @@ class Cluster:
 
     def _start(self, server: str) -> Process:
         config = self.directory / f"{server}.toml"
-        process = self.processes.start(server, [self.program, "serve", "--config", config, *self.serve_options])
+        process = self.processes.start(server, [self.program, "serve", "--config", config])
         self.restarted.append(process)
         self.pids[server] = process.popen.pid
         return process

@@ -81,7 +81,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         # Apache reads its files as another user.
         os.chmod(folder, 0o755)
-        with Processes(Path(folder)) as processes, Cluster(program, processes) as cluster:
+        with Processes(Path(folder)) as processes, Cluster(program, processes, "--timing", "busy") as cluster:
             test(cluster, apps, Path(folder))
 
 

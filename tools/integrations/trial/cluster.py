@@ -9,7 +9,7 @@ from trial.stage import ADDRESSES, MEMORY
 ROOT = Path(__file__).resolve().parents[3]
 QUORID = Path(os.environ.get("QUORID", ROOT / "target/debug/quorid")).resolve()
 # What `make ldap-test` builds of rust/, where it can.
-WITH_LDAP3 = ROOT / "target/with-ldap3/debug/with-ldap3"
+WITH_LDAP3 = ROOT / "target/debug/with-ldap3"
 HOME = MEMORY / "home"
 # The password of every account but those that the pages name.
 PASSWORD = "correct horse battery"
@@ -54,6 +54,7 @@ name = "{name}"
 data_dir = "{HOME}/{name}"
 client_listen = "{address}:7400"
 peer_listen = "{address}:7401"
+timing = "busy"
 {members}
 
 [tls]

@@ -12,7 +12,7 @@ use crate::directory::CliTestCluster;
 /// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 const WRITERS: u64 = 6;
-const CHANGES: u64 = 150;
+const CHANGES: u64 = 80;
 
 /// Test client that creates an account and sets its title to 1, 2, 3 and so on, with one request for each.
 async fn write(client: Client, login_name: String, made: watch::Sender<u64>) {

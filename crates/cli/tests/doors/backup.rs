@@ -9,10 +9,9 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use quorid_lab::testbed::Testbed;
 use serde_json::Value;
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
@@ -419,7 +418,7 @@ async fn a_server_makes_backups_by_itself_and_removes_only_its_own() {
         fs::write(folder.path().join(other), b"something").expect("written");
     }
     let path = folder.path().to_string_lossy().into_owned();
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .servers(1)
         .setting("backup.directory", path)
         .setting("backup.keep", 1)

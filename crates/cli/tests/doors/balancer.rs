@@ -11,6 +11,8 @@ use std::{
 use quorid_api::{Client, ClientConfig, NewAccount};
 use quorid_lab::testbed::Testbed;
 
+use crate::directory::testbed;
+
 /// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAGE: &str = include_str!("../../../../docs/operations/balancers.md");
@@ -76,8 +78,7 @@ fn start(cluster: &Testbed) -> HaproxyTestProcess {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs HAProxy: make balancer-test"]
 async fn clients_of_the_balancer_continue_when_the_leader_is_killed() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .setting("proxy_protocol_from", vec![BALANCER]);
+    let cluster = testbed().setting("proxy_protocol_from", vec![BALANCER]);
     let mut cluster = cluster.start().await.expect("a cluster");
     let balancer = start(&cluster);
     let client = || {

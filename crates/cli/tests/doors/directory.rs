@@ -6,7 +6,8 @@ use std::{
     process::{Command, Output},
 };
 
-use quorid_lab::testbed::Testbed;
+use quorid_lab::testbed::{Testbed, TestbedBuilder};
+use quorid_server::config::RaftTimingPreset;
 use serde_json::Value;
 
 /// Path of the `quorid` program under test: the binary that was built with the tests, or the one in
@@ -14,6 +15,11 @@ use serde_json::Value;
 pub(crate) fn program() -> PathBuf {
     let other = env::var_os("QUORID_TEST_PROGRAM");
     other.map_or_else(|| env!("CARGO_BIN_EXE_quorid").into(), PathBuf::from)
+}
+
+/// Configures a cluster whose leader stays on a busy machine.
+pub(crate) fn testbed() -> TestbedBuilder {
+    Testbed::builder(program()).timing(RaftTimingPreset::Busy)
 }
 
 /// A test cluster, against which tests run `quorid` commands.
@@ -24,18 +30,13 @@ pub(crate) struct CliTestCluster {
 impl CliTestCluster {
     /// Starts a test cluster of one server.
     pub(crate) async fn start() -> Self {
-        let cluster = Testbed::builder(program())
-            .servers(1)
-            .start()
-            .await
-            .expect("a cluster");
+        let cluster = testbed().servers(1).start().await.expect("a cluster");
         Self { cluster }
     }
 
     /// Starts a test cluster of three servers.
     pub(crate) async fn on_three() -> Self {
-        let cluster = Testbed::builder(program());
-        let cluster = cluster.start().await.expect("a cluster");
+        let cluster = testbed().start().await.expect("a cluster");
         Self { cluster }
     }
 

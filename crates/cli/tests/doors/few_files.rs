@@ -7,6 +7,7 @@ use std::{
 };
 
 use quorid_lab::testbed::Testbed;
+use quorid_server::config::RaftTimingPreset;
 use tokio::{
     io::AsyncReadExt as _,
     net::TcpSocket,
@@ -45,8 +46,8 @@ async fn stay(home: Ipv4Addr, server: SocketAddr) -> io::Result<()> {
 async fn connections_leave_a_leader_the_files_that_it_needs() {
     const FILES: u32 = 256;
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = Testbed::builder(limited(&folder, FILES)).start().await;
-    let mut cluster = cluster.expect("a cluster");
+    let cluster = Testbed::builder(limited(&folder, FILES)).timing(RaftTimingPreset::Busy);
+    let mut cluster = cluster.start().await.expect("a cluster");
     let leader = cluster.wait_ready(PATIENCE).await.expect("a leader");
     let term = cluster.status(leader).await.expect("its status").term;
     let process = cluster.process_id(leader).expect("it runs here");

@@ -4,10 +4,9 @@
 use std::time::Instant;
 
 use quorid_api::{NewAccount, ServerStatus};
-use quorid_lab::testbed::Testbed;
 use tokio::time::{Duration, sleep};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 /// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -44,7 +43,7 @@ impl CliTestCluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disks_prevent_new_accounts_and_nothing_else() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .setting("disk_reserve_bytes", 0)
         .start()
         .await

@@ -14,13 +14,13 @@ use quorid_api::{
         invited_answer::Refusal,
     },
 };
-use quorid_lab::testbed::{Testbed, free_ports};
+use quorid_lab::testbed::free_ports;
 use quorid_server::{certs::key_of, first_server::is_in_use};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 /// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -453,7 +453,7 @@ async fn init_makes_a_cluster_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invited_server_gets_the_rules_for_new_passwords() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .servers(1)
         .setting("password.nist", true)
         .setting("password.length_min", 20);

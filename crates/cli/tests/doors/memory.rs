@@ -32,7 +32,7 @@ use tokio_rustls::{
 };
 use tokio_util::codec::Encoder as _;
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -150,7 +150,7 @@ async fn create_by_scim(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_password_stays_in_the_memory_of_a_server() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .servers(1)
         .setting("ldap.base", LDAP_BASE)
         .start()

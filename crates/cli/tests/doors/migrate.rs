@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorid_lab::testbed::{Testbed, free_ports};
+use quorid_lab::testbed::free_ports;
 use serde_json::{Value, json};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 const PEOPLE: &str = "login_name,real_name,family_name,manager,password,disabled\n\
                       ana,Ana Lima,Lima,ben,,\nben,Ben Okri,Okri,,,true\nreader,A Program,Program,,Initial pw 1,\n";
@@ -23,7 +23,7 @@ struct MigrationTestClusters {
 impl MigrationTestClusters {
     async fn start() -> Self {
         let port = free_ports(1).expect("a port")[0];
-        let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+        let cluster = testbed()
             .servers(1)
             .setting("ldap.listen", vec![format!("127.0.0.1:{port}")])
             .setting("ldap.base", "dc=example,dc=org");

@@ -1,9 +1,10 @@
 //! Tests that import password hashes of other programs, log in with the passwords, and replace the hashes at the first
 //! login.
 
-use quorid_lab::testbed::Testbed;
-
-use crate::{directory::CliTestCluster, import::counts};
+use crate::{
+    directory::{CliTestCluster, testbed},
+    import::counts,
+};
 
 const PASSWORD: &str = "Initial pw ü1";
 
@@ -162,7 +163,7 @@ async fn hashes_that_cannot_be_checked_are_refused_and_not_repeated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_operators_give_hashes_even_where_anyone_creates_accounts() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .servers(1)
         .setting("access", "open")
         .start()
@@ -186,10 +187,7 @@ async fn only_operators_give_hashes_even_where_anyone_creates_accounts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replaced_hash_is_replicated_and_survives_the_leader() {
-    let mut cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
-        .start()
-        .await
-        .expect("a cluster");
+    let mut cluster = testbed().start().await.expect("a cluster");
     let patience = std::time::Duration::from_secs(90);
     let leader = cluster.leader(patience).await.expect("a leader");
     let directory = CliTestCluster { cluster };

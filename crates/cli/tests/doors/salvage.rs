@@ -2,10 +2,9 @@
 
 use std::{fs, path::Path, process::Command, time::SystemTime};
 
-use quorid_lab::testbed::Testbed;
 use tokio::time::Duration;
 
-use crate::directory::{CliTestCluster, program};
+use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const PASSWORD: &str = "violet-ladder-orbit-17";
@@ -194,7 +193,7 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_does_not_replace_the_only_copy() {
-    let cluster = Testbed::builder(program())
+    let cluster = testbed()
         .setting("log_keep_entries", 10)
         .setting("snapshot_after_entries", 10);
     let cluster = cluster.start().await.expect("a cluster");

@@ -7,14 +7,13 @@ use ldap3_proto::{
     LdapCodec,
     proto::{LdapDerefAliases, LdapFilter, LdapMsg, LdapOp, LdapSearchRequest, LdapSearchScope},
 };
-use quorid_lab::testbed::Testbed;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpSocket, TcpStream},
 };
 use tokio_util::codec::Encoder as _;
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 const BASE: &str = "dc=example,dc=org";
 const MEMBERS: usize = 2_500;
@@ -80,8 +79,9 @@ fn memory(process: u32) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn a_large_group_that_nobody_reads_takes_no_memory() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .servers(1)
         .setting("access", "open")
         .setting("ldap.base", BASE)

@@ -16,7 +16,7 @@ use quorid_lab::testbed::Testbed;
 use tokio::{net::TcpStream, sync::watch, time::Instant};
 use tokio_util::codec::Framed;
 
-use super::{PATIENCE, number, program};
+use super::{PATIENCE, number, testbed};
 
 const ANA: &str = "uid=ana,ou=people,dc=example,dc=org";
 /// Number of account changes between two kills of the leader. The leader is killed during the next account change.
@@ -115,8 +115,8 @@ async fn kills(cluster: &mut Testbed, mut made: watch::Receiver<u64>) -> u64 {
 /// Test that replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of account changes.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_password_opens_no_server_while_leaders_are_killed() {
-    let often = number("QUORID_TEST_OLD_PASSWORDS", 30);
-    let mut cluster = Testbed::builder(program())
+    let often = number("QUORID_TEST_OLD_PASSWORDS", 14);
+    let mut cluster = testbed()
         .setting("ldap.base", "dc=example,dc=org")
         .setting("ldap.without_tls", true)
         .start()

@@ -271,15 +271,22 @@ fn nobody_is_in_more_than_a_thousand_groups() {
         }
     };
     let most = DirectoryLimit::GroupsOfOne.max();
+    // Ana joins every 25th group herself, and that one joins the next 24. Each join reads all groups of the member.
     for number in 0..=most {
         log.run(group(number)).expect("created");
-        let joined = log.run(members(
-            &format!("g{number}"),
-            vec![by_login("ana")],
-            vec![],
-        ));
-        assert_eq!(joined.is_ok(), number < most, "{number}: {joined:?}");
     }
+    for inner in (0..most).step_by(25) {
+        let member = by_group_name(&format!("g{inner}"));
+        for outer in inner + 1..inner + 25 {
+            log.run(members(&format!("g{outer}"), vec![member.clone()], vec![]))
+                .expect("joined");
+        }
+        log.run(members(&format!("g{inner}"), vec![by_login("ana")], vec![]))
+            .expect("joined");
+    }
+    let refused = log.run(members(&format!("g{most}"), vec![by_login("ana")], vec![]));
+    let limit = DirectoryLimit::GroupsOfOne;
+    assert_eq!(refused.err(), Some(Rejection::LimitExceeded { limit }));
 }
 
 #[test]

@@ -2,10 +2,13 @@
 //!
 //! The system's ephemeral ports, which it assigns for port 0, are not suitable. It also assigns them to outgoing
 //! connections, so a client could take the port of a stopped server. The ports chosen here are below that range.
+//!
+//! Another testbed could take the port of a stopped server too. So a testbed claims each of its ports for as long as it
+//! exists, by a UDP socket with the same number.
 
 use std::{
     fs, io,
-    net::{Ipv4Addr, TcpListener},
+    net::{Ipv4Addr, TcpListener, UdpSocket},
     ops::Range,
 };
 
@@ -14,23 +17,34 @@ const LOWEST: u16 = 10_000;
 const USUAL_END: u16 = 32_768;
 const TRIES: usize = 1_000;
 
-/// Distinct TCP ports on the loopback address, reserved until this value is dropped.
+/// Distinct TCP ports on the loopback address, which no other testbed gets until this value is dropped.
 pub(super) struct ReservedLoopbackPorts {
+    claims: Vec<UdpSocket>,
+    /// Listeners that keep all other programs from the ports too, until [`release`](Self::release).
     held: Vec<TcpListener>,
 }
 
 impl ReservedLoopbackPorts {
     pub(super) fn reserve(count: usize) -> io::Result<Self> {
         let range = range(fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok());
-        let mut held = Vec::with_capacity(count);
+        Self::reserve_in(range, count)
+    }
+
+    fn reserve_in(range: Range<u16>, count: usize) -> io::Result<Self> {
+        let (mut claims, mut held) = (Vec::new(), Vec::new());
         let mut last = None;
         for _ in 0..TRIES {
             if held.len() == count {
-                return Ok(Self { held });
+                return Ok(Self { claims, held });
             }
-            let port = rand::random_range(range.clone());
-            match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-                Ok(listener) => held.push(listener),
+            let address = (Ipv4Addr::LOCALHOST, rand::random_range(range.clone()));
+            match UdpSocket::bind(address)
+                .and_then(|claim| Ok((claim, TcpListener::bind(address)?)))
+            {
+                Ok((claim, listener)) => {
+                    claims.push(claim);
+                    held.push(listener);
+                }
                 Err(error) => last = Some(error),
             }
         }
@@ -38,8 +52,17 @@ impl ReservedLoopbackPorts {
     }
 
     pub(super) fn numbers(&self) -> io::Result<Vec<u16>> {
-        let port = |listener: &TcpListener| Ok(listener.local_addr()?.port());
-        self.held.iter().map(port).collect()
+        let port = |claim: &UdpSocket| Ok(claim.local_addr()?.port());
+        self.claims.iter().map(port).collect()
+    }
+
+    /// Lets servers listen on the ports.
+    pub(super) fn release(&mut self) {
+        self.held.clear();
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        !self.held.is_empty()
     }
 }
 
@@ -67,6 +90,15 @@ mod tests {
         numbers.sort_unstable();
         numbers.dedup();
         assert_eq!(numbers.len(), 6);
+    }
+
+    #[test]
+    fn a_released_port_is_free_for_its_server_but_not_for_another_testbed() {
+        let mut ports = ReservedLoopbackPorts::reserve(1).expect("a free port");
+        let port = ports.numbers().expect("bound")[0];
+        ports.release();
+        assert!(ReservedLoopbackPorts::reserve_in(port..port + 1, 1).is_err());
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).expect("free for the server");
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub(super) struct LocalTestbedServers {
     pub(super) programs: Vec<PathBuf>,
     // The field `processes` is before `layout`, so that the servers end before their files are removed.
     processes: Vec<Option<TestbedServerProcess>>,
-    /// Ports that are reserved for the servers until they start for the first time.
+    /// Ports of the servers. `None` if an earlier run has chosen them.
     ports: Option<ReservedLoopbackPorts>,
     log_filter: Option<String>,
     pub(super) layout: TestbedFolderLayout,
@@ -53,7 +53,7 @@ impl LocalTestbedServers {
     /// Whether the servers' ports are reserved for the first start. Another program could take a port after its
     /// release.
     pub(super) fn holds_ports(&self) -> bool {
-        self.ports.is_some()
+        self.ports.as_ref().is_some_and(|ports| ports.is_held())
     }
 
     pub(super) fn give_other_ports(&mut self) -> TestbedResult {
@@ -63,8 +63,9 @@ impl LocalTestbedServers {
     }
 
     pub(super) fn start(&mut self, server: usize) -> TestbedResult {
-        // Release the reserved ports, so that the servers can listen on them.
-        self.ports = None;
+        if let Some(ports) = &mut self.ports {
+            ports.release();
+        }
         let place = self.place(server);
         let config = self.layout.config(&place.server.name);
         let filter = self.log_filter.as_deref();

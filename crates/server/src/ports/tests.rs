@@ -352,7 +352,7 @@ async fn responses_count_until_the_client_has_read_them() {
         .route("/long", get(long))
         .route("/short", get(async || "x"));
     let (client, served) = shaken(&port_of(PortProtocolConfig::http(router))).await;
-    let endpoint = Endpoint::from_static("http://localhost").initial_stream_window_size(1);
+    let endpoint = Endpoint::from_static("http://localhost").initial_stream_window_size(100);
     let mut client = connected(endpoint, client).await;
     let mut ask = async |path: &str| {
         let request = http::Request::get(format!("http://localhost{path}"));

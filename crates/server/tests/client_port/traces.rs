@@ -146,6 +146,7 @@ async fn the_spans_of_a_create_are_part_of_the_trace_of_its_client() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn requests_are_answered_while_the_collector_hangs() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));

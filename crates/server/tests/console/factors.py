@@ -53,7 +53,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes, sync_playwright() as playwright:
         options = ["--no-sandbox"] if os.geteuid() == 0 else []
         chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
-        with Cluster(program, processes) as cluster:
+        with Cluster(program, processes, "--timing", "busy") as cluster:
             site = Site(chromium, cluster, pictures)
             for check in CHECKS:
                 check(site)
@@ -69,8 +69,6 @@ class Site:
 
     def __init__(self, chromium, cluster, pictures):
         self.chromium, self.cluster, self.pictures = chromium, cluster, pictures
-        # With the default time-outs, servers that share a busy machine with Chromium lose their leader again and again.
-        cluster.restart_with("--timing", "wan")
         cluster.run("sso", "init", cluster.issuer, "--name", "Lumen Health")
         self.prefer_leader()
 

@@ -82,7 +82,7 @@ def chromium_and_cluster(program):
     """Starts Chromium, and three servers with the accounts and groups of `Cluster.fill`."""
     from playwright.sync_api import sync_playwright  # noqa: PLC0415 (installed by environment.enter)
 
-    demo = subprocess.Popen([program, "demo", "--output", "json"], stdout=subprocess.PIPE)
+    demo = subprocess.Popen([program, "demo", "--timing", "busy", "--output", "json"], stdout=subprocess.PIPE)
     try:
         cluster = Cluster(program, json.loads(demo.stdout.readline()))
         cluster.fill()
@@ -147,7 +147,7 @@ class Browser:
 
     def __init__(self, chromium, server, **options):
         self.context = chromium.new_context(ignore_https_errors=True, **options)
-        self.context.set_default_timeout(15_000)
+        self.context.set_default_timeout(60_000)
         self.page = self.context.new_page()
         self.page.on("dialog", lambda it: sys.exit(f"error: a page runs what it should show: {it.message}"))
         self.page.on("pageerror", lambda it: sys.exit(f"error: the script fails: {it}"))

@@ -19,7 +19,7 @@ use quorid_server::service::SecondFactorError;
 use uuid::Uuid;
 
 use super::browser::EnrolledTotpApp;
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
@@ -88,7 +88,7 @@ async fn start_from_snapshot(cluster: &mut Testbed, server: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_seed_or_recovery_code_is_in_the_log_the_state_a_snapshot_or_a_backup() {
-    let cluster = Testbed::builder(env!("CARGO_BIN_EXE_quorid"))
+    let cluster = testbed()
         .setting("log_keep_entries", 50)
         .setting("snapshot_after_entries", 50);
     let cluster = cluster.start().await.expect("a cluster");

@@ -247,10 +247,15 @@ mod tests {
     use super::*;
     use crate::frontend::files::lines::ACCOUNT_LINE;
 
+    const LIMIT: ImportLineLengthLimit = ImportLineLengthLimit {
+        bytes: 256,
+        ..ACCOUNT_LINE
+    };
+
     fn open(text: &str) -> CsvReader<io::BufReader<&[u8]>> {
         // A buffer of one byte tests every possible boundary between two reads of the CSV file.
         let input = io::BufReader::with_capacity(1, text.as_bytes());
-        CsvReader::open(TextDecodingReader::open(input).unwrap(), ACCOUNT_LINE).unwrap()
+        CsvReader::open(TextDecodingReader::open(input).unwrap(), LIMIT).unwrap()
     }
 
     fn read(text: &str) -> Vec<(u64, Result<Vec<String>, &'static str>)> {
@@ -326,7 +331,7 @@ mod tests {
         let records = read("\"a\"b,c\nd,e\n");
         assert!(records[0].1.is_err());
         assert_eq!(records[1], good(2, &["d", "e"]));
-        let long = format!("{}\nd,e", "x".repeat(ACCOUNT_LINE.bytes * 3));
+        let long = format!("{}\nd,e", "x".repeat(LIMIT.bytes * 3));
         let records = read(&long);
         assert!(records[0].1.as_ref().unwrap_err().contains("65,536"));
         assert_eq!(records[1], good(2, &["d", "e"]));
@@ -359,7 +364,7 @@ mod tests {
 
     #[test]
     fn length_of_an_unclosed_quote_is_limited() {
-        let text = format!("a,\"{}", "x\n".repeat(ACCOUNT_LINE.bytes));
+        let text = format!("a,\"{}", "x\n".repeat(LIMIT.bytes));
         let mut reader = open(&text);
         let error = reader.next_record().unwrap_err();
         assert!(matches!(

@@ -1,6 +1,6 @@
 //! Tests of clusters in which a server has a wrong clock.
 
-use super::harness::{TestCluster, wait, write};
+use super::harness::{TestCluster, wait};
 use crate::node::RaftRole;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -21,17 +21,14 @@ async fn a_leader_whose_clock_is_wrong_hands_over_and_no_change_is_refused() {
     // after one was killed.
     let mut cluster = TestCluster::new(5).await;
     cluster.start(&[0, 1, 2, 3, 4]).await;
-    let mut numbers = 0..;
+    let mut tens = (0..).map(|ten| ten * 10..ten * 10 + 10);
+    let mut next_ten = || tens.next().expect("more");
     for error_ms in [HOUR_MS, 24 * HOUR_MS, 365 * 24 * HOUR_MS] {
         for error_ms in [error_ms, -error_ms] {
             let (wrong, leader) = cluster.leader().await;
             let clock = cluster.clocks[&cluster.servers[wrong].name].clone();
             clock.set_error_ms(error_ms);
-            let mut make = async |node| {
-                let first = numbers.next().expect("more") * 10;
-                write(node, first..first + 10).await
-            };
-            make(&leader).await;
+            cluster.write(next_ten()).await;
             clock_is(&cluster, wrong, true).await;
             wait("another leader", || {
                 let status = leader.status().expect("a status");
@@ -47,10 +44,9 @@ async fn a_leader_whose_clock_is_wrong_hands_over_and_no_change_is_refused() {
             let (second, _) = cluster.leader().await;
             assert_ne!(second, wrong);
             cluster.kill(second);
-            let (third, node) = cluster.leader().await;
+            let (third, _) = cluster.leader().await;
             assert!(third != wrong && third != second);
-            let revision = make(&node).await;
-            drop(node);
+            let revision = cluster.write(next_ten()).await;
             cluster.start(&[second]).await;
             cluster.all_at(revision).await;
 
@@ -76,7 +72,7 @@ async fn a_clock_counts_as_right_unless_a_majority_contradicts_it() {
     .await;
     let status = leader.status().expect("a status");
     assert!(!status.clock_is_wrong && status.role == RaftRole::Leader);
-    write(&leader, 0..10).await;
+    cluster.write(0..10).await;
     cluster.start(&[other]).await;
     clock_is(&cluster, leading, true).await;
 }

@@ -9,12 +9,11 @@ use std::{
 use quorid_storage::DataDirectoryError;
 use tokio::time::timeout;
 
-use super::harness::{DEADLINE, TestCluster, wait, write};
+use super::harness::{DEADLINE, TestCluster, free_address, wait};
 use crate::{
     addresses::{MemberAddressUpdateError, set_addresses},
     named_server::ServerNameAndAddresses,
     node::{ServerStartError, ServerStartRefusalReason},
-    seams::{Network as _, TcpNetwork},
 };
 
 fn directory(cluster: &TestCluster, number: usize) -> PathBuf {
@@ -37,8 +36,8 @@ fn copy(from: &Path, to: &Path) {
 async fn three() -> (TestCluster, usize) {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
-    let (number, leader) = cluster.leader().await;
-    let revision = write(&leader, 0..20).await;
+    let (number, _) = cluster.leader().await;
+    let revision = cluster.write(0..20).await;
     cluster.all_at(revision).await;
     (cluster, (number + 1) % 3)
 }
@@ -53,11 +52,6 @@ async fn replace_directory(cluster: &TestCluster, number: usize, other: &Path) -
     kept
 }
 
-async fn free_address() -> String {
-    let free = TcpNetwork.bind("127.0.0.1:0").await.expect("a port");
-    free.local_addr().expect("its address").to_string()
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads() {
     // The old copy is detected in both cases: a surviving leader knows the follower's progress from
@@ -67,24 +61,24 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         let (number, _) = cluster.leader().await;
         let own = directory(&cluster, follower);
         let older = own.with_extension("older");
-        cluster.kill(follower);
+        cluster.kill_and_wait(follower).await;
         copy(&own, &older);
         cluster.start(&[follower]).await;
-        let (_, leader) = cluster.leader().await;
-        let revision = write(&leader, 20..40).await;
+        let revision = cluster.write(20..40).await;
         cluster.all_at(revision).await;
         let third = 3 - number - follower;
-        // The third server learns from the follower's greeting messages which log entries the follower has.
-        let knows = cluster.roll(third);
-        let id = follower as u64 + 1;
-        wait("the third server to hear of it", || {
-            (knows.heard_of(id).index >= revision.0).then_some(())
-        })
-        .await;
+        // The others learn of the follower's second start from its greetings. One that had not heard of it would admit
+        // the copy, and would then rightly refuse the original, which lacks whatever the copy has acknowledged.
+        for other in [number, third] {
+            let knows = cluster.roll(other);
+            wait("a greeting of the follower", || {
+                (knows.heard_of(follower as u64 + 1).index >= revision.0).then_some(())
+            })
+            .await;
+        }
         if leader_dies {
             cluster.kill(number);
         }
-        drop(leader);
         cluster.kill(follower);
         let newest = replace_directory(&cluster, follower, &older).await;
         // The start itself fails if another server answers before it is complete.
@@ -102,8 +96,7 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         drop(runtime);
         replace_directory(&cluster, follower, &newest).await;
         cluster.start(&[follower]).await;
-        let (_, leader) = cluster.leader().await;
-        let revision = write(&leader, 40..60).await;
+        let revision = cluster.write(40..60).await;
         cluster.all_at(revision).await;
     }
 }
@@ -112,7 +105,7 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
 async fn a_copy_does_not_run_beside_its_original() {
     let (mut cluster, follower) = three().await;
     let own = directory(&cluster, follower);
-    cluster.kill(follower);
+    cluster.kill_and_wait(follower).await;
     let beside = ServerNameAndAddresses {
         name: cluster.servers[follower].name.clone(),
         peer_address: free_address().await,
@@ -121,8 +114,7 @@ async fn a_copy_does_not_run_beside_its_original() {
     let copied = own.with_extension("copy");
     copy(&own, &copied);
     cluster.start(&[follower]).await;
-    let (_, leader) = cluster.leader().await;
-    let revision = write(&leader, 20..40).await;
+    let revision = cluster.write(20..40).await;
     cluster.all_at(revision).await;
 
     let config = crate::node::ClusterNodeConfig {
@@ -139,7 +131,7 @@ async fn a_copy_does_not_run_beside_its_original() {
         ),
         "{error}"
     );
-    let revision = write(&leader, 40..60).await;
+    let revision = cluster.write(40..60).await;
     cluster.all_at(revision).await;
 }
 
@@ -164,7 +156,7 @@ async fn a_removed_server_stops_and_does_not_start_again() {
         ),
         "{error}"
     );
-    write(&leader, 20..40).await;
+    cluster.write(20..40).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -200,7 +192,7 @@ async fn a_cluster_restarts_after_all_addresses_were_changed_on_each_server() {
     }
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
-    let revision = write(&leader, 20..40).await;
+    let revision = cluster.write(20..40).await;
     cluster.all_at(revision).await;
     wait("the log to have the addresses", || {
         let known = leader.state();

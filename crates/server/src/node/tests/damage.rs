@@ -10,7 +10,7 @@ use std::{
 use quorid_storage::{DAMAGED_STATE, DIFFERING_STATE, StateStoreOptions};
 use tokio::time::timeout;
 
-use super::harness::{DEADLINE, TestCluster, create, propose, wait, write};
+use super::harness::{DEADLINE, TestCluster, create, wait};
 use crate::{
     node::{ServerStartError, ServerStartRefusalReason},
     state::encode_command,
@@ -27,8 +27,8 @@ async fn with_accounts() -> (TestCluster, usize) {
         ..StateStoreOptions::default()
     };
     cluster.start(&[0, 1, 2]).await;
-    let (number, leader) = cluster.leader().await;
-    let revision = write(&leader, 0..300).await;
+    let (number, _) = cluster.leader().await;
+    let revision = cluster.write(0..300).await;
     cluster.all_at(revision).await;
     let follower = (number + 1) % 3;
     log_is_cut(&cluster, follower).await;
@@ -52,8 +52,7 @@ fn directory(cluster: &TestCluster, number: usize) -> PathBuf {
 /// Creates accounts with the numbers in `more`, and checks that all three servers have the same
 /// state.
 async fn all_are_equal(cluster: &TestCluster, more: std::ops::Range<u64>) {
-    let (_, leader) = cluster.leader().await;
-    let revision = write(&leader, more).await;
+    let revision = cluster.write(more).await;
     cluster.all_at(revision).await;
     let digests = cluster.digests();
     assert!(digests.windows(2).all(|pair| pair[0] == pair[1]));
@@ -68,7 +67,7 @@ async fn is_equal_after(
     damage: impl FnOnce(&Path),
     more: std::ops::Range<u64>,
 ) {
-    cluster.kill(server);
+    cluster.kill_and_wait(server).await;
     damage(&directory(cluster, server));
     cluster.start(&[server]).await;
     all_are_equal(cluster, more).await;
@@ -138,14 +137,14 @@ async fn a_server_whose_state_differs_from_the_majority_stops_and_fetches_it() {
     let (mut cluster, follower) = with_accounts().await;
     let (_, leader) = cluster.leader().await;
     let command = create(500);
-    let outcome = propose(&leader, command.clone()).await;
+    let outcome = cluster.propose(command.clone()).await;
     cluster.all_at(outcome.revision).await;
     let node = cluster.running[&follower].node.clone();
     let store = &node.inner.store;
     store
         .write(|state| state.plant_outcome(&encode_command(&command)))
         .expect("a row more than the others have");
-    write(&leader, 501..502).await;
+    cluster.write(501..502).await;
     let fault = timeout(DEADLINE, node.fatal()).await.expect("it ends");
     assert!(
         fault.to_string().contains("not that of the majority"),
@@ -167,7 +166,7 @@ async fn a_server_whose_state_differs_from_the_majority_stops_and_fetches_it() {
 async fn a_server_whose_log_ends_before_its_state_is_refused() {
     let (mut cluster, follower) = with_accounts().await;
     cluster.keep = 100_000;
-    cluster.kill(follower);
+    cluster.kill_and_wait(follower).await;
     let log = directory(&cluster, follower).join("log");
     let copy = cluster.folder.path().join("copy");
     fs::create_dir(&copy).expect("a folder");
@@ -176,8 +175,7 @@ async fn a_server_whose_log_ends_before_its_state_is_refused() {
         fs::copy(file.path(), copy.join(file.file_name())).expect("copied");
     }
     cluster.start(&[follower]).await;
-    let (_, leader) = cluster.leader().await;
-    let revision = write(&leader, 300..350).await;
+    let revision = cluster.write(300..350).await;
     cluster.all_at(revision).await;
     let node = cluster.running[&follower].node.clone();
     wait("a checkpoint", || {
@@ -186,7 +184,7 @@ async fn a_server_whose_log_ends_before_its_state_is_refused() {
     })
     .await;
     drop(node);
-    cluster.kill(follower);
+    cluster.kill_and_wait(follower).await;
     fs::remove_dir_all(&log).expect("removed");
     fs::rename(&copy, &log).expect("the older log");
     let (_runtime, start) = cluster.starting(cluster.config(follower)).await;
@@ -224,7 +222,7 @@ async fn a_server_whose_data_directory_is_removed_or_replaced_stops() {
         let mut cluster = TestCluster::new(3).await;
         cluster.start(&[0, 1, 2]).await;
         let (number, leader) = cluster.leader().await;
-        write(&leader, 0..20).await;
+        cluster.write(0..20).await;
         take_away(&directory(&cluster, number));
         let fault = timeout(DEADLINE, leader.fatal()).await.expect("it ends");
         let text = fault.to_string();
@@ -232,7 +230,6 @@ async fn a_server_whose_data_directory_is_removed_or_replaced_stops() {
         // The process of a real server would end after this fault, so the test drops the node.
         drop(leader);
         cluster.kill(number);
-        let (_, next) = cluster.leader().await;
-        write(&next, 20..40).await;
+        cluster.write(20..40).await;
     }
 }

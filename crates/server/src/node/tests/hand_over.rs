@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::harness::{TestCluster, write};
+use super::harness::TestCluster;
 use crate::node::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
 
 /// Time for which the next leader is unreachable in this test. The leader sends two requests to take over in this time.
@@ -24,7 +24,7 @@ async fn cluster() -> (
     };
     let cluster = TestCluster::started(3, timing).await;
     let (leading, leader) = cluster.leader().await;
-    write(&leader, 0..10).await;
+    cluster.write(0..10).await;
     let follower = cluster
         .running
         .iter()
@@ -59,5 +59,6 @@ async fn the_request_to_take_over_is_repeated_until_it_arrives() {
         .await
         .expect("handed over");
     back.await.expect("the network came back");
-    write(&follower, 10..20).await;
+    cluster.write(10..20).await;
+    assert!(follower.state().leads());
 }

@@ -4,6 +4,8 @@ use std::{
     collections::BTreeMap,
     fs,
     io::ErrorKind,
+    net::Ipv4Addr,
+    ops::Range,
     path::Path,
     sync::{
         Arc, Weak,
@@ -12,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorid_directory::{
     AttributeValuesEdit, ClientAddress, Command, CommandOutcome, FeatureLevel, LoginName,
@@ -35,6 +38,7 @@ use uuid::Uuid;
 
 use super::flaky_network::FlakyTestNetwork;
 use crate::{
+    config::RaftTimingPreset,
     named_server::ServerNameAndAddresses,
     node::{
         ClusterNodeConfig, RaftHeartbeatAndElectionTiming, RunningRaftNode, ServerStartError,
@@ -151,6 +155,15 @@ fn certificates(folder: &TempDir, names: &[String]) {
     }
 }
 
+/// Returns a free port at a random loopback address. No other test uses that address, so the port also stays free while
+/// its server is stopped.
+pub(super) async fn free_address() -> String {
+    let [.., a, b, c] = Uuid::now_v7().into_bytes();
+    let host = Ipv4Addr::new(127, a | 0x80, b, c.clamp(1, 254));
+    let listener = TcpNetwork.bind(&format!("{host}:0")).await.expect("a port");
+    listener.local_addr().expect("its address").to_string()
+}
+
 /// Opens the data directory of a server as soon as it is unlocked. A server that was just killed may keep its locks for
 /// a moment.
 async fn free(directory: &Path, log: &RaftLogStorageOptions) -> DataDirectory {
@@ -166,15 +179,10 @@ impl TestCluster {
     pub(super) async fn new(size: usize) -> Self {
         let folder = TempDir::new().expect("a folder");
         let mut servers = Vec::new();
-        let mut held = Vec::new();
         for number in 1..=size {
-            // The operating system chooses free ports. All of them are released just before the servers use them.
-            let listener = TcpNetwork.bind("127.0.0.1:0").await.expect("a port");
-            let address = listener.local_addr().expect("its address").to_string();
-            held.push(listener);
             servers.push(ServerNameAndAddresses {
                 name: format!("s{number}"),
-                peer_address: address,
+                peer_address: free_address().await,
                 client_address: format!("127.0.0.1:{number}"),
             });
         }
@@ -193,11 +201,7 @@ impl TestCluster {
             supports: BTreeMap::new(),
             keep: 100_000,
             store: StateStoreOptions::default(),
-            timing: RaftHeartbeatAndElectionTiming {
-                heartbeat_ms: 60,
-                election_min_ms: 250,
-                election_max_ms: 500,
-            },
+            timing: RaftTimingPreset::Busy.timing(),
             networks,
             clocks,
             rolls: Arc::default(),
@@ -395,6 +399,12 @@ impl TestCluster {
         drop(self.running.remove(&number).expect("it runs"));
     }
 
+    /// Kills a server, and waits until its threads no longer write to its data directory.
+    pub(super) async fn kill_and_wait(&mut self, number: usize) {
+        self.kill(number);
+        self.wait_for_disk(number).await;
+    }
+
     /// Sets whether connections of all servers to a peer port are refused.
     fn set_refusing(&self, peer_address: &str, refusing: bool) {
         for network in self.networks.values() {
@@ -418,9 +428,40 @@ impl TestCluster {
         .await
     }
 
+    /// Proposes a command at the leader, and repeats it at the next one as a client would.
+    pub(super) async fn propose(&self, command: Command) -> CommandOutcome {
+        let until = Instant::now() + DEADLINE;
+        loop {
+            let leader = wait("a leader", || {
+                let nodes = self.running.values().map(|running| &running.node);
+                let leading = nodes.filter(|node| node.state().leads());
+                leading.max_by_key(|node| node.state().term)
+            });
+            match leader.await.propose(command.clone()).await {
+                Ok(reply) => return reply.outcome,
+                Err(error) => assert!(Instant::now() < until, "{error}"),
+            }
+            sleep(Duration::from_millis(5)).await;
+        }
+    }
+
+    /// Creates the accounts with these numbers, all at the same time. Returns the last revision.
+    pub(super) async fn write(&self, numbers: Range<u64>) -> Revision {
+        let mut last = Revision(0);
+        for outcome in join_all(numbers.map(|number| self.propose(create(number)))).await {
+            let done = match outcome.result {
+                Ok(ObjectOrDirectoryChangeSummary::Object(change)) => Some(change.change_kind),
+                Ok(ObjectOrDirectoryChangeSummary::Directory) | Err(_) => None,
+            };
+            assert_eq!(done, Some(ObjectChangeKind::Created));
+            last = last.max(outcome.revision);
+        }
+        last
+    }
+
     pub(super) async fn all_at(&self, revision: Revision) {
         for running in self.running.values() {
-            running.node.wait_applied(revision).await.expect("applied");
+            applies(&running.node, revision).await;
         }
     }
 
@@ -442,6 +483,12 @@ pub(super) async fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
         assert!(Instant::now() < until, "{what} did not come");
         sleep(Duration::from_millis(5)).await;
     }
+}
+
+/// Waits until a server has applied a revision.
+pub(super) async fn applies(node: &RunningRaftNode, revision: Revision) {
+    let has_applied = || (node.applied() >= revision).then_some(());
+    wait("the revision", has_applied).await;
 }
 
 pub(super) fn new_request() -> RequestId {
@@ -469,45 +516,4 @@ pub(super) fn create(number: u64) -> Command {
             members: Vec::new(),
         },
     }
-}
-
-/// Proposes a command, and retries as a client would: a new leader, or a leader that has lost its
-/// majority for a moment, may refuse at first.
-pub(super) async fn propose(node: &RunningRaftNode, command: Command) -> CommandOutcome {
-    propose_to(|| std::future::ready(node.clone()), command).await
-}
-
-/// Proposes a command like [`propose`], but at the current leader for each attempt.
-pub(super) async fn propose_to<L>(leader: impl Fn() -> L, command: Command) -> CommandOutcome
-where
-    L: Future<Output = RunningRaftNode>,
-{
-    let until = Instant::now() + DEADLINE;
-    loop {
-        match leader().await.propose(command.clone()).await {
-            Ok(reply) => return reply.outcome,
-            Err(error) => assert!(Instant::now() < until, "{error}"),
-        }
-        sleep(Duration::from_millis(5)).await;
-    }
-}
-
-pub(super) async fn write(node: &RunningRaftNode, numbers: std::ops::Range<u64>) -> Revision {
-    let writes: Vec<_> = numbers
-        .map(|number| {
-            let node = node.clone();
-            tokio::spawn(async move { propose(&node, create(number)).await })
-        })
-        .collect();
-    let mut last = Revision(0);
-    for write in writes {
-        let outcome = write.await.expect("no panic");
-        let done = match outcome.result {
-            Ok(ObjectOrDirectoryChangeSummary::Object(change)) => Some(change.change_kind),
-            Ok(ObjectOrDirectoryChangeSummary::Directory) | Err(_) => None,
-        };
-        assert_eq!(done, Some(ObjectChangeKind::Created));
-        last = last.max(outcome.revision);
-    }
-    last
 }

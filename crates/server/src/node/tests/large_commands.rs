@@ -15,7 +15,7 @@ use quorid_directory::{
 use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
 
-use super::harness::{TestCluster, create, propose_to, wait};
+use super::harness::{TestCluster, create, wait};
 use crate::{
     node::{
         network::MESSAGE_BYTES_MAX,
@@ -46,8 +46,7 @@ async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
                 )]),
             });
         }
-        let leader = || async { cluster.leader().await.1 };
-        last = Some(propose_to(leader, command).await.revision);
+        last = Some(cluster.propose(command).await.revision);
     }
 
     cluster.start(&[absent]).await;

@@ -6,7 +6,7 @@ use std::{io::ErrorKind, time::Duration};
 
 use tokio::time::Instant;
 
-use super::harness::{TestCluster, wait, write};
+use super::harness::{TestCluster, wait};
 use crate::{
     node::{RaftHeartbeatAndElectionTiming, RunningRaftNode},
     seams::Network as _,
@@ -46,7 +46,7 @@ async fn a_new_term_begins_before_the_lease_of_a_leader_whose_process_ends_is_ov
     for size in [3, 5] {
         let mut cluster = cluster(size).await;
         let (first, leader) = cluster.leader().await;
-        write(&leader, 0..20).await;
+        cluster.write(0..20).await;
         let before = term(&leader);
 
         let killed = Instant::now();
@@ -68,7 +68,7 @@ async fn a_new_term_begins_before_the_lease_of_a_leader_whose_process_ends_is_ov
         let seen = others.iter().map(|(_, node)| deaths(node)).sum::<u64>();
         // A term begins only if a majority of the voters has detected the leader's death.
         assert!(seen > (size / 2) as u64, "{size} servers: {seen}");
-        write(&second, 20..40).await;
+        cluster.write(20..40).await;
     }
 }
 
@@ -78,7 +78,7 @@ async fn a_living_leader_whose_connections_are_reset_leads_on_in_its_term() {
     let cluster = cluster(3).await;
     let (number, leader) = cluster.leader().await;
     let before = term(&leader);
-    write(&leader, 0..1).await;
+    cluster.write(0..1).await;
     for round in 1..=5 {
         for (follower, node) in followers(&cluster, number) {
             let probed = probes(&node);
@@ -89,7 +89,7 @@ async fn a_living_leader_whose_connections_are_reset_leads_on_in_its_term() {
             })
             .await;
         }
-        let revision = write(&leader, round * 10..round * 10 + 10).await;
+        let revision = cluster.write(round * 10..round * 10 + 10).await;
         cluster.all_at(revision).await;
     }
     for running in cluster.running.values() {
@@ -114,7 +114,7 @@ async fn a_port_that_refuses_for_a_moment_is_no_death_while_the_connections_are_
             Err(ErrorKind::ConnectionRefused)
         );
     }
-    let revision = write(&leader, 0..20).await;
+    let revision = cluster.write(0..20).await;
     cluster.all_at(revision).await;
     for (follower, node) in followers(&cluster, number) {
         let network = &cluster.networks[&cluster.servers[follower].name];
@@ -129,7 +129,7 @@ async fn a_voter_that_has_not_detected_the_death_prevents_an_election() {
     let cluster = cluster(3).await;
     let (number, leader) = cluster.leader().await;
     let before = term(&leader);
-    write(&leader, 0..10).await;
+    cluster.write(0..10).await;
     let address = cluster.servers[number].peer_address.clone();
     let (follower, mistaken) = followers(&cluster, number).swap_remove(0);
     let network = &cluster.networks[&cluster.servers[follower].name];
@@ -140,7 +140,7 @@ async fn a_voter_that_has_not_detected_the_death_prevents_an_election() {
     })
     .await;
 
-    let revision = write(&leader, 10..30).await;
+    let revision = cluster.write(10..30).await;
     cluster.all_at(revision).await;
     for running in cluster.running.values() {
         let state = running.node.state();

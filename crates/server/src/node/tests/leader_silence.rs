@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::harness::{TestCluster, create, propose_to, wait, write};
+use super::harness::{TestCluster, wait};
 use crate::node::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
 
 const LEASE: Duration = Duration::from_millis(3100);
@@ -23,8 +23,8 @@ async fn cluster(size: usize) -> (TestCluster, usize, Vec<RunningRaftNode>) {
         election_max_ms: 3100,
     };
     let cluster = TestCluster::started(size, timing).await;
-    let (first, leader) = cluster.leader().await;
-    write(&leader, 0..20).await;
+    let (first, _) = cluster.leader().await;
+    cluster.write(0..20).await;
     let others = cluster.running.iter().filter(|(n, _)| **n != first);
     let others = others.map(|(_, running)| running.node.clone()).collect();
     (cluster, first, others)
@@ -49,11 +49,6 @@ async fn a_silent_leader_is_replaced_as_soon_as_its_lease_is_over() {
         one_leads(&others).await;
         let took = cut.elapsed();
         assert!(took < LEASE + ELECTION_MIN, "{size} servers: {took:?}");
-        // On a very busy machine, two elections may overlap, so that another server leads soon after the first one. So
-        // writes are retried.
-        for number in 20..40 {
-            let outcome = propose_to(|| one_leads(&others), create(number)).await;
-            assert!(outcome.result.is_ok(), "{:?}", outcome.result);
-        }
+        cluster.write(20..40).await;
     }
 }

@@ -6,7 +6,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 use tokio::time::{sleep, timeout};
 
-use super::harness::{DEADLINE, TestCluster, new_request, wait, write};
+use super::harness::{DEADLINE, TestCluster, new_request, wait};
 use crate::{
     node::{
         ClusterMembershipChangeError, RunningRaftNode, ServerStartError, tests::membership::joining,
@@ -64,7 +64,7 @@ async fn a_level_is_raised_once_every_server_supports_it() {
     cluster.supports_of(1, FeatureLevel::BASE);
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
-    write(&leader, 0..10).await;
+    cluster.write(0..10).await;
     assert_eq!(level(&leader), FeatureLevel::BASE);
     let newer = FeatureLevel(FeatureLevel::SUPPORTED.0 + 1);
     for to in [Some(FeatureLevel::SUPPORTED), Some(newer)] {
@@ -99,7 +99,7 @@ async fn a_server_that_does_not_support_the_feature_level_cannot_be_a_member() {
     let fourth = cluster.servers.pop().expect("four servers");
     cluster.start(&[0, 1, 2]).await;
     let (number, leader) = cluster.leader().await;
-    let revision = write(&leader, 0..5).await;
+    let revision = cluster.write(0..5).await;
     assert_eq!(level(&leader), FeatureLevel::SUPPORTED);
     cluster.all_at(revision).await;
 
@@ -139,7 +139,7 @@ async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
     cluster.supports_of(1, FeatureLevel::BASE);
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
-    write(&leader, 0..5).await;
+    cluster.write(0..5).await;
     // The test proposes the new feature level without asking all members, as if server 1 had been
     // replaced by an older version after it was asked.
     leader.propose(raise(FeatureLevel::SUPPORTED)).await.ok();

@@ -10,14 +10,13 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, wait, write};
+use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, applies, free_address, wait};
 use crate::{
     named_server::ServerNameAndAddresses,
     node::{
         ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError,
         joint_consensus::is_joint,
     },
-    seams::{Network as _, TcpNetwork},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -45,13 +44,13 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
     let fourth = cluster.servers.pop().expect("four servers");
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
-    write(&leader, 0..20).await;
+    cluster.write(0..20).await;
 
     let (_runtime, start) = cluster.starting(joining(&fourth, &cluster)).await;
     eventually(|| leader.add_server(fourth.clone(), false)).await;
     let node = started(start).await;
-    let revision = write(&leader, 20..40).await;
-    node.wait_applied(revision).await.expect("applied");
+    let revision = cluster.write(20..40).await;
+    applies(&node, revision).await;
     let state = leader.state();
     assert!(state.named("s4").is_some_and(|member| member.voter));
 
@@ -81,11 +80,11 @@ async fn a_new_server_gets_a_snapshot_only_if_the_log_is_long() {
         let second = cluster.servers.pop().expect("two servers");
         cluster.start(&[0]).await;
         let (_, leader) = cluster.leader().await;
-        let revision = write(&leader, 0..entries).await;
+        let revision = cluster.write(0..entries).await;
         let (_runtime, start) = cluster.starting(joining(&second, &cluster)).await;
         eventually(|| leader.add_server(second.clone(), false)).await;
         let node = started(start).await;
-        node.wait_applied(revision).await.expect("applied");
+        applies(&node, revision).await;
         assert_eq!(node.inner.store.durable().received.is_some(), gets_snapshot);
     }
 }
@@ -117,7 +116,7 @@ async fn a_server_that_lost_its_disk_is_replaced_under_its_name_by_a_new_id() {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
     let (number, leader) = cluster.leader().await;
-    write(&leader, 0..20).await;
+    cluster.write(0..20).await;
     let lost = (number + 1) % 3;
     let old = cluster.servers[lost].clone();
     cluster.kill(lost);
@@ -126,8 +125,8 @@ async fn a_server_that_lost_its_disk_is_replaced_under_its_name_by_a_new_id() {
     let (_runtime, start) = cluster.starting(joining(&old, &cluster)).await;
     eventually(|| leader.replace_server(&old.name, old.clone())).await;
     let node = started(start).await;
-    let revision = write(&leader, 20..40).await;
-    node.wait_applied(revision).await.expect("applied");
+    let revision = cluster.write(20..40).await;
+    applies(&node, revision).await;
     let state = leader.state();
     let ids: Vec<u64> = state.servers.iter().map(|member| member.id).collect();
     assert_eq!(ids.len(), 3);
@@ -208,7 +207,7 @@ async fn an_interrupted_replacement_completes_so_that_another_server_may_fail() 
     let is_complete = || leader.state().servers.len() == 3 && voters(&leader) == new_voters;
     wait("the new voters", || is_complete().then_some(())).await;
     cluster.kill(other);
-    write(&leader, 0..1).await;
+    cluster.write(0..1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -217,10 +216,7 @@ async fn the_next_leader_completes_a_change_of_voters() {
     let (number, leader) = cluster.leader().await;
     let _locked = interrupt_change(&leader, BTreeSet::from([1, 2, 3, 4])).await;
     // The first step is committed once a later entry is.
-    learner
-        .wait_applied(write(&leader, 0..1).await)
-        .await
-        .expect("applied");
+    applies(&learner, cluster.write(0..1).await).await;
     assert!(is_joint(learner.raft()));
 
     drop(leader);
@@ -236,15 +232,13 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
     let (number, leader) = cluster.leader().await;
-    write(&leader, 0..20).await;
+    cluster.write(0..20).await;
     let away = (number + 1) % 3;
     let first = cluster.servers[away].clone();
     let name = first.name.clone();
     cluster.kill(away);
     // Chooses a new address for the stopped server. Nothing listens on that address yet.
-    let free = TcpNetwork.bind("127.0.0.1:0").await.expect("a port");
-    let address = free.local_addr().expect("its address").to_string();
-    drop(free);
+    let address = free_address().await;
     let moved = ServerNameAndAddresses {
         name: name.clone(),
         client_address: "127.0.0.1:77".to_owned(),
@@ -259,7 +253,7 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     cluster.servers[away] = moved.clone();
     cluster.start(&[away]).await;
     // The restarted server knows the other members, but they do not know its new address.
-    let revision = write(&leader, 20..40).await;
+    let revision = cluster.write(20..40).await;
     let client_address = "127.0.0.1:78".to_owned();
     let mistaken = ServerNameAndAddresses {
         client_address,
@@ -289,7 +283,7 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     cluster.kill(away);
     cluster.servers[away] = first.clone();
     cluster.start(&[away]).await;
-    let revision = write(&leader, 40..60).await;
+    let revision = cluster.write(40..60).await;
     eventually(|| leader.move_server(first.clone())).await;
     cluster.all_at(revision).await;
     // The leader refuses a request to change its own addresses to ones that differ from its
@@ -302,8 +296,7 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     // The server whose address was changed can become the leader, and can follow another leader.
     drop(leader);
     cluster.kill(number);
-    let (_, next) = cluster.leader().await;
-    let revision = write(&next, 60..80).await;
+    let revision = cluster.write(60..80).await;
     cluster.start(&[number]).await;
     cluster.all_at(revision).await;
 }

@@ -8,7 +8,7 @@ use quorid_storage::StoredRaftVote;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::harness::{TestCluster, create, propose, write};
+use super::harness::{TestCluster, create};
 use crate::node::wire::{self, proto};
 
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -101,13 +101,13 @@ async fn a_change_that_was_visible_on_a_follower_is_visible_on_the_leader() {
     cluster.start(&[0, 1, 2]).await;
     let (first, leader) = cluster.leader().await;
     let follower = cluster.running[&((first + 1) % 3)].node.clone();
-    let before = write(&leader, 0..1).await;
+    let before = cluster.write(0..1).await;
     cluster.all_at(before).await;
     // The test holds this lock, which keeps the leader from applying committed entries, as a
     // checkpoint does.
     let turn = leader.inner.store.lock_writer().await;
     let writer = leader.clone();
-    let write = tokio::spawn(async move { propose(&writer, create(1)).await });
+    let write = tokio::spawn(async move { writer.propose(create(1)).await });
     follower.wait_beyond(before).await.expect("it follows");
     let reader = leader.clone();
     let mut read = tokio::spawn(async move { reader.read_barrier().await });
@@ -117,5 +117,5 @@ async fn a_change_that_was_visible_on_a_follower_is_visible_on_the_leader() {
     read.await.expect("no panic").expect("a barrier");
     let seen = leader.read().expect("a view").revision().expect("one");
     assert!(seen > before);
-    write.await.expect("no panic");
+    write.await.expect("no panic").expect("written");
 }

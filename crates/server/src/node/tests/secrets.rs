@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_oidc::ClusterSecret;
 
-use super::harness::{TestCluster, create, propose, wait, write};
+use super::harness::{TestCluster, create, wait};
 use crate::node::{RunningRaftNode, ServerUnavailable};
 
 fn secret(byte: u8) -> ClusterSecret {
@@ -16,7 +16,7 @@ fn secret(byte: u8) -> ClusterSecret {
 }
 
 /// Configures single sign-on with this cluster secret.
-async fn use_secret(leader: &RunningRaftNode, secret: &ClusterSecret) {
+async fn use_secret(cluster: &TestCluster, secret: &ClusterSecret) {
     let mut command = create(0);
     command.principal = Principal::Operator(CommonName::of_certificate("olga"));
     command.operation = Operation::ConfigureSso(SsoConfiguration {
@@ -27,7 +27,7 @@ async fn use_secret(leader: &RunningRaftNode, secret: &ClusterSecret) {
         appearance: LoginPageAppearance::default(),
         version: Revision(0),
     });
-    let outcome = propose(leader, command).await;
+    let outcome = cluster.propose(command).await;
     assert!(matches!(
         outcome.result,
         Ok(ObjectOrDirectoryChangeSummary::Directory)
@@ -42,7 +42,7 @@ async fn wait_for(node: &RunningRaftNode, secret: &ClusterSecret) {
 async fn a_secret_is_shared_with_a_majority_and_the_other_servers_fetch_it() {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
-    let revision = write(&cluster.leader().await.1, 0..5).await;
+    let revision = cluster.write(0..5).await;
     cluster.all_at(revision).await;
     cluster.kill(2);
     let first = secret(1);
@@ -52,7 +52,7 @@ async fn a_secret_is_shared_with_a_majority_and_the_other_servers_fetch_it() {
         .expect("two servers have it");
     let second = &cluster.running[&1].node;
     assert!(second.secret(first.fingerprint()).is_some());
-    use_secret(&cluster.leader().await.1, &first).await;
+    use_secret(&cluster, &first).await;
 
     cluster.kill(1);
     let alone = node.share_secret(secret(2)).await.expect_err("alone");
@@ -66,7 +66,7 @@ async fn a_secret_is_shared_with_a_majority_and_the_other_servers_fetch_it() {
     cluster.start(&[2]).await;
     wait_for(&cluster.running[&2].node, &first).await;
 
-    cluster.kill(2);
+    cluster.kill_and_wait(2).await;
     let file = cluster.folder.path().join("s3/cluster-secrets");
     let whole = fs::read(&file).expect("a file");
     fs::write(&file, &whole[1..]).expect("damaged");
@@ -81,7 +81,7 @@ async fn secrets_that_were_never_used_do_not_displace_the_current_one() {
     cluster.start(&[0]).await;
     let (_, node) = cluster.leader().await;
     node.share_secret(secret(1)).await.expect("shared");
-    use_secret(&node, &secret(1)).await;
+    use_secret(&cluster, &secret(1)).await;
     for byte in 2..9 {
         node.share_secret(secret(byte)).await.expect("shared");
     }

@@ -7,7 +7,7 @@ use futures_util::FutureExt as _;
 use quorid_directory::{Command, CommandOutcome, Revision};
 use tokio::time::timeout;
 
-use super::harness::{DEADLINE, TestCluster, create, propose, wait, write};
+use super::harness::{DEADLINE, TestCluster, create, wait};
 use crate::node::{RunningRaftNode, ServerUnavailable};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -141,8 +141,7 @@ impl ClusterTestScriptRunner {
             ["write", numbers] => {
                 let (first, last) = numbers.split_once("..").expect("A..B");
                 let number = |text: &str| text.parse().expect("a number");
-                let (_, leader) = self.cluster.leader().await;
-                self.revision = write(&leader, number(first)..number(last)).await;
+                self.revision = self.cluster.write(number(first)..number(last)).await;
             }
             ["all", "catch", "up"] => self.cluster.all_at(self.revision).await,
             ["states", "are", "equal"] => {
@@ -156,15 +155,13 @@ impl ClusterTestScriptRunner {
             }
             ["remember", "create", number] => {
                 let command = create(number.parse().expect("a number"));
-                let (_, leader) = self.cluster.leader().await;
-                let outcome = propose(&leader, command.clone()).await;
+                let outcome = self.cluster.propose(command.clone()).await;
                 self.remembered = Some((command, outcome));
             }
             // Sends the same write request again, to the current leader.
             ["repeat", "gives", "the", "same", "outcome"] => {
                 let (command, outcome) = self.remembered.clone().expect("one was remembered");
-                let (_, leader) = self.cluster.leader().await;
-                assert_eq!(propose(&leader, command).await, outcome);
+                assert_eq!(self.cluster.propose(command).await, outcome);
             }
             ["log", "of", name, "is", "cut", "behind", index] => {
                 let index: u64 = index.parse().expect("a number");

@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use quorid_storage::StoredRaftVote;
 use tonic::{Code, Status};
 
-use super::harness::{TestCluster, wait, write};
+use super::harness::{TestCluster, wait};
 use crate::{
     named_server::ServerNameAndAddresses,
     node::{
@@ -148,7 +148,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
     let (mut cluster, stranger) = three_and_a_stranger().await;
     let (number, leader) = cluster.leader().await;
     let term = leader.state().term;
-    let revision = write(&leader, 0..20).await;
+    let revision = cluster.write(0..20).await;
     cluster.all_at(revision).await;
     wait("the second server to know that it is a member", || {
         cluster.roll(1).is_member().then_some(())
@@ -171,7 +171,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
             assert!(status.message().contains(why), "{kind}: {status}");
         }
     }
-    write(&leader, 20..40).await;
+    cluster.write(20..40).await;
     assert_eq!(leader.state().term, term);
     assert_eq!(cluster.leader().await.0, number);
 }
@@ -180,7 +180,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
 async fn a_member_cannot_exhaust_the_terms_or_append_invalid_commands() {
     let (cluster, _) = three_and_a_stranger().await;
     let (number, leader) = cluster.leader().await;
-    let revision = write(&leader, 0..20).await;
+    let revision = cluster.write(0..20).await;
     cluster.all_at(revision).await;
     let term = leader.state().term;
     let follower = (number + 1) % 3;
@@ -209,7 +209,7 @@ async fn a_member_cannot_exhaust_the_terms_or_append_invalid_commands() {
     let answers: Vec<_> = answers.expect("a stream").into_inner().collect().await;
     assert!(answers.is_empty(), "{answers:?}");
 
-    let revision = write(&leader, 20..40).await;
+    let revision = cluster.write(20..40).await;
     cluster.all_at(revision).await;
     assert_eq!(leader.state().term, term);
 }

@@ -171,11 +171,11 @@ async fn walk_table(visible: &str) {
             let page = server.get_with("/console", &[&cookie]).await;
             hidden(&page, "seal").clone_into(&mut seal);
         }
+        let mut objects = known(&operator).await;
         for (method, path, form, may) in TABLE {
-            let known = known(&operator).await;
             let told = |text: &str| {
                 let text = text.replace("{n}", &number.to_string());
-                let mut names = known.iter().filter(|(name, _)| name.contains('{'));
+                let mut names = objects.iter().filter(|(name, _)| name.contains('{'));
                 let found = names.find(|(name, _)| text.contains(name.as_str()));
                 found.map_or(text.clone(), |(name, path)| text.replace(name, path))
             };
@@ -188,7 +188,7 @@ async fn walk_table(visible: &str) {
                 }
                 _ => {
                     let version = path.trim_end_matches("/delete");
-                    let version = known.get(version).map_or("", String::as_str);
+                    let version = objects.get(version).map_or("", String::as_str);
                     let form = format!("{form}&seal={seal}&version={version}");
                     let path = format!("/console/{path}");
                     server.post(&path, &[&cookie, OWN], &form).await
@@ -202,6 +202,9 @@ async fn walk_table(visible: &str) {
                 (false, _) => status(&answer) == "403",
             };
             assert!(expected, "{method} {path} {form} by {column}: {answer}");
+            if *method != "GET" && may.contains(column) {
+                objects = known(&operator).await;
+            }
         }
     }
 }

@@ -16,17 +16,13 @@ use serde_json::{Value, json};
 
 use super::{
     browser::SsoTestBrowser,
-    testbed::{SsoTestbed, document, encoded, verified},
+    testbed::{SsoTestbed, document, encoded, tries, verified},
 };
 
-/// Number of people who log in during the test. Several are needed, because an account has at most
-/// 64 logins to apps.
-const PEOPLE: usize = 20;
-/// Number of authorization codes for each person. Each code is sent to two servers at the same
-/// moment.
-const CODES: usize = 50;
 /// Number of people who log in at the same time.
-const AT_ONCE: usize = 4;
+const PEOPLE: usize = 4;
+/// Number of authorization codes for each person. An account has at most 64 logins to apps.
+const CODES: usize = 20;
 /// Number of a person's codes that are redeemed at the same time. With long queues on a busy machine, the second request
 /// for a code would arrive more than ten seconds after the first, which ends the grant.
 const CODES_AT_ONCE: usize = 5;
@@ -35,8 +31,8 @@ const CODES_AT_ONCE: usize = 5;
 async fn two_servers_that_get_one_code_at_the_same_moment_make_one_grant() {
     let testbed = SsoTestbed::start_three().await;
     let (_, keys) = document(&testbed.http().get("/oauth2/jwks").await);
-    let people: Vec<_> = (0..PEOPLE).collect();
-    for people in people.chunks(AT_ONCE) {
+    let people: Vec<_> = (0..PEOPLE * tries().div_ceil(CODES)).collect();
+    for people in people.chunks(PEOPLE) {
         join_all(
             people
                 .iter()

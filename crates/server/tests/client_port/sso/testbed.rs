@@ -15,7 +15,6 @@ use quorid_api::proto::{
 };
 use quorid_server::{
     access::AnonymousAccessMode,
-    config::ServerSettings,
     seams::{ServerWorkExecutor, SystemThreadExecutor},
     service::SsoAvailability,
 };
@@ -217,12 +216,7 @@ impl SsoTestbed {
     }
 
     pub(super) async fn start_three() -> Self {
-        // With the default time-outs, a busy machine causes elections, which fail requests of operators.
-        let patient = |settings: &mut ServerSettings| {
-            settings.election_min_ms = Some(2_000);
-            settings.election_max_ms = Some(4_000);
-        };
-        let servers = TestServer::start_three_changed(AnonymousAccessMode::Closed, patient).await;
+        let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
         Self::with(servers.into()).await
     }
 
@@ -429,4 +423,9 @@ pub(super) fn verified(token: &Value, keys: &Value) -> Option<(Value, Value)> {
     };
     valid.expect("a valid signature");
     Some((header, claims))
+}
+
+/// Number of times that a test sends one code or signature to two servers at the same moment.
+pub(crate) fn tries() -> usize {
+    std::env::var("QUORID_TEST_TRIES").map_or(20, |it| it.parse().expect("a number"))
 }

@@ -10,13 +10,8 @@ use super::{
 };
 use crate::sso::{
     browser::SsoTestBrowser,
-    testbed::{ISSUER, SsoTestbed},
+    testbed::{ISSUER, SsoTestbed, tries},
 };
-
-/// Number of codes or signatures that are sent to two servers at the same moment. `QUORID_TEST_TRIES` replaces it.
-fn tries() -> usize {
-    std::env::var("QUORID_TEST_TRIES").map_or(100, |it| it.parse().expect("a number"))
-}
 
 /// Sends one form to two servers at the same moment, and asserts that exactly one of them begins a session.
 async fn assert_accepted_once(
