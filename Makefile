@@ -5,13 +5,21 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 QUORID := $(TARGET_DIR)/release/quorid
 JOBS ?= $(shell nproc)
 
-# Size of `make sim`: the number of failovers, and the number of seeds that are run twice to compare their traces. The
-# simulation is a separate workspace.
-SIM := $(or $(CARGO_TARGET_DIR),sim/target)/debug
+# All unoptimised builds select the whole workspace and a target with dev-dependencies, as `cargo test --workspace` does.
+# So Cargo enables the same features for each of them, and compiles every crate once.
+BUILD := $(CARGO) build --locked --workspace --example bare_log
+TEST := $(CARGO) test --locked --workspace
+
+# Profile of the simulation and the torture: sim, which is optimised, or dev, which shares its crates with `make build`.
+SIM_PROFILE ?= sim
+SIM := $(TARGET_DIR)/$(SIM_PROFILE:dev=debug)
+# Size of `make sim`: the number of failovers, and the number of seeds that are run twice to compare their traces.
 SIM_FAILOVERS ?= 2000
 SIM_TWICE ?= 20
 # Number of power cuts in the simulation of the storage.
 STORAGE_CUTS ?= 1000
+# Seed of `make long-tests` and `make flips`. It is random, unless it is given to repeat a run.
+SEED := $(shell od -An -N4 -tu4 /dev/urandom | tr -d ' ')
 # Duration of each fuzz target, in seconds.
 FUZZ_SECONDS ?= 1800
 
@@ -29,7 +37,7 @@ TIMING ?= --gaps 50 --calm 60
 HOSTS_TIMING ?= --gaps 10
 HOSTS_SETTINGS ?=
 
-# Build that `make package-test` packs: dev, which shares its crates with `make build`, or release.
+# Build that `make package-test` packs: dev, or release.
 PACKAGE_PROFILE ?= dev
 
 # Documentation pages whose commands `make hosts-test` runs. They are marked with a comment, and need no containers.
@@ -38,16 +46,16 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test console-test console-pages-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
-	planted-bugs torture hosts-torture flips old-passwords timing hosts-timing \
-	fuzz proof image check product-check sim-check lint fix bench figures \
+	scim-test sso-test console-test console-pages-test factors-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
+	planted-bugs torture hosts-torture flips old-passwords long-tests timing hosts-timing \
+	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
 release: ## Build the release: target/release/quorid (the default)
 	$(CARGO) build --release
 
 build:
-	$(CARGO) build --locked --features quorid/as-tested
+	$(BUILD) --bin quorid
 
 demo: build ## Show how three servers lose the leader and a follower, but no account
 	$(TARGET_DIR)/debug/quorid demo --tour --samples samples/accounts.csv
@@ -58,19 +66,19 @@ cluster: build ## Run three servers on this machine until Ctrl-C, with the conso
 test: ## Run all tests, with cargo-nextest where it is installed
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
 		echo "Test runner: cargo-nextest (examples in the documentation: cargo test)"; \
-		$(CARGO) test --workspace --doc && $(CARGO) nextest run --workspace; \
+		$(TEST) --doc && $(CARGO) nextest run --locked --workspace; \
 	else \
 		echo "Test runner: cargo test (cargo-nextest is not installed)"; \
-		$(CARGO) test --workspace; \
+		$(TEST); \
 	fi
 
 hosts-demo: build ## Run the demonstration on three hosts made of namespaces, with cut networks (needs root)
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/demo.sh
 
 hosts-test: build ## Test cut networks, the scripts for hosts and the documentation on such hosts (needs root)
-	$(CARGO) test --locked --test failures --no-run
+	$(TEST) --test failures --no-run
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/stage.sh -- \
-		$(CARGO) test --offline --test failures -- --ignored --test-threads 1 --nocapture cuts::
+		$(TEST) --offline --test failures -- --ignored --test-threads 1 --nocapture cuts::
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/test.sh
 	@if [ -x /usr/sbin/sshd ]; then \
 		echo "deploy/hosts/test.sh --ssh"; \
@@ -89,10 +97,10 @@ hosts-test: build ## Test cut networks, the scripts for hosts and the documentat
 
 # `make sso-test` installs Caddy and Traefik.
 balancer-test: ## Test servers behind HAProxy, nginx, and Caddy and Traefik if they are installed (needs haproxy, nginx)
-	$(CARGO) test --locked --test doors -- --ignored --nocapture balancer::
+	$(TEST) --test doors -- --ignored --nocapture balancer::
 	@PATH="$(abspath $(TARGET_DIR))/sso/programs/bin:$$PATH"; for proxy in nginx caddy traefik; do \
 		if command -v $$proxy >/dev/null; then \
-			$(CARGO) test --locked --test client_port -- --ignored --nocapture $$proxy || exit 1; \
+			$(TEST) --test client_port -- --ignored --nocapture $$proxy || exit 1; \
 		else \
 			echo "Skipped: $$proxy (it is not installed)"; \
 		fi; \
@@ -111,7 +119,7 @@ monitor-test: build ## Have a real Prometheus watch three servers, with the aler
 	python3 deploy/prometheus/try.py $(TARGET_DIR)/debug/quorid
 
 ldap-test: build ## Log in by LDAP with sssd, Apache and others, as docs/integrations says (needs root)
-	$(CARGO) build --locked --manifest-path tools/integrations/trial/rust/Cargo.toml --target-dir target/with-ldap3
+	$(BUILD) --bin with-ldap3
 	QUORID=$(TARGET_DIR)/debug/quorid tools/integrations/try.py
 
 python-test: build ## Check and test the Python library against three servers that it kills (needs Python 3.11)
@@ -121,9 +129,9 @@ golden-test: build ## Open the data of released versions, and compare every answ
 	python3 compatibility/golden.py $(TARGET_DIR)/debug/quorid
 
 upgrade-test: build ## Upgrade servers of the released version under load, and take them back (builds that version)
-	$(CARGO) test --locked --test failures --no-run
+	$(TEST) --test failures --no-run
 	released=$$(compatibility/released.sh) && QUORID_RELEASED=$$released \
-		$(CARGO) test --locked --test failures -- --ignored --nocapture upgrade::
+		$(TEST) --test failures -- --ignored --nocapture upgrade::
 
 scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/scim.py
@@ -131,28 +139,27 @@ scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 sso-test: build ## Have Gitea, Vault and others log somebody in, while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/sso/try.py
 
-console-test: console-pages-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
+console-test: console-pages-test factors-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/try.py
+
+factors-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/factors.py
 
 daily-work-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/daily_work.py
 
-# Records with the build that `make test` uses.
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
-	UPDATE_SURFACE=1 $(CARGO) test --locked --workspace --lib surface
+	UPDATE_SURFACE=1 $(TEST) --lib surface
 	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py tests/test_surface.py
 
-# Build all programs of the simulation's workspace at once, so that later targets use the same build.
 sim-build:
-	cd sim && $(CARGO) build --locked --workspace
+	$(BUILD) --profile $(SIM_PROFILE) --bin quorid-sim --bin quorid-torture
 
 sim: sim-runs planted-bugs ## Simulate clusters whose power, network and disks fail (builds for minutes)
 
 sim-runs: sim-build
-	cd sim && $(CARGO) test --locked --workspace
 	$(SIM)/quorid-sim check-determinism --seeds 1..$(SIM_TWICE) --jobs $(JOBS)
 	$(SIM)/quorid-sim sweep --seeds 1..$(SIM_FAILOVERS) --failovers $(SIM_FAILOVERS) --all-kinds \
 		--jobs $(JOBS)
@@ -171,7 +178,7 @@ hosts-torture: build sim-build ## Test real servers with cut networks, on hosts 
 		$(SIM)/quorid-torture $(HOSTS_TORTURE)
 
 flips: build ## Flip 1,000 bits on the disks of real servers, which then lead
-	QUORID_TEST_FLIPS=1000 $(CARGO) test --locked -p quorid --test failures -- --nocapture a_bit_that_flips
+	QUORID_TEST_SEED=$(SEED) QUORID_TEST_FLIPS=1000 $(TEST) --test failures -- --nocapture a_bit_that_flips
 
 timing: release sim-build ## Measure gaps in writes, and count unnecessary elections (needs strace)
 	$(SIM)/quorid-torture --program $(QUORID) $(TIMING)
@@ -183,9 +190,15 @@ fuzz: ## Fuzz every decoder, FUZZ_SECONDS for each target (needs g++ and zstd)
 	fuzz/run.sh --seconds $(FUZZ_SECONDS)
 
 old-passwords: build ## Change a password 1,000 times while leaders are killed, and try the old one everywhere
-	QUORID_TEST_OLD_PASSWORDS=1000 $(CARGO) test --locked -p quorid --test failures -- --nocapture an_old_password
+	QUORID_TEST_OLD_PASSWORDS=1000 $(TEST) --test failures -- --nocapture an_old_password
 
-proof: one-machine-test sim torture hosts-torture flips old-passwords fuzz ## All of the proof, for hours: see docs/testing.md (needs root and Docker)
+long-tests: ## Run the tests of `make test` with new seeds and more repetitions, and the slow ones
+	@echo "SEED=$(SEED)"
+	PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
+		QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100 $(MAKE) --no-print-directory test
+	$(TEST) --test doors --test client_port -- --ignored unread:: large_changes:: traces::
+
+proof: long-tests one-machine-test sim torture hosts-torture flips old-passwords fuzz ## All of the proof, for hours: see docs/testing.md (needs root and Docker)
 
 image: ## Build the container image quorid:latest from a static release
 	deploy/docker/image.sh
@@ -215,13 +228,7 @@ reproducible: ## Build the packages twice, in two directories, and compare them
 kubernetes-test: build ## Start the servers that deploy/kubernetes describes, without Kubernetes (needs root)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 deploy/kubernetes/try.py
 
-check: product-check sim-check ## Check format, lints, documentation, licences and samples; changes no source
-
-sim-check:
-	cd sim && $(CARGO) fmt --all --check
-	cd sim && $(CARGO) clippy --locked --workspace --all-targets -- -D warnings
-
-product-check: lint
+check: lint ## Check format, lints, documentation, licences and samples; changes no source
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	# Include the examples. Then cargo uses the same dependencies as for clippy, and need not build them again.
@@ -255,7 +262,6 @@ lint: ## Lint the Python and shell files that are not in tools/lint/older-files.
 fix: ## Format the code, and apply the fixes that clippy offers
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(CARGO) fmt --all
-	cd sim && $(CARGO) fmt --all
 	cd fuzz && $(CARGO) fmt --all
 
 bench: release ## Measure three servers on this machine, or this build and another one: AGAINST=PROGRAM
@@ -283,7 +289,6 @@ video-check: ## Check docs/video/quorid.mp4: length, sound, captions, words
 
 clean: ## Remove everything that was built
 	$(CARGO) clean
-	cd sim && $(CARGO) clean
 	cd fuzz && $(CARGO) clean --target-dir target
 	rm -f clients/python/src/quorid/v1/*_pb2.py*
 

@@ -30,7 +30,12 @@ if [ ! -x "$program" ]; then
     # Dependencies are compiled once for both versions, in one build directory. Cargo tells the crates of two workspaces
     # apart by their paths below the workspace only, so these are one directory deeper.
     mv "$released/source/Cargo.lock" "$released"
-    sed -E 's:"(crates|vendor):"source/\1:g' "$released/source/Cargo.toml" >"$released/Cargo.toml"
+    # Crates are shared only between equal profiles, so today's replace those of that version.
+    profiles='/^\[profile\./,/^\[patch/'
+    {
+        sed -E -e 's:"(crates|vendor):"source/\1:g' -e "$profiles{/^\[patch/!d}" "$released/source/Cargo.toml"
+        sed -n "$profiles{/^\[patch/!p}" Cargo.toml
+    } >"$released/Cargo.toml"
     rm "$released/source/Cargo.toml"
     (cd "$released" && CARGO_BUILD_BUILD_DIR=$target CARGO_TARGET_DIR=$released \
         cargo build --locked --features quorid/as-tested >&2)

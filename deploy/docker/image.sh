@@ -34,8 +34,8 @@ while (($#)); do
     shift || { usage >&2; exit 2; }
 done
 case $profile in
-    dev) built=debug features=quorid/as-tested ;; # same features as `make build`
-    release) built=release features= ;;
+    dev) built=debug ;;
+    release) built=release ;;
     *) usage >&2; exit 2 ;;
 esac
 [[ -n $tag ]] || { usage >&2; exit 2; }
@@ -81,7 +81,7 @@ if [[ $profile == release ]]; then
     export CARGO_ENCODED_RUSTFLAGS=$flags
 fi
 "${CARGO:-cargo}" rustc --locked --profile "$profile" --target-dir "$target" \
-    --manifest-path "$top/Cargo.toml" --package quorid --bin quorid --features "$features" \
+    --manifest-path "$top/Cargo.toml" --package quorid --bin quorid \
     -- -C target-feature=+crt-static -C strip=debuginfo ||
     fail "cargo could not build the static quorid; its reason stands above" \
         "installing the C library's static files (Debian: libc6-dev, Fedora: glibc-static)"

@@ -1,8 +1,11 @@
 //! `quorid-sim` runs Quorid's servers in a simulated environment with faults. README.md describes what is simulated
 //! and what is not.
 
-#[cfg(not(tokio_unstable))]
-compile_error!("build this in sim/: .cargo/config.toml there sets --cfg tokio_unstable");
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "the simulator prints its reports"
+)]
 
 mod certificates;
 mod clients;
@@ -26,7 +29,11 @@ mod storage;
 mod sweep;
 mod trace;
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{
+    panic,
+    path::PathBuf,
+    process::{self, ExitCode},
+};
 
 use clap::{Args, Parser, Subcommand};
 use rand::{SeedableRng as _, rngs::StdRng};
@@ -172,6 +179,8 @@ fn main() -> anyhow::Result<ExitCode> {
         } => {
             mutant::plant(mutant);
             quorid_directory::use_small_steps();
+            exit_on_panic();
+            // Tokio's own random choices, such as those of `select!`, come from this generator too.
             mad_turmoil::rand::set_rng(StdRng::seed_from_u64(seed));
             let clocks = mad_turmoil::time::SimClocksGuard::init();
             trace::begin(trace, &log);
@@ -248,4 +257,13 @@ fn main() -> anyhow::Result<ExitCode> {
             sweep::check_determinism(many.seeds, many.length.seconds, many.jobs)
         }
     }
+}
+
+/// Makes a panic in any task fail the run. Tokio would only end that task.
+fn exit_on_panic() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        process::exit(101);
+    }));
 }

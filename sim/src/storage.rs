@@ -24,7 +24,8 @@ use self::machine::StorageSimulationHarness;
 use crate::{
     mutant::{self, SimInjectedBug},
     sweep::{
-        SimulationSeedRange, each_mutant, exit_code, for_each, planted, this_program, uptime_s,
+        SimulationSeedRange, each_mutant, exit_code, for_each, planted, program_name, this_program,
+        uptime_s,
     },
 };
 
@@ -125,7 +126,10 @@ fn text_of(panic: &(dyn Any + Send)) -> &str {
 
 /// Returns the command line that repeats a simulation of power cuts.
 fn command_line(seed: u64, cuts: u64, mutant: Option<SimInjectedBug>) -> String {
-    let line = format!("cargo run -- storage --seed {seed} --cuts {cuts} --trace");
+    let line = format!(
+        "{} storage --seed {seed} --cuts {cuts} --trace",
+        program_name()
+    );
     match mutant {
         Some(mutant) => format!("{line} {}", planted(mutant).join(" ")),
         None => line,

@@ -82,7 +82,7 @@ impl SimulationSeedAndFaultSelection {
 
     /// Returns the command line that repeats the simulation run.
     pub(crate) fn command_line(&self) -> String {
-        format!("cargo run -- {} --trace", self.arguments().join(" "))
+        format!("{} {} --trace", program_name(), self.arguments().join(" "))
     }
 
     fn arguments(&self) -> Vec<String> {
@@ -129,6 +129,11 @@ impl SimulationSeedAndFaultSelection {
             part = part.div_ceil(2);
         }
     }
+}
+
+/// Path of the simulator as it was started, for command lines that repeat a run.
+pub(crate) fn program_name() -> String {
+    std::env::args().next().unwrap_or_default()
 }
 
 /// Returns the command-line options with which the simulator plants a bug.
