@@ -13,7 +13,7 @@ use quorid_api::proto::{
     changes_client::ChangesClient,
     groups_client::GroupsClient,
 };
-use quorid_directory::Revision;
+use quorid_directory::{Principal, Revision};
 use quorid_server::{access::AnonymousAccessMode, service::ChangePageLimits};
 use tonic::{Code, Streaming, transport::Channel};
 
@@ -490,7 +490,8 @@ async fn a_change_is_revertible_although_others_are_made_meanwhile() {
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let (_, created) = create(&operator, "ana").await;
-    let (service, caller) = (server.server.service(), operator_caller());
+    let (service, mut caller) = (server.server.service(), operator_caller());
+    caller.principal = caller.operator.clone().map(Principal::Operator);
     let limits = ChangePageLimits {
         changes: 1,
         member_names: 0,
