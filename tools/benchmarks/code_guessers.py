@@ -32,8 +32,8 @@ from urllib.parse import urlencode
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from authenticator_app import AuthenticatorApp  # noqa: E402
 from accounts import account, to_csv  # noqa: E402
+from authenticator_app import AuthenticatorApp  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from oidc_client import FORM, PASSWORD, Fields, LoginClient, LoginError, Provider, found  # noqa: E402
 from processes import Processes  # noqa: E402
