@@ -16,6 +16,8 @@ SIM := $(TARGET_DIR)/$(SIM_PROFILE:dev=debug)
 # Size of `make sim`: the number of failovers, and the number of seeds that are run twice to compare their traces.
 SIM_FAILOVERS ?= 2000
 SIM_TWICE ?= 20
+# Options of the sweep. With --all-kinds, it fails unless each kind of fault has happened, which needs many failovers.
+SIM_SWEEP ?= --all-kinds
 # Number of power cuts in the simulation of the storage.
 STORAGE_CUTS ?= 1000
 # Seed of `make long-tests` and `make flips`. It is random, unless it is given to repeat a run.
@@ -161,7 +163,7 @@ sim: sim-runs planted-bugs ## Simulate clusters whose power, network and disks f
 
 sim-runs: sim-build
 	$(SIM)/quorid-sim check-determinism --seeds 1..$(SIM_TWICE) --jobs $(JOBS)
-	$(SIM)/quorid-sim sweep --seeds 1..$(SIM_FAILOVERS) --failovers $(SIM_FAILOVERS) --all-kinds \
+	$(SIM)/quorid-sim sweep --seeds 1..$(SIM_FAILOVERS) --failovers $(SIM_FAILOVERS) $(SIM_SWEEP) \
 		--jobs $(JOBS)
 	$(SIM)/quorid-sim storage --cuts $(STORAGE_CUTS) --jobs $(JOBS)
 
