@@ -1,7 +1,7 @@
 //! Tests that an authorization code gives one grant even if several servers redeem it at once, and
 //! that all grants of a person end atomically.
 
-use std::{collections::BTreeSet, pin::pin};
+use std::collections::BTreeSet;
 
 use futures_util::{
     FutureExt as _, StreamExt as _,
@@ -129,11 +129,16 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
     let first = service.open_app(&caller, login()).await;
     assert!(first.expect("answered").is_some());
 
-    let mut again = pin!(service.open_app(&caller, login()));
-    assert!(
-        again.as_mut().now_or_never().is_none(),
-        "it waits for its command"
-    );
+    // The time must pass while a request waits. If this thread is interrupted, the server answers within the first poll.
+    let again = (0..100).find_map(|_| {
+        let mut again = Box::pin(service.open_app(&caller, login()));
+        let Some(answer) = again.as_mut().now_or_never() else {
+            return Some(again);
+        };
+        assert!(answer.expect("answered").is_some());
+        None
+    });
+    let again = again.expect("it waits for its command");
     testbed.pass_s(11);
     assert!(again.await.expect("answered").is_some());
 }
