@@ -100,7 +100,7 @@ hosts-test: build ## Test cut networks, the scripts for hosts and the documentat
 # `make sso-test` installs Caddy and Traefik.
 balancer-test: ## Test servers behind HAProxy, nginx, and Caddy and Traefik if they are installed (needs haproxy, nginx)
 	$(TEST) --test doors -- --ignored --nocapture balancer::
-	@PATH="$(abspath $(TARGET_DIR))/sso/programs/bin:$$PATH"; for proxy in nginx caddy traefik; do \
+	@PATH="$(abspath $(TARGET_DIR))/programs/bin:$$PATH"; for proxy in nginx caddy traefik; do \
 		if command -v $$proxy >/dev/null; then \
 			$(TEST) --test client_port -- --ignored --nocapture $$proxy || exit 1; \
 		else \
