@@ -1,7 +1,9 @@
 //! Logs a person in as docs/integrations/examples/log_in.rs does, or tries each operation of the library ldap3.
 //!
-//!     with-ldap3 log-in NAME PASSWORD                 prints the groups, or `refused`
-//!     with-ldap3 operations CA CERT KEY PASSWORD      by an operator's certificate; prints what was tried
+//! ```text
+//! with-ldap3 log-in NAME PASSWORD                 prints the groups, or `refused`
+//! with-ldap3 operations CA CERT KEY PASSWORD      by an operator's certificate; prints what was tried
+//! ```
 
 #[path = "../../../../../docs/integrations/examples/log_in.rs"]
 mod log_in;
