@@ -1,10 +1,13 @@
 //! Tests of changes of the cluster's membership, and of servers that were started with different
 //! lists of initial servers.
 
-use std::{collections::BTreeSet, future::Future, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    time::Duration,
+};
 
-use futures_util::FutureExt as _;
-use openraft::ChangeMembers;
+use openraft::{EntryPayload, Membership};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -15,7 +18,7 @@ use crate::{
     named_server::ServerNameAndAddresses,
     node::{
         ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError,
-        joint_consensus::is_joint,
+        joint_consensus::is_joint, types::current_members,
     },
 };
 
@@ -149,10 +152,14 @@ async fn with_a_learner() -> (TestCluster, RunningRaftNode, KillableTestRuntime)
 /// the second step until the returned guard is dropped.
 async fn interrupt_change(leader: &RunningRaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
     let locked = leader.inner.changing.clone().lock_owned().await;
-    let change = leader
+    let members = current_members(leader.raft());
+    let nodes = members.nodes().map(|(id, node)| (*id, node.clone()));
+    let old_and_new = vec![members.voter_ids().collect(), voters];
+    let joint = Membership::new(old_and_new, nodes.collect::<BTreeMap<_, _>>()).expect("valid");
+    let first_step = leader
         .raft()
-        .change_membership(ChangeMembers::ReplaceAllVoters(voters), true);
-    assert!(tokio::task::unconstrained(change).now_or_never().is_none());
+        .append_membership(joint, EntryPayload::Blank, []);
+    first_step.await.expect("committed");
     wait("joint consensus", || is_joint(leader.raft()).then_some(())).await;
     locked
 }
@@ -215,7 +222,6 @@ async fn the_next_leader_completes_a_change_of_voters() {
     let (mut cluster, learner, _runtime) = with_a_learner().await;
     let (number, leader) = cluster.leader().await;
     let _locked = interrupt_change(&leader, BTreeSet::from([1, 2, 3, 4])).await;
-    // The first step is committed once a later entry is.
     applies(&learner, cluster.write(0..1).await).await;
     assert!(is_joint(learner.raft()));
 
