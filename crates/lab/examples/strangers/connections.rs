@@ -28,7 +28,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use crate::ldap;
+use crate::{ldap, login_name};
 
 /// Pause before an unauthenticated test client replaces a connection that has ended.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -280,7 +280,7 @@ fn words(
                 min_revision: revision + 1_000_000,
             };
             let get = GetAccountRequest {
-                name: "accounts/login:user0".to_owned(),
+                name: format!("accounts/login:{}", login_name(0)),
                 read: Some(read),
                 ..GetAccountRequest::default()
             };
@@ -300,7 +300,7 @@ fn words(
             let get = |id| ExchangeRequest {
                 id,
                 request: Some(Asked::GetAccount(GetAccountRequest {
-                    name: "accounts/login:user0".to_owned(),
+                    name: format!("accounts/login:{}", login_name(0)),
                     ..GetAccountRequest::default()
                 })),
                 ..ExchangeRequest::default()

@@ -16,7 +16,7 @@ use std::{
     fs,
     net::{Ipv4Addr, TcpListener},
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     thread,
     time::{Duration, Instant},
 };
@@ -25,7 +25,7 @@ use anyhow::{Context as _, bail};
 use clap::{Parser, ValueEnum as _};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Client, Endpoint, NewAccount, Read};
-use quorid_lab::testbed::Testbed;
+use quorid_lab::{load::AccountSeries, testbed::Testbed};
 use quorid_server::serve::allow_open_files;
 use tokio::{
     runtime::{Builder, Runtime},
@@ -50,6 +50,7 @@ const AT_ONCE: usize = 256;
 const OF_ONE: u32 = 100;
 const SAMPLE: Duration = Duration::from_millis(100);
 pub(crate) const PASSWORD: &str = "open sesame";
+static SERIES: LazyLock<AccountSeries> = LazyLock::new(|| AccountSeries::new("user"));
 
 /// Connects unauthenticated test clients to a server and measures their effect
 #[derive(Parser)]
@@ -132,12 +133,10 @@ async fn cluster(options: &UnauthenticatedLoadTestArgs, access: &str) -> anyhow:
         .start()
         .await?;
     let operator = cluster.operator()?;
-    let create = |number| {
+    let create = |number: u16| {
         let account = NewAccount {
-            login_name: login_name(number),
-            real_name: "Somebody".to_owned(),
             password: (number < guessers::PEOPLE).then(|| PASSWORD.into()),
-            ..NewAccount::default()
+            ..SERIES.account(number.into()).to_request()
         };
         let operator = operator.clone();
         async move { operator.create_account(account).await.map(drop) }
@@ -153,7 +152,7 @@ async fn cluster(options: &UnauthenticatedLoadTestArgs, access: &str) -> anyhow:
 }
 
 pub(crate) fn login_name(number: u16) -> String {
-    format!("user{number}")
+    SERIES.account(number.into()).login_name
 }
 
 /// Looks one account up repeatedly. Returns the 99th percentile of the latency.
