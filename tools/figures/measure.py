@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the benchmarks for the table in docs/benchmarks.md, one after the other, in about 20 minutes.
+"""Runs the benchmarks for the table in docs/benchmarks.md, one after the other, in about 25 minutes.
 
     measure.py PROGRAM           writes measured.json and trace.json beside this file; draw.py makes the pages of them
     measure.py PROGRAM --again   continues a run that has failed: keeps the results of the benchmarks that have ended
