@@ -4,6 +4,7 @@
 //! response. The interfaces do not decide the rules for accounts and rights.
 
 pub mod console;
+mod cookies;
 mod envelope;
 mod factor_reset;
 pub mod files;

@@ -386,7 +386,7 @@ impl DirectoryService {
 
     /// Records that an app has used its OAuth grant. This counts as activity of the person's
     /// session, so that the session does not expire while the app is in use.
-    fn grant_used(
+    pub fn grant_used(
         &self,
         caller: &RequestingClient,
         active: &ActiveOauthGrant,

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     access::AccessDenied,
-    frontend::SharedFrontendServices,
+    frontend::{SharedFrontendServices, cookies},
     hex,
     service::{
         AccessCheckedDirectoryReader, DirectoryService, LoginCredentials, NewBrowserSession,
@@ -91,24 +91,15 @@ impl SubmittedFormValues {
 
 /// Returns the session token in the cookies of a web console request, parsed and as text.
 pub(in crate::frontend) fn session(headers: &HeaderMap) -> Option<(PresentedToken, &str)> {
-    let (_, text) = cookies(headers).find(|(name, _)| *name == COOKIE)?;
+    let text = cookies::get(headers, COOKIE)?;
     Some((PresentedToken::parse(text)?, text))
 }
 
 /// Returns the tokens of remembered devices in the cookies of a request.
 pub(super) fn remembered_devices(headers: &HeaderMap) -> Vec<PresentedToken> {
-    let devices = cookies(headers).filter(|(name, _)| name.starts_with(DEVICE_COOKIE));
+    let devices = cookies::all(headers).filter(|(name, _)| name.starts_with(DEVICE_COOKIE));
     let tokens = devices.filter_map(|(_, text)| PresentedToken::parse(text));
     tokens.collect()
-}
-
-/// Returns the names and values of the cookies in a request.
-fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
-    let lines = headers.get_all(header::COOKIE).iter();
-    let pairs = lines
-        .filter_map(|it| it.to_str().ok())
-        .flat_map(|it| it.split(';'));
-    pairs.filter_map(|it| it.trim().split_once('='))
 }
 
 /// Computes a fingerprint of a text: 128 bits of a SHA-256 digest. `purpose` makes fingerprints for different uses
@@ -118,17 +109,13 @@ pub(super) fn fingerprint(purpose: &[u8], text: &str) -> String {
     hex::encode(&digest.finalize()[..16])
 }
 
-fn cookie(name: &str, token: &str) -> String {
-    format!("{name}={token}; Path=/; Secure; HttpOnly; SameSite=Lax")
-}
-
 /// Returns the cookies that a browser gets at a login: its session and, if it is to be remembered, its device.
 pub(in crate::frontend) fn login_cookies(session: &NewBrowserSession) -> Vec<String> {
     let device = session.device.iter().map(|(token, lifetime_ms)| {
         let name = format!("{DEVICE_COOKIE}{}", session.account);
-        format!("{}; Max-Age={}", cookie(&name, token), lifetime_ms / 1_000)
+        cookies::set_for(&name, token, *lifetime_ms)
     });
-    let session = cookie(COOKIE, &session.token);
+    let session = cookies::set(COOKIE, &session.token);
     [session].into_iter().chain(device).collect()
 }
 
@@ -148,7 +135,7 @@ pub(in crate::frontend) fn with_cookies(
 
 /// Returns the `Set-Cookie` value that deletes the session cookie.
 pub(in crate::frontend) fn no_cookie() -> String {
-    format!("{}; Max-Age=0", cookie(COOKIE, ""))
+    cookies::delete(COOKIE)
 }
 
 /// Returns the CSRF token that each form of a session contains.
@@ -186,9 +173,7 @@ impl LoggedInConsoleRequest {
         path: &str,
         route: Option<(WebConsoleRoute, &str)>,
     ) -> Self {
-        let of_browser = cookies(headers)
-            .filter(|(name, _)| *name == ZONE_COOKIE)
-            .map(|(_, zone)| zone);
+        let of_browser = cookies::get(headers, ZONE_COOKIE);
         Self {
             zone: VisitorTimeZone::first_of(
                 [visitor.account.text(ZONE)].into_iter().chain(of_browser),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{OauthEndpointError, SsoHttpRequest, apps};
 use crate::{
-    frontend::console::problem,
+    frontend::{console::problem, cookies},
     service::{ActiveOauthGrant, ServiceError, SsoApp},
 };
 
@@ -92,8 +92,8 @@ fn logged_in(
     request: &SsoHttpRequest,
     app: &SsoApp,
 ) -> Result<Option<ActiveOauthGrant>, ServiceError> {
-    let opened =
-        cookie(&request.headers, COOKIE).and_then(|text| request.sso.secret.open(GRANT, text));
+    let opened = cookies::get(&request.headers, COOKIE)
+        .and_then(|text| request.sso.secret.open(GRANT, text));
     let Some(id) = opened.and_then(|id| id.as_slice().try_into().ok()) else {
         return Ok(None);
     };
@@ -171,7 +171,7 @@ fn begin(
         true => StatusCode::FOUND,
         false => StatusCode::UNAUTHORIZED,
     };
-    let cookie = set_cookie(LOGIN_COOKIE, &browser);
+    let cookie = cookies::set(LOGIN_COOKIE, &browser);
     (
         status,
         [(header::LOCATION, location), (header::SET_COOKIE, cookie)],
@@ -197,7 +197,7 @@ async fn finish(
     let login =
         login.and_then(|text| serde_json::from_slice::<PendingForwardAuthLogin>(&text).ok());
     let is_own = |login: &PendingForwardAuthLogin| {
-        cookie(&request.headers, LOGIN_COOKIE) == Some(login.browser.as_str())
+        cookies::get(&request.headers, LOGIN_COOKIE) == Some(login.browser.as_str())
             && login.since_ms + LOGIN_MS > request.now_ms()
     };
     let refused = |text: &str| (StatusCode::FORBIDDEN, format!("{text}\n")).into_response();
@@ -223,7 +223,7 @@ async fn finish(
         Err(OauthEndpointError::Failed(error)) => return Err(error),
     };
     let sealed = request.seal(GRANT, active.token.id.as_bytes());
-    let cookie = set_cookie(COOKIE, &sealed);
+    let cookie = cookies::set(COOKIE, &sealed);
     let headers = [
         (header::LOCATION, login.address),
         (header::SET_COOKIE, cookie),
@@ -256,19 +256,6 @@ fn proxied(headers: &HeaderMap) -> Option<ForwardAuthOriginalRequest> {
         path: path.to_owned(),
         passes_redirects: true,
     })
-}
-
-fn set_cookie(name: &str, value: &str) -> String {
-    format!("{name}={value}; Path=/; Secure; HttpOnly; SameSite=Lax")
-}
-
-fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let cookies = headers
-        .get_all(header::COOKIE)
-        .iter()
-        .filter_map(|it| it.to_str().ok());
-    let mut pairs = cookies.flat_map(|it| it.split(';'));
-    pairs.find_map(|it| it.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 #[cfg(test)]
