@@ -130,7 +130,7 @@ async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> CommandR
 }
 
 /// Columns of `quorid token list`. They show only the day of each time.
-const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
+pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
     ("id", |it| it.id.clone()),
     ("account", |it| it.login_name.clone()),
     ("scope", |it| it.scope.clone()),
@@ -185,8 +185,8 @@ pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
 }
 
 /// Properties of an access token, with the same names as in the API.
-#[derive(Debug, Serialize)]
-struct AccessTokenCliOutput {
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct AccessTokenCliOutput {
     id: String,
     account_id: String,
     login_name: String,

@@ -87,6 +87,12 @@ pub enum AccessDenied {
          console, and use it instead of the password"
     )]
     SecondFactorNeeded,
+    /// The password is right, but the person has a second factor, without which this action is refused.
+    #[error(
+        "this account has a second factor, so its password alone is not enough for this; use the web console, or \
+         create a token there and use it instead of the password"
+    )]
+    BarePassword,
     /// The API token does not exist, has expired, was revoked or belongs to another account, or the
     /// token's account cannot log in now.
     #[error("the token is invalid or no longer valid, or its account cannot log in now")]

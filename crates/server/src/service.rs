@@ -8,6 +8,7 @@
 mod account_authorization;
 mod audit;
 mod authorization;
+mod bare_password;
 mod by_token;
 mod changes;
 mod cluster;
@@ -462,7 +463,7 @@ impl DirectoryService {
         }
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
-        let sight = self.sight(&view, &principal)?;
+        let sight = self.sight(caller, &view, &principal)?;
         Ok((view, sight))
     }
 
@@ -587,7 +588,7 @@ impl DirectoryService {
             }
         };
         Ok(ResultWithRevision {
-            value: self.show_changed(&principal, object)?,
+            value: self.show_changed(caller, &principal, object)?,
             revision: accepted.revision,
         })
     }
@@ -595,12 +596,13 @@ impl DirectoryService {
     /// Reduces a changed object to the attributes that the client may see.
     fn show_changed(
         &self,
+        caller: &RequestingClient,
         principal: &Principal,
         object: DirectoryObject,
     ) -> Result<ClientViewOfObject, ServiceError> {
         let sight = match self.sees_all(principal) {
             true => Visibility::all(&self.schema()),
-            false => self.sight(&self.node.read()?, principal)?,
+            false => self.sight(caller, &self.node.read()?, principal)?,
         };
         self.named(sight.show(object))
     }
@@ -643,7 +645,9 @@ impl DirectoryService {
             self.read_barrier(caller).await?;
         }
         let command = self.command(&caller.address, principal, request, operation);
+        let allowed = bare_password::check_command(caller, &self.node, &command);
         if caller.dry_run {
+            allowed?;
             self.read_barrier(caller).await?;
             let view = self.node.read()?;
             return AcceptedCommand::of(view.dry_run(&command)?.reply(), view.revision()?);
@@ -651,7 +655,10 @@ impl DirectoryService {
         let line = self.command_line(&command);
         // The future that proposes the command is boxed, because the state of `execute_audited`
         // would contain it twice.
-        let propose = Box::pin(self.propose_command(caller.if_not_leader, command));
+        let propose = Box::pin(async {
+            allowed?;
+            self.propose_command(caller.if_not_leader, command).await
+        });
         self.execute_audited(line, propose, audit::tell_proposed)
             .await
     }

@@ -1,7 +1,7 @@
 //! Finds the persons whom a requirement for logins affects, and words the warnings about them. Every command that sets
 //! such a requirement prints these warnings.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, future::ready};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{
@@ -17,6 +17,7 @@ use crate::{
     context::CliClientAndOutput,
     record::{self, SERVICE},
     terminal::CliOutputWriter,
+    token::AccessTokenCliOutput,
 };
 
 /// Maximum number of login names in one warning.
@@ -49,6 +50,8 @@ pub(super) struct PersonsAffectedByLoginRequirement {
     is_of_app: bool,
     /// The affected persons, in the order of their login names.
     pub(super) persons: Vec<PersonAffectedByLoginRequirement>,
+    /// Tokens of these persons. They stay valid, although a password alone may have created them.
+    pub(super) tokens: Vec<AccessTokenCliOutput>,
 }
 
 impl PersonsAffectedByLoginRequirement {
@@ -76,11 +79,22 @@ impl PersonsAffectedByLoginRequirement {
         }
         persons.sort();
         persons.dedup();
-        Ok(Self {
+        let mut affected = Self {
             requirement,
             is_of_app,
             persons,
-        })
+            tokens: Vec::new(),
+        };
+        if affected.need_tokens() {
+            let names: BTreeSet<_> = affected.persons.iter().map(|it| &it.login_name).collect();
+            let all = client.tokens(None, Read::Linearizable);
+            let theirs = all.try_filter(|token| ready(names.contains(&token.login_name)));
+            affected.tokens = theirs
+                .map_ok(AccessTokenCliOutput::from)
+                .try_collect()
+                .await?;
+        }
+        Ok(affected)
     }
 
     /// Whether LDAP, SCIM and the API refuse the passwords of the affected persons.
@@ -116,6 +130,13 @@ impl PersonsAffectedByLoginRequirement {
             let tokens =
                 "must use a token for LDAP, SCIM and the API, where the password alone is refused";
             warnings.extend(warning(tokens, &all));
+        }
+        if !self.tokens.is_empty() {
+            warnings.push(format!(
+                "older tokens of these persons stay valid ({}), and a password alone may have created them; \
+                 `quorid token list NAME` shows them, and `quorid token revoke ID` ends one",
+                self.tokens.len()
+            ));
         }
         warnings
     }

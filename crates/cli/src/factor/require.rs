@@ -1,6 +1,7 @@
 //! `quorid factor require` and `quorid factor waive`: set and end requirements for the logins of persons.
 
 use clap::{ArgGroup, Args};
+use futures_util::stream;
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
@@ -18,6 +19,7 @@ use crate::{
     password::can_ask,
     record::yes_or_no,
     terminal::{ask_interruptibly, escape, require_confirmation},
+    token,
 };
 
 /// Options that select a requirement for logins, and the group, the app or the roles that it is for.
@@ -64,6 +66,11 @@ pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput
     if !context.out.is_json() && !affected.persons.is_empty() {
         context.out.line(persons_table(&affected))?;
     }
+    if !context.out.is_json() && !affected.tokens.is_empty() {
+        context.out.line("\nolder tokens:")?;
+        let tokens = stream::iter(affected.tokens.iter().cloned().map(Ok::<_, Error>));
+        context.out.table(tokens, token::COLUMNS).await?;
+    }
     for warning in affected.warnings() {
         context.out.warn(&warning);
     }
@@ -78,6 +85,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput
     }
     let mut json = stored.json(true, dry_run, client);
     json["persons"] = json!(affected.persons);
+    json["tokens"] = json!(affected.tokens);
     json["tokens_needed"] = affected.need_tokens().into();
     let done = match (stored.is_set, dry_run) {
         (true, _) => "already required:",

@@ -226,7 +226,7 @@ impl DirectoryService {
             Some(edits) => AuthorizationAction::Change(account, edits, claim.change.into()),
             None => AuthorizationAction::Delete(account),
         };
-        match self.check_right(&view, &principal, action) {
+        match self.check_right(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
             Err(refused) if refused.is_out_of_scope() && !known => Err(refused),
             Err(ServiceError::Rejected { .. }) if roles_of(&view, &id)?.is_empty() => Ok(None),

@@ -514,7 +514,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
 fn is_by_rights(error: &ServiceError) -> bool {
     matches!(
         error,
-        ServiceError::Denied(AccessDenied::OperatorNeeded { .. })
+        ServiceError::Denied(AccessDenied::OperatorNeeded { .. } | AccessDenied::BarePassword)
             | ServiceError::Rejected {
                 rejection: Rejection::NotPermitted { .. } | Rejection::OutOfScope { .. },
                 ..

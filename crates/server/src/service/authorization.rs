@@ -5,7 +5,10 @@ use quorid_directory::{
 };
 
 use super::{
-    DirectoryService, RequestingClient, ServiceError, audit::refused, visibility::Visibility,
+    DirectoryService, RequestingClient, ServiceError,
+    audit::refused,
+    bare_password::{self, usable_roles},
+    visibility::Visibility,
 };
 use crate::{access::AccessDenied, state::DirectoryReadView};
 
@@ -59,7 +62,7 @@ impl DirectoryService {
             (None, None) if is_open => Ok(Principal::Unauthenticated),
             (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
             (None, Some(_)) => self.authenticate(caller).await.and_then(|principal| {
-                match self.check_right(&self.node.read()?, &principal, action) {
+                match self.check_right(caller, &self.node.read()?, &principal, action) {
                     Ok(()) => Ok(principal),
                     Err(refused) if refused.is_out_of_scope() => Err(refused),
                     Err(ServiceError::Rejected { .. }) if is_open => Ok(Principal::Unauthenticated),
@@ -75,13 +78,15 @@ impl DirectoryService {
     /// decisive.
     pub(super) fn check_right(
         &self,
+        caller: &RequestingClient,
         view: &DirectoryReadView,
         principal: &Principal,
         action: AuthorizationAction<'_>,
     ) -> Result<(), ServiceError> {
         let revision = view.revision()?;
         authorize(view, self.clock.now(), principal, action)?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))
+            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        bare_password::check_action(caller, view, principal, action)
     }
 
     /// Whether an account may change its own login name. Accounts with the operator role always
@@ -107,12 +112,17 @@ impl DirectoryService {
     /// Returns the attributes and groups that the principal may see.
     pub(super) fn sight(
         &self,
+        caller: &RequestingClient,
         view: &DirectoryReadView,
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
         Ok(match self.sees_all(principal) {
             true => Visibility::all(view.schema()),
-            false => Visibility::of_account(view, principal.account())?,
+            false => Visibility::of_account(
+                view,
+                principal.account(),
+                &usable_roles(caller, view, principal)?,
+            )?,
         })
     }
 }

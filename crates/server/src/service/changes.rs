@@ -17,12 +17,12 @@ use quorid_directory::{
     AuthorizationAction, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObjectReader as _,
     HistoryRecord, LOGIN_NAME, ObjectChangeRecord, ObjectId, ObjectSelector, Operation, PlantedBug,
     Principal, Rejection, RequestId, Revision, Role, Schema, is_planted, last_record_of_deleted,
-    roles_of,
 };
 use quorid_storage::Fault;
 
 use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError, by_token,
+    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+    bare_password::usable_roles, by_token,
 };
 /// Position at which the next page of an object's change history starts.
 pub use crate::state::ObjectHistoryCursor;
@@ -141,7 +141,8 @@ struct ChangeHistoryVisibility {
 /// State of a client's subscription to changes of the directory.
 pub struct ChangeSubscription {
     principal: Principal,
-    from: Option<RateLimitedClientAddress>,
+    /// The subscriber, without its credentials.
+    caller: RequestingClient,
     last: Revision,
     /// Whether the client has not received a message of the subscription yet. The first message is
     /// sent immediately and contains the starting revision.
@@ -176,7 +177,7 @@ impl DirectoryService {
             Revision(0) => view.changes_floor()?,
             since => since,
         };
-        let page = self.page(&view, &principal, caller.source(), since, limit);
+        let page = self.page(&view, &principal, caller, since, limit);
         ResultWithRevision::read_from(&view, page.await?)
     }
 
@@ -193,7 +194,7 @@ impl DirectoryService {
         let view = self.node.read()?;
         let sight = ChangeHistoryVisibility {
             member_names: limits.member_names,
-            ..self.change_sight(&view, &principal)?
+            ..self.change_sight(caller, &view, &principal)?
         };
         let (mut changes, mut until) = (Vec::new(), view.revision()?);
         while changes.len() < limits.changes
@@ -218,7 +219,7 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         let (record, principal) = self.readable(caller, revision).await?;
         let view = self.node.read()?;
-        let sight = self.change_sight(&view, &principal)?;
+        let sight = self.change_sight(caller, &view, &principal)?;
         let floor = view.changes_floor()?;
         let record = match record {
             Some(record) => record,
@@ -282,7 +283,7 @@ impl DirectoryService {
             let floor = view.changes_floor()?;
             return Err(ServiceError::ChangesGone { since: made, floor });
         };
-        let sight = self.change_sight(&view, &principal)?;
+        let sight = self.change_sight(caller, &view, &principal)?;
         Ok(proposed.answer(shown(&view, sight, made, record)?))
     }
 
@@ -357,7 +358,7 @@ impl DirectoryService {
         let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
         let sight = ChangeHistoryVisibility {
             member_names: limits.member_names,
-            ..self.change_sight(&view, &principal)?
+            ..self.change_sight(caller, &view, &principal)?
         };
         let mut changes = Vec::new();
         for (revision, record) in stretch.changes {
@@ -402,7 +403,10 @@ impl DirectoryService {
         check_since(&view, last, floor)?;
         Ok(ChangeSubscription {
             principal,
-            from: caller.source(),
+            caller: RequestingClient {
+                login: None,
+                ..caller.clone()
+            },
             last,
             is_new: true,
             _counted: counted,
@@ -430,12 +434,19 @@ impl DirectoryService {
         // The client's right is checked for each message, so that the subscription ends when the
         // client loses the right.
         self.check_right(
+            &watch.caller,
             &view,
             &watch.principal,
             AuthorizationAction::ReadHistory(None),
         )?;
         let page = self
-            .page(&view, &watch.principal, watch.from, watch.last, usize::MAX)
+            .page(
+                &view,
+                &watch.principal,
+                &watch.caller,
+                watch.last,
+                usize::MAX,
+            )
             .await?;
         watch.is_new = false;
         watch.last = page.revision;
@@ -463,13 +474,13 @@ impl DirectoryService {
         &self,
         view: &DirectoryReadView,
         principal: &Principal,
-        from: Option<RateLimitedClientAddress>,
+        caller: &RequestingClient,
         since: Revision,
         limit: usize,
     ) -> Result<DirectoryChangesPage, ServiceError> {
         let floor = view.changes_floor()?;
         check_since(view, since, floor)?;
-        let sight = self.change_sight(view, principal)?;
+        let sight = self.change_sight(caller, view, principal)?;
         let (mut records, mut bytes, mut more) = (Vec::new(), 0, false);
         view.changes(since, |revision, record| {
             if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
@@ -488,7 +499,7 @@ impl DirectoryService {
         };
         let mut changes = Vec::new();
         for (revision, record) in records {
-            yield_if_large(&record, from).await;
+            yield_if_large(&record, caller.source()).await;
             changes.push(shown(view, sight, revision, record)?);
         }
         Ok(DirectoryChangesPage {
@@ -519,22 +530,18 @@ impl DirectoryService {
 
     fn change_sight(
         &self,
+        caller: &RequestingClient,
         view: &DirectoryReadView,
         principal: &Principal,
     ) -> Result<ChangeHistoryVisibility, ServiceError> {
-        let roles = match principal {
-            Principal::Operator(_) => {
-                return Ok(ChangeHistoryVisibility {
-                    addresses: true,
-                    own: None,
-                    member_names: usize::MAX,
-                });
-            }
-            Principal::Unauthenticated => Default::default(),
-            Principal::Account { id, .. } | Principal::Token { account: id, .. } => {
-                roles_of(view, id)?
-            }
-        };
+        if matches!(principal, Principal::Operator(_)) {
+            return Ok(ChangeHistoryVisibility {
+                addresses: true,
+                own: None,
+                member_names: usize::MAX,
+            });
+        }
+        let roles = usable_roles(caller, view, principal)?;
         let reads_all = roles.contains(&Role::Operator) || roles.contains(&Role::UserManager);
         let own = principal.account().filter(|_| !reads_all);
         Ok(ChangeHistoryVisibility {

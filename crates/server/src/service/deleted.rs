@@ -54,7 +54,7 @@ impl DirectoryService {
     {
         let principal = self.who_reads_deleted(caller, consistency).await?;
         let view = self.node.read()?;
-        let sight = self.sight(&view, &principal)?;
+        let sight = self.sight(caller, &view, &principal)?;
         let (tombstones, more) = view.deleted(after.as_ref(), limit, PAGE_BYTES_MAX)?;
         let mut objects = Vec::with_capacity(tombstones.len());
         for tombstone in tombstones {

@@ -11,7 +11,6 @@ use quorid_directory::{
     AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectorySetting,
     DirectoryStateReader as _, LoginMethod, LoginRequirement, MAIL, ObjectId, ObjectKind,
     ObjectSelector, Operation, Principal, Rejection, RequestId, Role, Time, TokenId, TokenPurpose,
-    roles_of,
 };
 use quorid_factors::PasskeyError;
 use quorid_storage::Fault;
@@ -26,7 +25,7 @@ pub use self::{
 };
 use super::{
     DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError, SsoApp,
-    WebConsoleUser,
+    WebConsoleUser, bare_password::usable_roles,
 };
 use crate::access::AccessDenied;
 
@@ -112,14 +111,14 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         let reader = match caller.operator {
             Some(_) => None,
-            None => self.authenticate(caller).await?.account(),
+            None => Some(self.authenticate(caller).await?),
         };
         let view = self.node.read()?;
         let revision = view.revision()?;
         let rejected = |rejection| ServiceError::rejected(rejection, revision);
         let account = view.find(named)?.map_err(rejected)?;
-        if let Some(reader) = reader.filter(|reader| *reader != account.id)
-            && roles_of(&view, &reader)?.is_empty()
+        if let Some(reader) = reader.filter(|reader| reader.account() != Some(account.id))
+            && usable_roles(caller, &view, &reader)?.is_empty()
         {
             let (attribute, role) = (None, Role::Reader);
             return Err(rejected(Rejection::NotPermitted { attribute, role }));

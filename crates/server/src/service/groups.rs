@@ -81,13 +81,13 @@ impl DirectoryService {
         self.read_barrier(caller).await?;
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
-        let found = self.sight(&view, &principal)?.find(&view, target)?;
+        let found = self.sight(caller, &view, &principal)?.find(&view, target)?;
         let actions = match &found {
             Ok(group) => group_actions(group, operation),
             Err(_) => vec![AuthorizationAction::Create(ObjectKind::Group, &[])],
         };
         for action in actions {
-            let may = self.check_right(&view, &principal, action);
+            let may = self.check_right(caller, &view, &principal, action);
             self.audit_refusal(caller, || refused(action, WHAT), may)?;
         }
         Ok(principal)
@@ -119,7 +119,7 @@ impl DirectoryService {
         // the members is rarely refused for another reason.
         self.read_barrier(caller).await?;
         let view = self.node.read()?;
-        let sight = self.sight(&view, &principal)?;
+        let sight = self.sight(caller, &view, &principal)?;
         for member in members.add.iter().chain(&members.remove) {
             existing(&view, &sight, member)?;
         }

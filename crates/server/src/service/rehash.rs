@@ -90,7 +90,12 @@ impl DirectoryService {
         caller: &RequestingClient,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let may = self.check_right(&self.node.read()?, principal, AuthorizationAction::Operate);
+        let may = self.check_right(
+            caller,
+            &self.node.read()?,
+            principal,
+            AuthorizationAction::Operate,
+        );
         let line = || refused(AuthorizationAction::Operate, "giving a password hash");
         self.audit_refusal(caller, line, may)
     }

@@ -80,7 +80,7 @@ impl DirectoryService {
         let (committed, view) = (committed?, self.node.read()?);
         match view.object(&step.group)? {
             Some(group) => {
-                ResultWithRevision::read_from(&view, self.show_changed(&principal, group)?)
+                ResultWithRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
             }
             None => Ok(committed),
         }

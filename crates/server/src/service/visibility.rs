@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, DirectoryObject, DirectoryObjectReader as _,
     DirectorySetting, GROUP_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection, Role, Schema,
-    SearchFilter, Time, VisibleAttributes, roles_of,
+    SearchFilter, Time, VisibleAttributes,
 };
 use quorid_storage::Fault;
 
@@ -44,11 +44,8 @@ impl Visibility {
     pub(super) fn of_account(
         view: &DirectoryReadView,
         own: Option<ObjectId>,
+        roles: &BTreeSet<Role>,
     ) -> Result<Self, Fault> {
-        let roles = own
-            .map(|id| roles_of(view, &id))
-            .transpose()?
-            .unwrap_or_default();
         let mut visibility = Self {
             is_staff: !roles.is_empty(),
             addresses: roles.contains(&Role::Operator),

@@ -182,3 +182,19 @@ async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
     let waived = directory.succeed(&words("factor waive --group staff"));
     assert_eq!(waived, "waived a second factor for the group staff\n");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_requirement_lists_the_older_tokens_of_the_affected_persons() {
+    let directory = with_staff().await;
+    for name in ["ben", "eve", "wiki"] {
+        directory.succeed(&words(&format!("token create {name} --label of-{name}")));
+    }
+    let command = "factor require --group staff --dry-run";
+    let tokens = &json_of(&directory, &words(command))["tokens"];
+    assert_eq!(
+        [&tokens[0]["label"], &tokens[1]],
+        [&json!("of-ben"), &Value::Null]
+    );
+    assert!(directory.succeed(&words(command)).contains("of-ben"));
+    assert!(warnings(&directory, command).contains("quorid token revoke"));
+}

@@ -298,7 +298,7 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
         AccessDenied::WrongPassword | AccessDenied::PasswordChanged => {
             info(Code::Unauthenticated, Reason::WrongPassword)
         }
-        AccessDenied::SecondFactorNeeded => {
+        AccessDenied::SecondFactorNeeded | AccessDenied::BarePassword => {
             info(Code::PermissionDenied, Reason::SecondFactorNeeded)
         }
         AccessDenied::WrongToken => info(Code::Unauthenticated, Reason::WrongToken),

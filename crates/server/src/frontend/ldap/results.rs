@@ -86,6 +86,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::Denied(denied) => match denied {
                 AccessDenied::LoginNeeded
                 | AccessDenied::OperatorNeeded { .. }
+                | AccessDenied::BarePassword
                 | AccessDenied::PasswordNeeded => LdapResultCode::InsufficentAccessRights,
                 AccessDenied::WrongPassword
                 | AccessDenied::PasswordChanged
@@ -143,7 +144,11 @@ fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
             rejection: Rejection::PasswordNeeded { .. },
             ..
         } => LdapPasswordPolicyErrorCode::OldPasswordNeeded,
-        ServiceError::Denied(AccessDenied::LoginNeeded | AccessDenied::OperatorNeeded { .. })
+        ServiceError::Denied(
+            AccessDenied::LoginNeeded
+            | AccessDenied::OperatorNeeded { .. }
+            | AccessDenied::BarePassword,
+        )
         | ServiceError::Rejected {
             rejection: Rejection::NotPermitted { .. },
             ..

@@ -189,9 +189,9 @@ impl From<ServiceError> for ScimError {
             ServiceError::Rejected { rejection, .. } => rejected(rejection, detail),
             ServiceError::Denied(denied) => {
                 let status = match denied {
-                    AccessDenied::OperatorNeeded { .. } | AccessDenied::PasswordNeeded => {
-                        StatusCode::FORBIDDEN
-                    }
+                    AccessDenied::OperatorNeeded { .. }
+                    | AccessDenied::BarePassword
+                    | AccessDenied::PasswordNeeded => StatusCode::FORBIDDEN,
                     AccessDenied::LoginNeeded
                     | AccessDenied::WrongPassword
                     | AccessDenied::PasswordChanged

@@ -1,6 +1,7 @@
 //! Tests of second factors over HTTP: enrolment, logins, requirements, guessing, and the secrecy of stored factors.
 
 mod api;
+mod bare_password;
 mod enrolment;
 mod once;
 mod read_only_attribute;
