@@ -144,6 +144,13 @@ async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult 
     show(&sso, context)?;
     let issuer = &sso.issuer;
     let out = context.out;
+    if sso.open_access {
+        out.warn(
+            "this directory has open access: strangers can create accounts and take those without a password, and \
+             everybody can take a free login name. Accounts of strangers open no app until a manager sets their \
+             password. Prefer `access = \"closed\"` on all servers",
+        );
+    }
     out.note(&format!(
         "make sure that browsers reach the servers at {issuer}"
     ));

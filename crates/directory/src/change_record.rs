@@ -32,6 +32,8 @@ pub struct ObjectChangeRecord {
     pub attributes: BTreeMap<AttributeNumber, AttributeValuesChange>,
     /// Whether the change set, removed or kept the object's password.
     pub password: PasswordChangeInHistory,
+    /// Value of [`DirectoryObject::is_vouched`] before the change.
+    pub was_vouched: Option<bool>,
     /// Members that were added to the group or removed from it.
     pub members: Vec<GroupMemberChange>,
     /// Groups that lost this object as a member because it was deleted, or regained it because it was restored.
@@ -114,6 +116,7 @@ impl ObjectChangeRecord {
             previous: None,
             attributes: BTreeMap::new(),
             password: PasswordChangeInHistory::Kept,
+            was_vouched: None,
             members: Vec::new(),
             groups: Vec::new(),
             tokens: Vec::new(),
@@ -140,6 +143,7 @@ impl ObjectChangeRecord {
                 (Some(before), None) => PasswordChangeInHistory::Removed { before },
                 (_, _) => PasswordChangeInHistory::Kept,
             },
+            was_vouched: before.and_then(|object| object.is_vouched),
             ..Self::bare(after.changed.clone(), done, after)
         }
     }
@@ -163,6 +167,7 @@ impl ObjectChangeRecord {
                 created: object.created.clone(),
                 changed: object.changed.clone(),
             })),
+            was_vouched: object.is_vouched,
             ..Self::bare(stamp, ObjectChangeKind::Deleted, object)
         }
     }

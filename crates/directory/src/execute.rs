@@ -28,13 +28,15 @@ use crate::reference::resolve;
 use crate::rejection::Rejection;
 use crate::retention::OutcomeAndHistoryRetention;
 use crate::revocation::CertificateRevocationByHolder;
-use crate::rights::{AuthorizationAction, check_rights};
-use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, POSIX_NUMBER};
+use crate::rights::{AuthorizationAction, check_rights, vouched_after};
+use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
 use crate::sso::{check_apps_of_deleted, logout_notices};
 use crate::staged::prepare_deletion;
 use crate::suspended::is_large_group;
-use crate::token::{check_new_grant, end_sessions, find_tokens, is_own_grant};
+use crate::token::{
+    TokenPurpose, check_new_grant, end_sessions, end_tokens, find_tokens, is_own_grant,
+};
 use crate::value::AttributeValue;
 use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 
@@ -126,15 +128,17 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 members,
             } => {
                 may(AuthorizationAction::Create(*kind, edits))?;
-                let object = DirectoryObject {
+                let mut object = DirectoryObject {
                     id: *id,
                     kind: *kind,
                     created: self.stamp.clone(),
                     changed: self.stamp,
                     version: self.revision,
                     password_version: verifier.as_ref().map(|_| self.revision),
+                    is_vouched: None,
                     attributes: BTreeMap::new(),
                 };
+                object.is_vouched = vouched_after(view, self.principal, &object)?;
                 create(view, object, edits, verifier.clone(), members)
             }
             Operation::Change {
@@ -156,6 +160,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                     edits,
                     verifier,
                     members: members.as_ref(),
+                    password_by: matches!(verifier, PasswordHashChange::Set(_))
+                        .then_some(self.principal),
                 };
                 change(view, self.revision, self.stamp, before, &changes)
             }
@@ -425,6 +431,8 @@ pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) verifier: &'a PasswordHashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
+    /// The client that sets a new password, if one is set.
+    pub(crate) password_by: Option<&'a Principal>,
 }
 
 impl<'a> RequestedObjectChanges<'a> {
@@ -433,6 +441,7 @@ impl<'a> RequestedObjectChanges<'a> {
             edits,
             verifier: &PasswordHashChange::Keep,
             members: None,
+            password_by: None,
         }
     }
 }
@@ -449,6 +458,7 @@ pub(crate) fn change<V: DirectoryStateReader>(
         edits,
         verifier: asked,
         members,
+        password_by,
     } = changes;
     let id = before.id;
     let kept = verifier(view, &before)?;
@@ -494,6 +504,9 @@ pub(crate) fn change<V: DirectoryStateReader>(
     after.changed = stamp;
     if verifier_changed && !keeps_password {
         after.password_version = verifier.as_ref().map(|_| revision);
+        if let Some(principal) = password_by {
+            after.is_vouched = vouched_after(view, principal, &before)?;
+        }
     }
     if is_planted(PlantedBug::UuidChanges) {
         let stamped = after.id.uuid().as_u128() ^ u128::from(revision.0);
@@ -516,6 +529,13 @@ pub(crate) fn change<V: DirectoryStateReader>(
     let is_another = verifier_changed && !matches!(asked, PasswordHashChange::Rehash(_));
     if is_another || !after.may_log_in(after.changed.time) {
         events.extend(end_sessions(view, after.changed.time, &id)?);
+    } else if before.values(MAIL).iter().any(|it| !after.has_address(it))
+        && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS
+    {
+        // A link does not record where it was sent, so all of them end.
+        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+            token.purpose == TokenPurpose::PasswordLink
+        })?);
     }
     let record = ObjectChangeRecord {
         members: members.changes,

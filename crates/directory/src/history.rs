@@ -110,6 +110,7 @@ fn undo(object: &mut DirectoryObject, record: &ObjectChangeRecord) {
             false => object.attributes.insert(*number, change.before.clone()),
         };
     }
+    object.is_vouched = record.was_vouched;
     object.password_version = match record.password {
         PasswordChangeInHistory::Kept => object.password_version,
         PasswordChangeInHistory::Set { before } => before,
@@ -128,6 +129,7 @@ impl ObjectChangeRecord {
             changed: origin.changed.clone(),
             version: self.previous?,
             password_version: None,
+            is_vouched: None,
             attributes: std::collections::BTreeMap::new(),
         };
         undo(&mut object, self);
@@ -149,6 +151,7 @@ pub(crate) fn placeholder_object(change: &ObjectChangeSummary) -> DirectoryObjec
         changed: stamp,
         version: change.version,
         password_version: None,
+        is_vouched: None,
         attributes: std::collections::BTreeMap::new(),
     }
 }

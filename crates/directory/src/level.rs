@@ -98,6 +98,10 @@ impl FeatureLevel {
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
     /// Feature level from which members of a group can be staged by several commands, and committed at once.
     pub const STAGED_CHANGES: Self = Self(13);
+    /// Feature level from which accounts that a stranger has created or taken are marked.
+    pub(crate) const VOUCHING: Self = Self(13);
+    /// Feature level from which links for a new password end when their account loses a mail address.
+    pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
     /// Feature level from which restoring an object does not delay the expiry of its deleted groups and members.
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
     /// The highest feature level that this program version supports.

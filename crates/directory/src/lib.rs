@@ -113,7 +113,9 @@ pub use rejection::Rejection;
 pub use retention::OutcomeAndHistoryRetention;
 pub use revert::IrreversibleChangeReason;
 pub use revocation::{CertificateHolderName, CertificateRevocationByHolder};
-pub use rights::{AuthorizationAction, PasswordChangeToAuthorize, Role, authorize, roles_of};
+pub use rights::{
+    AuthorizationAction, PasswordChangeToAuthorize, Role, authorize, is_held_by_stranger, roles_of,
+};
 pub use schema::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeNumberAndName,
     AttributeReadAccessLevel, AttributeWriteAccessLevel, DEFAULT_HOME_PREFIX, DEPARTMENT,

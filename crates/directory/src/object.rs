@@ -8,7 +8,7 @@ use crate::id::ObjectId;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::schema::{
     AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
-    LOGIN_NAME, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
+    LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
 };
 use crate::syntax::{AttributeSyntax, referenced};
 use crate::value::AttributeValue;
@@ -81,6 +81,9 @@ pub struct DirectoryObject {
     pub version: Revision,
     /// Revision that set the account's password; `None` if the object has no password.
     pub password_version: Option<Revision>,
+    /// `Some(false)` if a stranger has created the account or set its password, and `Some(true)` once a manager has
+    /// replaced that password. `None` if neither is recorded.
+    pub is_vouched: Option<bool>,
     /// The object's values by attribute, in the order in which they were added. Attributes that this program version
     /// does not know are kept unchanged.
     pub attributes: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
@@ -177,6 +180,12 @@ pub enum SchemaViolation {
 }
 
 impl DirectoryObject {
+    /// Whether this is one of the object's mail addresses, in any case.
+    pub fn has_address(&self, address: &AttributeValue) -> bool {
+        let key = |value| AttributeSyntax::Mail.key(value);
+        self.values(MAIL).iter().any(|it| key(it) == key(address))
+    }
+
     /// The object's values of an attribute; empty if the object does not have the attribute.
     pub fn values(&self, attribute: AttributeNumber) -> &[AttributeValue] {
         self.attributes.get(&attribute).map_or(&[], Vec::as_slice)

@@ -107,6 +107,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                     check_members(view, of, &object, &record.members)?;
                 }
                 let changes = RequestedObjectChanges {
+                    password_by: None,
                     members: members.as_ref(),
                     ..RequestedObjectChanges::of_attributes(&edits)
                 };

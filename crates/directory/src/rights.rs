@@ -39,6 +39,7 @@
 //! token.
 
 mod by_token;
+mod vouching;
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -64,6 +65,8 @@ use crate::value::AttributeValue;
 use crate::view::DirectoryObjectReader;
 
 use by_token::check_token;
+pub use vouching::is_held_by_stranger;
+pub(crate) use vouching::vouched_after;
 
 /// A role that a group grants to its members, including members of nested groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -297,12 +297,19 @@ pub(crate) fn check_apps_of_deleted<V: DirectoryStateReader>(
 }
 
 /// Whether an account may log in to an app. If any groups list the app, only their members may,
-/// including members of nested groups. Otherwise every person may.
+/// including members of nested groups. Otherwise every person may. An account that a stranger has created
+/// or taken opens no app.
 pub fn may_open_app<O: DirectoryObjectReader>(
     objects: &O,
     app: &ObjectId,
     account: &ObjectId,
 ) -> Result<bool, O::Error> {
+    if objects
+        .object(account)?
+        .is_some_and(|it| it.is_vouched == Some(false))
+    {
+        return Ok(false);
+    }
     let app = AttributeValue::Text(app.to_string());
     let groups = objects.indexed(&AttributeSearchIndexKey::of(OPENS_APP, &app))?;
     Ok(groups.is_empty() || is_member_of_any(objects, account, groups)?)

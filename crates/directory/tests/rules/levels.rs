@@ -27,7 +27,7 @@ fn raise(to: FeatureLevel) -> Operation {
     Operation::RaiseLevel { to }
 }
 
-fn log_at(level: FeatureLevel) -> CommandExecutingTestDirectory {
+pub(crate) fn log_at(level: FeatureLevel) -> CommandExecutingTestDirectory {
     CommandExecutingTestDirectory {
         directory: InMemoryDirectoryState::at_level(level),
         ..CommandExecutingTestDirectory::new()

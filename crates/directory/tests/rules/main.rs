@@ -29,3 +29,4 @@ mod support;
 mod suspended;
 mod tokens;
 mod values;
+mod vouching;

@@ -1,8 +1,9 @@
 //! Tests of password reset links: the clients that can create them, and when they become invalid.
 
-use quorid_directory::{Operation, PasswordHashChange, Principal, Rejection, Role};
+use quorid_directory::{FeatureLevel, Operation, PasswordHashChange, Principal, Rejection, Role};
 
 use crate::{
+    levels::log_at,
     support::{
         CommandExecutingTestDirectory, by_group_name, by_login, change, change_verifier,
         create_group, create_token, create_with_password, logged_in, members, operator, set,
@@ -116,4 +117,25 @@ fn a_link_requested_without_login_is_no_change_of_the_account() {
         assert_eq!(ids(&log), [token_id(number)]);
     }
     assert_eq!(rest(&log), before);
+}
+
+#[test]
+fn a_link_ends_with_the_address_from_level_13() {
+    for maker in [Principal::Unauthenticated, operator()] {
+        for (level, address, left) in [
+            (13, "lima@example.org", 0),
+            (13, "Ana@example.org", 1),
+            (12, "lima@example.org", 1),
+        ] {
+            let mut log = log_at(FeatureLevel(level));
+            let mail = |address| change(by_login("ana"), vec![set("mail", address)]);
+            log.run(create_with_password(1, "ana", "x")).expect("made");
+            log.run(mail("ana@example.org")).expect("changed");
+            ask_at(&mut log, MINUTE_MS, maker.clone(), link(9))
+                .result
+                .expect("created");
+            log.run(mail(address)).expect("changed");
+            assert_eq!(ids(&log).len(), left, "{level} {address}");
+        }
+    }
 }

@@ -240,6 +240,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredPass
         changed: stamp(row.changed).or_fault(reading())?,
         version: Revision(row.version),
         password_version: verifier.as_ref().map(|_| Revision(row.verifier_version)),
+        is_vouched: None,
         attributes: [
             (LOGIN_NAME, vec![AttributeValue::Text(row.login_name)]),
             (REAL_NAME, vec![AttributeValue::Text(row.real_name)]),

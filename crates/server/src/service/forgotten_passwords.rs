@@ -112,6 +112,11 @@ impl DirectoryService {
             info!(event = "link_not_mailed", account = %account.id, %why, "no password link sent to account {}: {why}", account.id);
             return Ok(None);
         }
+        // An address that was replaced just before the link was stored has not ended it.
+        let current = self.node.read()?.object(&account.id)?;
+        if current.is_none_or(|it| it.text(MAIL) != address) {
+            return Ok(None);
+        }
         Ok(Some(PasswordResetLinkMail {
             address,
             login_name: account.login_name().to_owned(),

@@ -299,6 +299,7 @@ fn message(record: &ObjectChangeRecord) -> proto::ChangeRecord {
         created: origin.map(|origin| origin.created.store()),
         changed: origin.map(|origin| origin.changed.store()),
         reverts: record.reverts.store(),
+        was_vouched: record.was_vouched,
         directory: None,
         tokens: record.tokens.store(),
     }
@@ -338,6 +339,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
             })),
         },
         reverts: load(message.reverts)?,
+        was_vouched: message.was_vouched,
     }))
 }
 

@@ -233,7 +233,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<DirectoryObject, Fault> {
 
 stored_struct! {
     DirectoryObject as Object, required as "tombstone.object" {
-        id, kind, created, changed, version, password_version, attributes,
+        id, kind, created, changed, version, password_version, attributes, is_vouched,
     }
 }
 

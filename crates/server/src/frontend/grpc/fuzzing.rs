@@ -216,6 +216,7 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
             changed: stamp(),
             version: Revision(1),
             password_version: None,
+            is_vouched: None,
             attributes: BTreeMap::new(),
         };
         // A filter that requires a certain value of a unique attribute must not match an account without attributes.

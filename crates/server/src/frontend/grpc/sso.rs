@@ -15,13 +15,17 @@ grpc_service!(Sso {
 impl GrpcCall<'_> {
     async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
         let found = self.service.sso_overview(self.caller).await?;
-        Ok(found.map(convert::sso_configuration))
+        let is_open = self.frontend.shared.access.anonymous_can_write();
+        Ok(found.map(|sso| convert::sso_configuration(sso, is_open)))
     }
 
     async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
         let change = convert::sso_change(request)?;
         let service = self.service;
         let changed = service.change_sso(self.caller, change, &self.frontend.threads);
-        Ok(changed.await?.map(convert::sso_configuration))
+        let is_open = self.frontend.shared.access.anonymous_can_write();
+        Ok(changed
+            .await?
+            .map(|sso| convert::sso_configuration(sso, is_open)))
     }
 }

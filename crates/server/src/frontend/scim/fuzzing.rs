@@ -115,6 +115,7 @@ fn existing(of: ScimResourceType) -> DirectoryObject {
         changed: stamp,
         version: Revision(7),
         password_version: None,
+        is_vouched: None,
         attributes,
     }
 }

@@ -25,9 +25,15 @@ pub(crate) fn sso_change(
 }
 
 /// Converts the configuration of single sign-on to a gRPC message, without the private keys.
-pub(crate) fn sso_configuration(sso: SsoConfigurationOverview) -> proto::SsoConfiguration {
+pub(crate) fn sso_configuration(
+    sso: SsoConfigurationOverview,
+    open_access: bool,
+) -> proto::SsoConfiguration {
     let Some(configuration) = sso.configuration else {
-        return proto::SsoConfiguration::default();
+        return proto::SsoConfiguration {
+            open_access,
+            ..Default::default()
+        };
     };
     proto::SsoConfiguration {
         issuer: configuration.issuer,
@@ -36,6 +42,7 @@ pub(crate) fn sso_configuration(sso: SsoConfigurationOverview) -> proto::SsoConf
         color: configuration.appearance.color,
         logo: configuration.appearance.logo,
         ready: sso.has_secret,
+        open_access,
     }
 }
 

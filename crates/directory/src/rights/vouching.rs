@@ -1,0 +1,63 @@
+//! Accounts that a stranger has created or taken in an open directory. They open no app until a manager vouches for them.
+//!
+//! The mark is a part of the account, because the history expires, and the stranger can change the password again.
+
+use crate::command::Principal;
+use crate::factor::has_second_factor;
+use crate::history::DirectoryHistoryReader;
+use crate::level::FeatureLevel;
+use crate::model::ChangeAuthor;
+use crate::object::DirectoryObject;
+use crate::token::TokenPurpose;
+use crate::view::DirectoryStateReader;
+
+/// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its password.
+pub(crate) fn vouched_after<V: DirectoryStateReader>(
+    view: &V,
+    principal: &Principal,
+    account: &DirectoryObject,
+) -> Result<Option<bool>, V::Error> {
+    let is_stranger = *principal == Principal::Unauthenticated;
+    let is_in_doubt =
+        account.is_vouched == Some(false) || account.created.actor == ChangeAuthor::Unauthenticated;
+    if !(is_stranger || is_in_doubt) || view.level()? < FeatureLevel::VOUCHING {
+        return Ok(account.is_vouched);
+    }
+    if is_stranger {
+        return Ok(Some(false));
+    }
+    // A link counts for its creator. One that was requested without a login went to an address that a manager has set.
+    let mut author = principal.actor();
+    if let Principal::Token { id, .. } = principal
+        && let Some(link) = view
+            .token(id)?
+            .filter(|it| it.purpose == TokenPurpose::PasswordLink)
+    {
+        author = link.created.actor;
+    }
+    // A passkey of the stranger would outlast the new password.
+    let vouches = author != ChangeAuthor::Account(account.id) && !has_second_factor(account);
+    Ok(if vouches {
+        Some(true)
+    } else {
+        account.is_vouched
+    })
+}
+
+/// Whether a stranger may hold this account. For one without a mark, which is all of them below feature level 13, its
+/// creator and the author of its password decide.
+pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
+    history: &H,
+    account: &DirectoryObject,
+) -> Result<bool, H::Error> {
+    if let Some(is_vouched) = account.is_vouched {
+        return Ok(!is_vouched);
+    }
+    let password = account
+        .password_version
+        .map(|it| history.change(it))
+        .transpose()?
+        .flatten();
+    Ok(account.created.actor == ChangeAuthor::Unauthenticated
+        || password.is_some_and(|it| it.stamp.actor == ChangeAuthor::Unauthenticated))
+}
