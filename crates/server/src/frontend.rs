@@ -52,7 +52,7 @@ pub struct SharedFrontendServices {
     /// Service layer, which authenticates clients, reads the directory and proposes commands.
     pub service: Arc<DirectoryService>,
     /// Sender of mails. `None` if no mail server is configured.
-    pub mail: Option<MailClient>,
+    pub mail: Option<Arc<MailClient>>,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
     /// Exporter of request traces. `None` if tracing is disabled.

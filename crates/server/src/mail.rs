@@ -1,4 +1,6 @@
-//! Sends mail with password links through the configured mail server. Without one, no mail is sent.
+//! Sends mail through the configured mail server. Without one, no mail is sent.
+
+pub(crate) mod notices;
 
 use std::{
     fs, io,
@@ -8,7 +10,8 @@ use std::{
 };
 
 use lettre::{
-    AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
+    Address, AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
+    address::AddressError,
     message::{
         Mailbox,
         header::{ContentType, HeaderName, HeaderValue},
@@ -28,6 +31,13 @@ use crate::seams::{Clock, RandomByteSource};
 
 /// Time-out for each step of sending a mail.
 const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Pauses between the attempts to send a mail while the mail server is busy or unreachable.
+pub(crate) const PAUSES: [Duration; 3] = [
+    Duration::from_secs(1),
+    Duration::from_secs(10),
+    Duration::from_secs(60),
+];
 
 /// Maximum number of mails that are sent at the same time.
 const PLACES: usize = 16;
@@ -92,7 +102,7 @@ pub enum MailError {
     Pem(#[from] PemError),
     /// The recipient's mail address is invalid.
     #[error("the mail address of the account is not valid: {0}")]
-    Address(#[from] lettre::address::AddressError),
+    Address(#[from] AddressError),
     /// The mail message could not be created.
     #[error("cannot write the message: {0}")]
     Message(#[from] lettre::error::Error),
@@ -144,9 +154,13 @@ impl MailClient {
             }
         }
         let tls = tls.build()?;
+        let from = Mailbox::new(
+            settings.from.name.clone(),
+            with_ascii_domain(&settings.from.email)?,
+        );
         let mut server = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(&settings.host)
             .port(settings.port)
-            .hello_name(ClientId::Domain(settings.from.email.domain().to_owned()))
+            .hello_name(ClientId::Domain(from.email.domain().to_owned()))
             .timeout(Some(PATIENCE))
             .tls(match settings.tls {
                 MailTlsMode::Implicit => Tls::Wrapper(tls),
@@ -159,7 +173,7 @@ impl MailClient {
         }
         Ok(Self {
             server: server.build(),
-            from: settings.from.clone(),
+            from,
             places: Semaphore::new(PLACES),
             clock,
             entropy,
@@ -182,7 +196,7 @@ impl MailClient {
         let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
         let message = Message::builder()
             .from(self.from.clone())
-            .to(Mailbox::new(None, to.parse()?))
+            .to(Mailbox::new(None, with_ascii_domain(&to.parse()?)?))
             .subject(subject)
             .date(SystemTime::UNIX_EPOCH + now)
             .message_id(Some(format!("<{id:032x}@{}>", self.from.email.domain())))
@@ -192,6 +206,17 @@ impl MailClient {
         self.server.send(message).await?;
         Ok(())
     }
+}
+
+/// Converts an international domain to its form with `xn--`, for which a mail server needs no SMTPUTF8 (RFC 6531, 3.2).
+fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
+    if address.domain().is_ascii() {
+        return Ok(address.clone());
+    }
+    let domain = idna::domain_to_ascii(address.domain())
+        .ok()
+        .ok_or(AddressError::InvalidDomain)?;
+    Address::new(address.user(), domain)
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, MailError> {

@@ -27,6 +27,7 @@ mod keyed_lock;
 mod last_login;
 mod lock;
 mod logins;
+mod owner_notices;
 mod password_links;
 mod reading;
 mod rehash;
@@ -53,6 +54,7 @@ use quorid_directory::{
 
 use quorid_storage::IntoStorageFault as _;
 
+pub(crate) use self::owner_notices::{CredentialChange, OwnerNotice};
 use self::{
     account_authorization::AccountChangeToAuthorize,
     audit::RefusalAuditRateLimiter,

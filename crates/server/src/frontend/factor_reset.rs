@@ -40,14 +40,14 @@ impl SharedFrontendServices {
             Ok(()) => {
                 info!(
                     event = "reset_mailed",
-                    account, "a reset of second factors was mailed"
+                    account, "a reset of second factors was mailed for {account:?}"
                 );
                 FactorResetMailOutcome::Sent
             }
             Err(why) => {
                 warn!(
                     event = "mail_failed",
-                    account, why, "a reset of second factors was not mailed"
+                    account, why, "a reset of second factors was not mailed for {account:?}: {why}"
                 );
                 FactorResetMailOutcome::NotSent(why)
             }

@@ -26,7 +26,7 @@ use crate::{
         http::LateInitializedHttpRouter,
     },
     logout_notices::LogoutNoticeSender,
-    mail::MailClient,
+    mail::{self, MailClient},
     metrics::Metrics,
     node::{ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, StartingClusterNode},
     passwords::PasswordHashThreadPool,
@@ -117,7 +117,7 @@ impl RunningQuoridServer {
         let mail = match &config.mail {
             Some(settings) => {
                 let mail = MailClient::new(settings, Arc::clone(&clock), Arc::clone(&entropy));
-                Some(mail.context("cannot send mail")?)
+                Some(Arc::new(mail.context("cannot send mail")?))
             }
             None => None,
         };
@@ -205,6 +205,10 @@ impl RunningQuoridServer {
             tls: tls.client_config_apps(public_authorities)?,
         };
         drop(threads.connection_runtime().spawn(notices.run()));
+        if let Some(client) = mail.clone() {
+            let notices = mail::notices::run(Arc::downgrade(&service), client, service.revision());
+            drop(threads.connection_runtime().spawn(notices));
+        }
         let frontend = Arc::new(SharedFrontendServices {
             name: config.own.name.clone(),
             shared: config.shared(),

@@ -13,7 +13,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
-    sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+    sync::mpsc::{UnboundedReceiver, unbounded_channel},
     time::timeout,
 };
 use tokio_rustls::TlsAcceptor;
@@ -25,8 +25,20 @@ use crate::{
 };
 
 /// Starts a server that sends mail, and an SMTP server. Returns the server and the stream of mails that the SMTP server
-/// receives.
+/// receives, without notices of changes.
 pub(crate) async fn with_mail(tls: MailTlsMode) -> (TestServer, UnboundedReceiver<String>) {
+    start(tls, |mail| !mail.contains("If you did not expect this")).await
+}
+
+/// Like [`with_mail`], with all mails.
+pub(crate) async fn with_notices() -> (TestServer, UnboundedReceiver<String>) {
+    start(MailTlsMode::Implicit, |_| true).await
+}
+
+async fn start(
+    tls: MailTlsMode,
+    is_wanted: fn(&str) -> bool,
+) -> (TestServer, UnboundedReceiver<String>) {
     let listener = net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
     let files = Mutex::new(TlsConfigSection::default());
@@ -45,6 +57,11 @@ pub(crate) async fn with_mail(tls: MailTlsMode) -> (TestServer, UnboundedReceive
     .await;
     let files = files.into_inner().expect("whole");
     let (taken, mails) = unbounded_channel();
+    let taken = move |mail: String| {
+        if is_wanted(&mail) {
+            drop(taken.send(mail));
+        }
+    };
     listener.set_nonblocking(true).expect("set");
     let listener = TcpListener::from_std(listener).expect("a listener");
     tokio::spawn(serve(listener, acceptor(&files), tls, taken));
@@ -69,7 +86,7 @@ async fn serve(
     listener: TcpListener,
     acceptor: TlsAcceptor,
     tls: MailTlsMode,
-    taken: UnboundedSender<String>,
+    taken: impl Fn(String),
 ) {
     let mut was_busy = false;
     while let Ok((stream, _)) = listener.accept().await {
@@ -108,7 +125,7 @@ async fn start_tls(stream: TcpStream) -> TcpStream {
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     greets: bool,
-    taken: &UnboundedSender<String>,
+    taken: &impl Fn(String),
     was_busy: &mut bool,
 ) {
     let mut stream = BufReader::new(stream);
@@ -124,7 +141,7 @@ async fn talk(
         }
         let answer = match (&mut message, line.trim_end()) {
             (Some(_), ".") => {
-                taken.send(message.take().expect("one")).expect("awaited");
+                taken(message.take().expect("one"));
                 "250 taken"
             }
             (Some(text), _) => {
@@ -141,6 +158,7 @@ async fn talk(
                 *was_busy = true;
                 "450 later"
             }
+            (None, line) if line.starts_with("RCPT TO:<gone@") => "550 no such mailbox",
             (None, line) if line.starts_with("EHLO ") => "250-mail\r\n250 AUTH PLAIN",
             (None, line) if line.starts_with("AUTH PLAIN ") => {
                 is_logged_in = true;
@@ -293,4 +311,20 @@ async fn an_operator_can_send_a_password_link_to_the_owner_of_an_account() {
     let mail = next(&mut mails).await;
     assert!(mail.contains("To: ben@example.org\r\n"), "{mail}");
     assert!(mail.contains("/console/new-password/"), "{mail}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_reaches_an_international_domain_and_ends_with_the_address() {
+    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+    create_ana(&server).await;
+    super::set(&server, "mail", "ana@bücher.example").await;
+    ask(&server, "ana").await;
+    let mail = next(&mut mails).await;
+    assert!(mail.contains("To: ana@xn--bcher-kva.example\r\n"), "{mail}");
+    assert_eq!(status(&server.get(link(&mail)).await), "200");
+    super::set(&server, "mail", "ana@example.org").await;
+    assert_eq!(
+        status(&set(&server, link(&mail), "four+words").await),
+        "410"
+    );
 }

@@ -3,6 +3,7 @@
 mod api;
 mod bare_password;
 mod enrolment;
+mod notices;
 mod once;
 mod read_only_attribute;
 mod requirements;

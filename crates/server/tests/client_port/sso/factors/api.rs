@@ -140,12 +140,12 @@ async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
 async fn a_reset_is_valid_if_its_mail_is_refused_and_says_why() {
     let (server, mails) = mail::with_mail(MailTlsMode::Implicit).await;
     let (testbed, _, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
-    testbed.set("ana", "mail", "busy@example.org").await;
+    testbed.set("ana", "mail", "gone@example.org").await;
 
     let reset = reset(&testbed, reset_request()).await;
 
     assert_eq!((reset.had_factors, reset.mail_sent), (true, false));
-    assert!(reset.mail_error.contains("later"), "{reset:?}");
+    assert!(reset.mail_error.contains("no such mailbox"), "{reset:?}");
     assert!(mails.is_empty());
     assert_eq!(factors_of_ana(&testbed).await.factors, []);
 }

@@ -1,0 +1,63 @@
+//! Tests of the mails about changed passwords, second factors and mail addresses.
+
+use ldap3_proto::proto::LdapResultCode;
+use quorid_api::proto::{Account, UpdateAccountRequest};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+use super::ana_with_totp;
+use crate::{
+    console::mail,
+    ldap::client::LdapTestClient,
+    sso::{browser::between, testbed::SsoTestbed},
+    support::{accounts, request_id},
+};
+
+/// Returns recipient and subject of the next mail.
+async fn next(mails: &mut UnboundedReceiver<String>) -> String {
+    let mail = mail::next(mails).await;
+    ["To: ", "Subject: "]
+        .map(|name| between(&mail, name, "\r").expect("a header"))
+        .join(" ")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_change_of_a_factor_a_password_or_an_address_is_mailed_once() {
+    let (server, mut mails) = mail::with_notices().await;
+    let (testbed, ..) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
+    assert_eq!(
+        next(&mut mails).await,
+        "ana@example.org A second factor was added to your account"
+    );
+
+    let change = UpdateAccountRequest {
+        account: Some(Account {
+            name: "accounts/login:ana".to_owned(),
+            ..Account::default()
+        }),
+        new_password_hash: "{SSHA}yNaOGW68ARIlHlGbjhB1nr3Q4ubw8fLz9PX29w==".to_owned(),
+        request_id: request_id(),
+        ..UpdateAccountRequest::default()
+    };
+    let mut operator = accounts(&testbed.operator);
+    operator.update_account(change.clone()).await.expect("set");
+    assert_eq!(
+        next(&mut mails).await,
+        "ana@example.org Your password was changed"
+    );
+
+    // A retry, a new hash of the same password and other attributes are not mailed.
+    operator.update_account(change).await.expect("repeated");
+    let mut ldap = LdapTestClient::stranger(&testbed.servers[0]).await;
+    let bound = ldap.bind("uid=ana,ou=people,dc=example,dc=org", "Initial pw ü1");
+    assert_eq!(bound.await, LdapResultCode::Success);
+    testbed.set("ana", "title", "Dr").await;
+
+    // The mail server refuses the first attempt for this address.
+    testbed.set("ana", "mail", "busy@example.org").await;
+    let mut told = [next(&mut mails).await, next(&mut mails).await];
+    told.sort();
+    assert_eq!(
+        told,
+        ["ana", "busy"].map(|to| format!("{to}@example.org Your mail address was changed"))
+    );
+}
