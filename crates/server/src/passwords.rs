@@ -22,7 +22,7 @@ pub use self::{
     queue::PasswordHashPriority,
     scheme::{
         BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
-        UnsupportedPasswordHashReason, given_hash, has_hash_scheme,
+        UnsupportedPasswordHashReason, given_hash, has_hash_scheme, is_hash,
     },
 };
 use self::{queue::PasswordHashQueue, scheme::ParsedPasswordHash};

@@ -234,3 +234,45 @@ async fn a_managers_first_login_may_change_accounts_and_only_operators_set_hashe
             .ends_with("gil\nnew.1\n")
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hash_under_the_name_password_never_becomes_the_password() {
+    let directory = CliTestCluster::start().await;
+    let formats = [
+        ("csv", "login_name,real_name,password\nNAME,Ana,TEXT\n"),
+        (
+            "json",
+            r#"[{"login_name":"NAME","real_name":"Ana","password":"TEXT"}]"#,
+        ),
+        (
+            "ldif",
+            "dn: uid=NAME,dc=org\nobjectClass: inetOrgPerson\ncn: Ana\nuserPassword: TEXT\n",
+        ),
+    ];
+    let django = format!("bcrypt${}", HASHES[0].1);
+    // The text in the file, and the password that it gives; none if the line is refused.
+    let rows = [
+        (HASHES[6].1, Some(PASSWORD)),
+        (&django, Some(PASSWORD)),
+        ("$apr1$saltsalt$0123456789abcdefghijkl", None),
+        ("!$1$saltsalt$0123456789abcdefghijkl", None),
+        ("md5$salt$0123456789abcdef0123456789abcdef", None),
+        ("sha$ha$just a password", Some("sha$ha$just a password")),
+    ];
+    for (format, template) in formats {
+        for (row, (text, password)) in rows.into_iter().enumerate() {
+            let name = format!("{format}{row}");
+            let content = template.replace("NAME", &name).replace("TEXT", text);
+            let file = directory.write_file(&format!("people.{format}"), &content);
+            let imported = directory.run(&["import", &file]);
+            assert_eq!(
+                imported.status.success(),
+                password.is_some(),
+                "{imported:?}"
+            );
+            let file = directory.write_file("password", password.unwrap_or(text));
+            let checked = directory.run(&["check-password", &name, "--password-file", &file]);
+            assert_eq!(checked.status.success(), password.is_some(), "{name}");
+        }
+    }
+}

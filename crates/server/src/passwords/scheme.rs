@@ -6,6 +6,7 @@
 
 mod django;
 mod phpass;
+mod recognize;
 
 use argon2::{
     Algorithm, Argon2, Params, PasswordVerifier as _, Version, password_hash::PasswordHash,
@@ -25,6 +26,7 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use self::phpass::PhpassHash;
+pub use self::recognize::is_hash;
 use super::over_bounds;
 use crate::hex;
 

@@ -5,6 +5,7 @@ use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAtt
 use uuid::Uuid;
 
 use super::{PERSON, SERVICE, columns::ImportColumnAccountField, parse_uuid, values};
+use crate::passwords::is_hash;
 
 /// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server for the next free
 /// number.
@@ -156,7 +157,14 @@ impl ParsedAccount {
                 }
             }
             ImportColumnAccountField::Password => {
-                if self.password.replace(single(values)?).is_some() {
+                // Many programs keep the hash under this name. As a password, it would admit every reader of the file.
+                let text = single(values)?;
+                let earlier = if is_hash(&text) {
+                    self.password_hash.replace(text.trim().to_owned())
+                } else {
+                    self.password.replace(text)
+                };
+                if earlier.is_some() {
                     return twice();
                 }
             }
@@ -214,6 +222,15 @@ impl ParsedAccount {
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
             return Some(
                 "the single quotes are a part of the login name; only double quotes enclose values",
+            );
+        }
+        // Generated passwords have this form too, so the line is not refused.
+        let is_digest = |text: &String| {
+            [32, 40, 64, 128].contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit())
+        };
+        if self.password.as_ref().is_some_and(is_digest) {
+            return Some(
+                "the password looks like a hexadecimal hash, but is taken as clear text; password_hash needs a scheme",
             );
         }
         let is_padded = self.password.as_ref().is_some_and(|it| it.trim() != it);

@@ -17,7 +17,7 @@ use crate::{
         },
         ldap::LOCKED_FOR_GOOD,
     },
-    passwords::has_hash_scheme,
+    passwords::{has_hash_scheme, is_hash},
 };
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
@@ -200,7 +200,7 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         let is_none = |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
         match scheme {
             Some((scheme, hash)) if scheme.eq_ignore_ascii_case("crypt") && is_none(hash) => {}
-            _ if has_hash_scheme(text) || text.starts_with('$') => {
+            _ if has_hash_scheme(text) || text.starts_with('$') || is_hash(text) => {
                 self.line.password_hash = Some(text.to_owned())
             }
             _ if text.is_empty() => {}
