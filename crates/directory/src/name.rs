@@ -53,7 +53,7 @@ impl fmt::Display for LoginName {
 /// Display name of a person. Several persons may have the same one.
 ///
 /// It has 1 to 128 characters of the profile Nickname (RFC 8266): any visible characters, with single spaces between
-/// them. Upper and lower case are kept. Compatibility forms are replaced (`ﬁ` by `fi`).
+/// them. It is in Unicode form C, so upper and lower case and compatibility forms (`ª`) are kept.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RealName(String);
 

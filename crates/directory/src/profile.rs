@@ -12,6 +12,7 @@
 //!   first.
 //! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7). Here, it is
 //!   repeated.
+//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Real names are only shown, so they get form C.
 
 use std::borrow::Cow;
 
@@ -21,6 +22,7 @@ use precis_core::{
     UnexpectedError,
 };
 use precis_profiles::{Nickname, UsernameCaseMapped};
+use unicode_normalization::UnicodeNormalization as _;
 use uuid::Uuid;
 
 use crate::invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
@@ -173,11 +175,10 @@ fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
 fn enforce_real_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Real;
     let composed = compose_hangul(text);
-    match Nickname::enforce(composed.as_ref()) {
-        Ok(normal) => Ok(normal.into_owned()),
-        Err(Error::Invalid) if composed.chars().all(char::is_whitespace) => {
-            Err(InvalidNameReason::Empty { kind: KIND })
-        }
+    let prepared = Nickname::prepare(composed.as_ref());
+    match prepared.and_then(|text| Nickname::new().additional_mapping_rule(text)) {
+        Ok(spaced) if !spaced.is_empty() => Ok(spaced.nfc().collect()),
+        Ok(_) | Err(Error::Invalid) => Err(InvalidNameReason::Empty { kind: KIND }),
         Err(error) => Err(refused(KIND, &composed, error)),
     }
 }
