@@ -129,6 +129,16 @@ impl Client {
         self.tokens_for("grant", of, read)
     }
 
+    /// Streams the grants that have ended, but whose apps may still have a session of their own, like
+    /// [`app_grants`](Self::app_grants). Servers of version 0.2 keep none, and refuse the request as invalid.
+    pub fn ended_app_grants(
+        &self,
+        of: Option<&AccountName>,
+        read: Read,
+    ) -> impl Stream<Item = Result<Token, Error>> + Send + use<> {
+        self.tokens_for("ended_grant", of, read)
+    }
+
     fn tokens_for(
         &self,
         purpose: &'static str,

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, pin::pin};
 
 use clap::Args;
 use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, AttributeEdit, Read, UpdateAccount};
+use quorid_api::{Account, AccountName, AttributeEdit, Error, Read, Reason, UpdateAccount};
 use quorid_directory::{DEFAULT_ID_TOKEN_LIFETIME_MS, token_lifetime_ms};
 use serde::Serialize;
 use serde_json::json;
@@ -123,7 +123,7 @@ pub(crate) async fn set_disabled(
     Ok(context.client.update_account(change).await?)
 }
 
-/// Returns the apps to which an account is logged in by single sign-on.
+/// Returns the apps to which an account is logged in by single sign-on, or may still be.
 async fn connected_apps(
     name: &AccountName,
     context: &CliClientAndOutput,
@@ -132,6 +132,18 @@ async fn connected_apps(
     let mut grants = pin!(context.client.app_grants(Some(name), Read::Linearizable));
     while let Some(grant) = grants.next().await {
         client_ids.insert(grant?.label);
+    }
+    let mut ended = pin!(
+        context
+            .client
+            .ended_app_grants(Some(name), Read::Linearizable)
+    );
+    while let Some(grant) = ended.next().await {
+        match grant {
+            // Servers of version 0.2 keep no ended grants.
+            Err(Error::Rejected(it)) if it.reason == Reason::InvalidMessage => break,
+            grant => client_ids.insert(grant?.label),
+        };
     }
     let mut apps = Vec::new();
     for client_id in client_ids {

@@ -91,12 +91,20 @@ pub(crate) fn run(
         revision,
         replaced,
         unreachable,
+        has_sso,
     } = restored;
     for AccountWithNonCanonicalLoginName { id, login_name } in unreachable {
         out.warn(&format!(
             "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
              to rename it: quorid modify {id} NEW_LOGIN_NAME"
         ));
+    }
+    out.note("passwords, tokens, sessions and recovery codes are those of the copy, also if they were ended or used since");
+    if has_sso {
+        out.note(
+            "once the server runs, `quorid sso rekey` ends all sessions and logins to apps; after a backup that is not \
+             encrypted, nobody can open an app or use a second factor until then",
+        );
     }
     if out.is_json() {
         return out.json(&json!({

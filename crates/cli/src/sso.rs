@@ -4,10 +4,12 @@ use std::{fs, path::Path, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use quorid_api::{ChangeSsoRequest, SsoConfiguration, proto::SsoSigningKey};
+use quorid_directory::FeatureLevel;
 use serde::Serialize;
 
 use super::{
     ClusterClientCommandArgs, NoArgs, client,
+    cluster::level,
     confirmation::ConfirmationOption,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
@@ -39,7 +41,7 @@ Examples:
   quorid sso rekey                           if the keys may be compromised
 
 The servers rotate the keys automatically every 90 days, which logs nobody out. This command replaces them
-immediately: all tokens of apps become invalid, and people must log in again.";
+immediately: all sessions and all tokens of apps end, apps get logout notices, and people must log in again.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoCliCommand {
@@ -131,7 +133,15 @@ async fn rekey(confirmation: ConfirmationOption, context: &CliClientAndOutput) -
         renew_keys: true,
         ..ChangeSsoRequest::default()
     };
-    show(&context.client.change_sso(change).await?, context)
+    let sso = context.client.change_sso(change).await?;
+    let needed = FeatureLevel::GRANT_STATES;
+    if matches!(level::of_leader(context).await, Ok(Some((level, _))) if level < needed.0) {
+        context.out.warn(&format!(
+            "sessions and refresh tokens go on below feature level {needed}; to end them, run `quorid cluster \
+             raise-level` and then this command again"
+        ));
+    }
+    show(&sso, context)
 }
 
 async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult {

@@ -168,6 +168,23 @@ pub enum Operation {
         /// retry gets the same token.
         next: TokenSecretDigest,
     },
+    /// Records that a device has fetched the tokens of an approved grant. Only servers propose this operation; clients
+    /// cannot.
+    RedeemGrant {
+        /// Id of the grant.
+        grant: TokenId,
+    },
+    /// Revokes a grant at the request of its app. Only servers propose this operation; clients cannot.
+    ReleaseGrant {
+        /// Id of the grant.
+        grant: TokenId,
+    },
+    /// Ends the sessions and grants of an account that time, a change of groups or new keys have made invalid, and tells
+    /// their apps. Only servers propose this operation; clients cannot.
+    EndStaleLogins {
+        /// Id of the account.
+        account: ObjectId,
+    },
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
     /// `version` field must be the version of the stored configuration, or 0 if there is none.
     ConfigureSso(SsoConfiguration),

@@ -280,6 +280,9 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
         | Operation::NoteLogin { .. }
         | Operation::DeleteUnusedInvitation { .. }
         | Operation::ReplaceRefreshToken { .. }
+        | Operation::RedeemGrant { .. }
+        | Operation::ReleaseGrant { .. }
+        | Operation::EndStaleLogins { .. }
         | Operation::ConfigureSso(_)
         | Operation::ForgetLogoutNotices(_)
         | Operation::RaiseLevel { .. } => Ok(false),

@@ -256,6 +256,8 @@ pub enum StateChangeEvent {
     Revoked(CertificateRevocationByHolder),
     /// Stores the configuration of single sign-on.
     SsoConfigured(Box<SsoConfiguration>),
+    /// Stores a new login epoch, which ends all sessions and grants.
+    LoginEpochBegun(Revision),
     /// Stores a logout notice, which tells an app that a user's session has ended.
     LogoutNoticeStored(BackChannelLogoutNotice),
     /// Removes a logout notice that was delivered to its app or cannot be delivered.

@@ -11,6 +11,7 @@ use crate::deleted::{
 };
 use crate::edit::AttributeValuesEdit;
 use crate::event::{ObjectChangeKind, StateChangeEvent};
+use crate::grant::check_new_grant;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{
@@ -34,9 +35,7 @@ use crate::settings::{DirectorySetting, SettingChange};
 use crate::sso::{check_apps_of_deleted, logout_notices};
 use crate::staged::prepare_deletion;
 use crate::suspended::is_large_group;
-use crate::token::{
-    TokenPurpose, check_new_grant, end_sessions, end_tokens, find_tokens, is_own_grant,
-};
+use crate::token::{TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself};
 use crate::value::AttributeValue;
 use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 
@@ -227,9 +226,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 }
                 self.create_token(account, token)
             }
-            Operation::RevokeTokens { tokens } => {
-                let (account, tokens) = find_tokens(view, tokens)?;
-                if !is_own_grant(self.principal, &tokens) {
+            Operation::RevokeTokens { tokens: named } => {
+                let (account, tokens) = find_tokens(view, named)?;
+                if !revokes_itself(view.level()?, self.principal, named, &tokens) {
                     may(AuthorizationAction::RevokeTokens(&account))?;
                 }
                 self.revoke_tokens(account, &tokens)
@@ -248,6 +247,10 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 presented,
                 next,
             } => self.replace_refresh_token(grant, presented, next),
+            // The server has verified the device code, or the token that the app gives up.
+            Operation::RedeemGrant { grant } => self.redeem_grant(grant),
+            Operation::ReleaseGrant { grant } => self.release_grant(grant),
+            Operation::EndStaleLogins { account } => self.end_stale_logins(account),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
             Operation::ForgetLogoutNotices(notices) => self.forget_logout_notices(notices),
             Operation::LogIn(login) => self.log_in(login),

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members |
+//! | 13 | staged changes of members; states of grants |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -102,6 +102,8 @@ impl FeatureLevel {
     pub(crate) const VOUCHING: Self = Self(13);
     /// Feature level from which links for a new password end when their account loses a mail address.
     pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
+    /// Feature level from which grants have states, apps are told of every end of a session, and new keys end all logins.
+    pub const GRANT_STATES: Self = Self(13);
     /// Feature level from which restoring an object does not delay the expiry of its deleted groups and members.
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
     /// The highest feature level that this program version supports.
@@ -195,6 +197,14 @@ impl Operation {
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.
             Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
+            Operation::CreateToken { account: _, token }
+                if token.grant.as_ref().is_some_and(|it| it.device.is_some()) =>
+            {
+                FeatureLevel::GRANT_STATES
+            }
+            Operation::RedeemGrant { grant: _ }
+            | Operation::ReleaseGrant { grant: _ }
+            | Operation::EndStaleLogins { account: _ } => FeatureLevel::GRANT_STATES,
             Operation::CreateToken { account: _, token } => match token.purpose {
                 TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::PasswordLink => {
                     FeatureLevel::TOKENS

@@ -17,6 +17,7 @@ mod event;
 mod execute;
 mod factor;
 mod filter;
+mod grant;
 mod history;
 mod id;
 mod invalid_name;
@@ -79,6 +80,7 @@ pub use factor::{
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,
 };
+pub use grant::{GrantState, OauthAppGrant, has_stale_logins, is_grant_valid};
 pub use history::{
     DirectoryHistoryReader, last_record_of_deleted, object_at_version, object_in_first_answer,
 };
@@ -136,9 +138,8 @@ pub use syntax::{
     AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, InvalidAttributeValue, token_lifetime_ms,
 };
 pub use token::{
-    AccountToken, InvalidTokenId, NewTokenSpec, OauthAppGrant, PresentedToken,
-    TokenCreationOrRevocation, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSecretDigest, is_grant_valid,
+    AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenCreationOrRevocation, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest,
 };
 pub use value::AttributeValue;
 pub use view::{DirectoryObjectReader, DirectoryStateReader, HistoryRecordSummary};

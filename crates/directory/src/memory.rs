@@ -55,6 +55,7 @@ pub struct InMemoryDirectoryState {
     settings: BTreeMap<DirectorySetting, u64>,
     revoked: BTreeMap<CertificateHolderName, Time>,
     sso: Option<SsoConfiguration>,
+    login_epoch: Revision,
     logout_notices: BTreeMap<(TokenId, ObjectId), BackChannelLogoutNotice>,
     level: FeatureLevel,
     clock: Time,
@@ -225,6 +226,7 @@ impl InMemoryDirectoryState {
                 assert!(before < Some(until), "more are revoked, never less");
             }
             StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
+            StateChangeEvent::LoginEpochBegun(epoch) => self.login_epoch = *epoch,
             StateChangeEvent::LogoutNoticeStored(notice) => {
                 let key = (notice.session, notice.app);
                 self.logout_notices.insert(key, notice.clone());
@@ -446,6 +448,10 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
     fn setting(&self, setting: DirectorySetting) -> Result<u64, Infallible> {
         let value = self.settings.get(&setting).copied();
         Ok(value.unwrap_or(setting.default_value()))
+    }
+
+    fn login_epoch(&self) -> Result<Revision, Infallible> {
+        Ok(self.login_epoch)
     }
 
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Infallible> {

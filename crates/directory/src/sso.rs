@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 use crate::event::StateChangeEvent;
 use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, reject};
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::model::{Revision, Time};
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation};
 use crate::recorded::DirectoryWideChange;
 use crate::rejection::Rejection;
 use crate::rights::{AuthorizationAction, is_member_of_any};
 use crate::schema::{LOGOUT_NOTICE_ADDRESS, OPENS_APP, REDIRECT_URI};
-use crate::token::{AccountToken, TokenId, TokenPurpose};
+use crate::token::{AccountToken, TokenId};
 use crate::value::AttributeValue;
 use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 
@@ -191,6 +192,7 @@ impl SsoConfiguration {
 
 impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     /// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed since it was read.
+    /// A new cluster secret ends all sessions and grants.
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
         let stored = self.view.sso_configuration()?;
         // Servers rotate the signing keys by themselves. All other changes need an operator.
@@ -201,6 +203,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         if !only_rotates {
             self.check_rights(AuthorizationAction::Operate)?;
         }
+        let ends_logins = stored.as_ref().is_some_and(|it| it.secret != new.secret)
+            && self.view.level()? >= FeatureLevel::GRANT_STATES;
         let version = stored.map_or(Revision(0), |it| it.version);
         if version != new.version || !new.is_within_limits() {
             return Ok(self.directory_result(None, Vec::new()));
@@ -213,7 +217,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             version: self.revision,
             ..new.clone()
         }));
-        Ok(self.directory_result(Some(change), vec![stored]))
+        let mut events = vec![stored];
+        events.extend(ends_logins.then_some(StateChangeEvent::LoginEpochBegun(self.revision)));
+        Ok(self.directory_result(Some(change), events))
     }
 
     /// Removes logout notices that were delivered to their apps or cannot be delivered.
@@ -237,10 +243,7 @@ pub(crate) fn logout_notices<V: DirectoryStateReader>(
     ended: &[AccountToken],
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let has_ended = |id: &TokenId| ended.iter().any(|token| token.id == *id);
-    if !ended
-        .iter()
-        .any(|it| matches!(it.purpose, TokenPurpose::Session | TokenPurpose::Grant))
-    {
+    if !ended.iter().any(|it| it.purpose.is_login()) {
         return Ok(Vec::new());
     }
     let mut told = BTreeSet::new();
@@ -252,9 +255,7 @@ pub(crate) fn logout_notices<V: DirectoryStateReader>(
         else {
             continue;
         };
-        let app = view.object(&grant.app)?;
-        let wants = app.is_some_and(|app| !app.values(LOGOUT_NOTICE_ADDRESS).is_empty());
-        if wants && told.insert((grant.session, grant.app)) {
+        if told.insert((grant.session, grant.app)) && takes_logout_notices(view, &grant.app)? {
             notices.push(StateChangeEvent::LogoutNoticeStored(
                 BackChannelLogoutNotice {
                     session: grant.session,
@@ -266,6 +267,15 @@ pub(crate) fn logout_notices<V: DirectoryStateReader>(
         }
     }
     Ok(notices)
+}
+
+/// Whether an app has an address for logout notices.
+pub(crate) fn takes_logout_notices<O: DirectoryObjectReader>(
+    objects: &O,
+    app: &ObjectId,
+) -> Result<bool, O::Error> {
+    let app = objects.object(app)?;
+    Ok(app.is_some_and(|app| !app.values(LOGOUT_NOTICE_ADDRESS).is_empty()))
 }
 
 /// Whether an object is an app: a service account that can log people in.

@@ -13,14 +13,15 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::factor::{LoginMethod, SecondFactorCredential, SecondFactorKind};
+use crate::grant::{GrantState, OauthAppGrant};
 use crate::id::ObjectId;
-use crate::model::{ChangeMetadata, Time};
+use crate::model::{ChangeMetadata, Revision, Time};
 use crate::syntax::{AttributeSyntax, InvalidAttributeValue};
+use crate::view::DirectoryObjectReader;
 
-pub use rules::is_grant_valid;
 pub(crate) use rules::{
-    check_new_grant, continues_session, end_sessions, end_tokens, find_tokens, is_own_grant,
-    new_token_events,
+    continues_session, end_sessions, end_tokens, find_tokens, new_token_events, revocation_events,
+    revokes_itself,
 };
 pub use text::{PresentedToken, TokenSecret};
 
@@ -111,6 +112,11 @@ pub enum TokenPurpose {
 }
 
 impl TokenPurpose {
+    /// Whether the token stands for a person's login: in a browser, or to an app.
+    pub(crate) const fn is_login(self) -> bool {
+        matches!(self, Self::Session | Self::Grant)
+    }
+
     /// Name of the token purpose in stored data and in output.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -191,35 +197,6 @@ impl TokenLabel {
     }
 }
 
-/// An OAuth grant: the access to a person's data that an app received when the person logged in to
-/// it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OauthAppGrant {
-    /// Id of the app, which is a service account.
-    pub app: ObjectId,
-    /// Id of the browser session in which the person logged in to the app.
-    pub session: TokenId,
-    /// Names of the OAuth scopes that the app was granted, separated by spaces.
-    pub scopes: String,
-    /// Time at which the person logged in, for the claim `auth_time`.
-    pub logged_in: Time,
-    /// Digest of the app's previous refresh token. The app presents that token again if the
-    /// response with the current token was lost.
-    pub previous: Option<TokenSecretDigest>,
-}
-
-impl OauthAppGrant {
-    /// Maximum length in bytes of the list of OAuth scopes in a grant.
-    pub const SCOPES_BYTES_MAX: usize = 256;
-    /// Scope with which an app keeps its access after the person's session has ended (OpenID Connect Core, section 11).
-    const OFFLINE: &str = "offline_access";
-
-    /// Whether the app keeps its access after the person's session has ended.
-    pub fn outlives_session(&self) -> bool {
-        self.scopes.split(' ').any(|scope| scope == Self::OFFLINE)
-    }
-}
-
 /// A token in the form in which the directory stores it, without the secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccountToken {
@@ -252,6 +229,8 @@ pub struct AccountToken {
     pub login: LoginMethod,
     /// Data with which servers verify a second factor. Only tokens with the purpose `SecondFactor` have it.
     pub credential: Option<SecondFactorCredential>,
+    /// The [login epoch](DirectoryObjectReader::login_epoch) in which a session or a grant began; 0 for other tokens.
+    pub epoch: Revision,
 }
 
 impl AccountToken {
@@ -270,9 +249,31 @@ impl AccountToken {
         Some(kind)
     }
 
+    /// Whether the token has expired, or is a login from before the keys of single sign-on were replaced.
+    pub fn has_ended<O: DirectoryObjectReader>(
+        &self,
+        objects: &O,
+        now: Time,
+    ) -> Result<bool, O::Error> {
+        Ok(self.is_expired(now)
+            || self.purpose.is_login() && self.epoch != objects.login_epoch()?)
+    }
+
+    /// Whether the token is the login of a device that waits for a person's answer.
+    pub fn is_pending_login(&self, now: Time) -> bool {
+        self.purpose == TokenPurpose::DeviceLogin && self.used.is_none() && !self.is_expired(now)
+    }
+
+    /// Time of the last stored use, or of the creation.
+    pub(crate) fn last_use(&self) -> Time {
+        let created = self.created.time;
+        self.used.map_or(created, |used| used.max(created))
+    }
+
     /// Whether the token has expired. The token of a web console session also expires when it is unused for too long.
     pub fn is_expired(&self, now: Time) -> bool {
-        let last = self.used.max(Some(self.created.time));
+        let last = self.last_use();
+        let state = self.grant.as_ref().map(|grant| grant.state);
         let ends_idle = match self.purpose {
             TokenPurpose::Program
             | TokenPurpose::PasswordLink
@@ -281,9 +282,12 @@ impl AccountToken {
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice => None,
             TokenPurpose::Session => {
-                last.map(|last| last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)))
+                Some(last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)))
             }
-            TokenPurpose::Grant => last.map(|last| last.after(Self::GRANT_IDLE_MAX_MS)),
+            TokenPurpose::Grant if state == Some(GrantState::Approved) => {
+                Some(last.after(OauthAppGrant::DEVICE_CODE_MS))
+            }
+            TokenPurpose::Grant => Some(last.after(Self::GRANT_IDLE_MAX_MS)),
         };
         let mut ends = [ends_idle, self.expires].into_iter().flatten();
         ends.any(|ends| ends <= now)

@@ -51,6 +51,10 @@ pub trait DirectoryObjectReader {
     /// The token with this id; `None` if it does not exist.
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Self::Error>;
 
+    /// Revision at which an operator last replaced the keys of single sign-on, or 0. Sessions and grants are valid only in
+    /// the epoch in which they began.
+    fn login_epoch(&self) -> Result<Revision, Self::Error>;
+
     /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
 

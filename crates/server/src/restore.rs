@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use quorid_directory::DirectoryStateReader as _;
 use quorid_storage::{
     DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
     RaftLogStorageOptions, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
@@ -43,6 +44,8 @@ pub struct BackupRestoreSummary {
     /// Restored accounts that cannot be found by login name, because the current version normalizes
     /// these names differently.
     pub unreachable: Vec<AccountWithNonCanonicalLoginName>,
+    /// Whether single sign-on is set up in the restored directory.
+    pub has_sso: bool,
 }
 
 /// Summary of the restored directory at the revision of the backup.
@@ -212,6 +215,7 @@ fn make(
         .or_fault("making the log")?;
     let identity = begin_new_cluster(&*disk, &*log, &state, server, &SystemRandomByteSource)?;
     let revision = state.read()?.revision()?.0;
+    let has_sso = state.read()?.sso_configuration()?.is_some();
     drop((log, state, disk, made));
     let replaced = replacement
         .put_in_place()
@@ -222,6 +226,7 @@ fn make(
         revision,
         replaced,
         unreachable: Vec::new(),
+        has_sso,
     })
 }
 

@@ -107,7 +107,6 @@ pub use self::{
         InvalidLoginPageAppearance, LoginPageAppearanceChange, PendingDeviceLogin,
         SignedLogoutNotice, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationChangeError,
         SsoConfigurationChangeRequest, SsoConfigurationOverview, SsoIssuerWithKeys,
-        device_refresh_secret,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };

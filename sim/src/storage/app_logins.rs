@@ -41,7 +41,7 @@ impl RandomSsoCommandGenerator {
             id: session,
             account: PERSON,
         };
-        let operation = match (chance.in_range(0..=11), self.session, self.grant) {
+        let operation = match (chance.in_range(0..=13), self.session, self.grant) {
             (0, ..) => create(PERSON, ObjectKind::Person, "sara", &[(REAL_NAME, "Sara")]),
             (1, ..) => {
                 let attributes = [
@@ -66,6 +66,8 @@ impl RandomSsoCommandGenerator {
                     next,
                 }
             }
+            (12, _, Some(grant)) => Operation::ReleaseGrant { grant },
+            (13, ..) => Operation::EndStaleLogins { account: PERSON },
             (7..=9, Some(session), _) => {
                 let token = self.new_grant(session, chance);
                 return (in_session(session), create_token(token));
@@ -97,17 +99,13 @@ impl RandomSsoCommandGenerator {
 
     fn new_grant(&mut self, session: TokenId, chance: &mut SeededRandomGenerator) -> NewTokenSpec {
         let digest = self.refreshed(chance);
+        let scopes = if chance.percent(20) {
+            "openid offline_access"
+        } else {
+            "openid"
+        };
         let token = NewTokenSpec {
-            grant: Some(OauthAppGrant {
-                app: APP,
-                session,
-                scopes: match chance.percent(20) {
-                    true => "openid offline_access".to_owned(),
-                    false => "openid".to_owned(),
-                },
-                logged_in: Time(0),
-                previous: None,
-            }),
+            grant: Some(OauthAppGrant::new(APP, session, scopes.to_owned(), Time(0))),
             ..new_token(TokenPurpose::Grant, digest, chance)
         };
         self.grant = Some(token.id);
@@ -128,7 +126,7 @@ impl RandomSsoCommandGenerator {
         chance.fill(&mut bytes);
         Operation::ConfigureSso(SsoConfiguration {
             issuer: "https://id.example.org".to_owned(),
-            secret: [0; 16],
+            secret: [u8::from(chance.percent(10)); 16],
             earlier_secrets: (0..chance.in_range(0..=2))
                 .map(|_| digest(chance).as_bytes().to_vec())
                 .collect(),

@@ -37,18 +37,22 @@ pub(super) async fn run(
 
 /// Whether the level of the directory is below the wanted one, and the leader supports that. True if that is unknown.
 async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> CommandResult<bool> {
+    let Some((level, supported)) = of_leader(context).await? else {
+        return Ok(true);
+    };
+    Ok((level + 1..=supported).contains(&wanted.unwrap_or(supported)))
+}
+
+/// Returns the level of the directory, and the highest one that the leader supports. `None` if no leader answers, which
+/// is no error: it may have just stopped, and requests wait for the next one.
+pub(crate) async fn of_leader(context: &CliClientAndOutput) -> CommandResult<Option<(u32, u32)>> {
     let view = context.client.cluster().await?;
     let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
-        return Ok(true);
+        return Ok(None);
     };
-    // The leader may have just stopped. That is no error: raising the level waits for the next leader.
-    let Ok(status) = context
+    let status = context
         .client
         .server_status(&leader.client_address, false, 0)
-        .await
-    else {
-        return Ok(true);
-    };
-    Ok((status.level + 1..=status.supported_level)
-        .contains(&wanted.unwrap_or(status.supported_level)))
+        .await;
+    Ok(status.ok().map(|it| (it.level, it.supported_level)))
 }

@@ -154,7 +154,15 @@ async fn an_unencrypted_backup_restores_apps_and_needs_new_keys_for_them() {
     directory.succeed(&["backup", &file]);
     directory.cluster.stop(0).await.expect("stopped");
     fs::remove_dir_all(directory.file("s1")).expect("removed");
-    directory.succeed(&["restore", &file, "--server-config", &config]);
+    let restored = directory.run(&["restore", &file, "--server-config", &config]);
+    let notes = String::from_utf8_lossy(&restored.stderr);
+    assert!(restored.status.success(), "{notes}");
+    for said in [
+        "ended or used since",
+        "`quorid sso rekey` ends all sessions",
+    ] {
+        assert!(notes.contains(said), "{notes}");
+    }
     directory.cluster.start(0).await.expect("started");
     directory.cluster.wait_ready(PATIENCE).await.expect("ready");
 

@@ -128,6 +128,9 @@ impl Command {
                 hash.tag(18).bytes(grant.as_bytes());
                 hash.bytes(presented.as_bytes()).bytes(next.as_bytes())
             }
+            Operation::RedeemGrant { grant } => hash.tag(30).bytes(grant.as_bytes()),
+            Operation::ReleaseGrant { grant } => hash.tag(31).bytes(grant.as_bytes()),
+            Operation::EndStaleLogins { account } => hash.tag(32).bytes(account.as_bytes()),
             // The fingerprint omits the signing keys, because a server generates new ones for a
             // retry.
             Operation::ConfigureSso(sso) => {
@@ -261,6 +264,9 @@ impl RequestFieldHasher {
         self.each(grant, |hash, grant| {
             hash.bytes(grant.app.as_bytes());
             hash.bytes(grant.session.as_bytes());
+            if let Some(device) = grant.device {
+                hash.bytes(device.as_bytes());
+            }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         })
     }

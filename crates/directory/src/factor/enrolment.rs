@@ -95,6 +95,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             grant: None,
             login: LoginMethod::Password,
             credential: Some(new.credential.clone()),
+            epoch: Revision(0),
         });
         let added: Vec<_> = added.collect();
         let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);

@@ -16,11 +16,10 @@ pub(super) fn check_token<O: DirectoryObjectReader>(
     (id, account): (&TokenId, &ObjectId),
     action: AuthorizationAction<'_>,
 ) -> Result<(), OperationExecutionError<O::Error>> {
-    let token = objects.token(id)?;
-    let good = token.filter(|it| it.account == *account && !it.is_expired(now));
-    let token = good.ok_or(OperationExecutionError::Rejected(Rejection::TokenEnded {
-        token: *id,
-    }))?;
+    let token = match objects.token(id)? {
+        Some(token) if token.account == *account && !token.has_ended(objects, now)? => token,
+        Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
+    };
     match token.purpose {
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {

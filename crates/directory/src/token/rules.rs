@@ -1,27 +1,26 @@
 //! Rules for creating, using and revoking tokens.
 
+use std::cmp::Reverse;
+
 use crate::change_record::ObjectChangeRecord;
-use crate::command::{ObjectSelector, Principal, TokenSelector};
+use crate::command::{Principal, TokenSelector};
 use crate::event::StateChangeEvent;
 use crate::execute::{
     OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
 };
-use crate::factor::{LoginMethod, LoginRequirement, has_second_factor};
+use crate::factor::{LoginMethod, has_second_factor};
+use crate::grant::Logins;
 use crate::id::ObjectId;
 use crate::last_login::login_event;
 use crate::level::FeatureLevel;
 use crate::members::{DirectoryLimit, check_limit, set_version};
-use crate::model::{ChangeAuthor, ChangeMetadata, Time};
+use crate::model::{ChangeAuthor, ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
-use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
 use crate::settings::DirectorySetting;
-use crate::sso::{is_app, logout_notices, may_open_app};
-use crate::token::{
-    AccountToken, NewTokenSpec, OauthAppGrant, TokenCreationOrRevocation, TokenId, TokenPurpose,
-    TokenSecretDigest,
-};
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::sso::logout_notices;
+use crate::token::{AccountToken, NewTokenSpec, TokenCreationOrRevocation, TokenId, TokenPurpose};
+use crate::view::DirectoryStateReader;
 
 /// Minimum time between two password reset links that unauthenticated clients can have mailed to one account, in ms.
 /// Without it, these clients could fill the mailbox.
@@ -36,7 +35,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         check_kind(&account)?;
         if new.purpose == TokenPurpose::Session && has_second_factor(&account) {
-            return Err(second_factor_needed(account.id));
+            return reject(Rejection::SecondFactorNeeded {
+                account: account.id,
+            });
         }
         let session = match &new.grant {
             Some(grant) => self.view.token(&grant.session)?,
@@ -53,40 +54,6 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         Ok(self.recorded(account, created.collect(), events))
     }
 
-    /// Rotates the refresh token of an app. The previous refresh token is still accepted here, so that
-    /// a retry succeeds. An even older token indicates theft, so the app loses its access.
-    pub(crate) fn replace_refresh_token(
-        self,
-        id: &TokenId,
-        presented: &TokenSecretDigest,
-        next: &TokenSecretDigest,
-    ) -> RuleResult<V> {
-        let ended = OperationExecutionError::Rejected(Rejection::TokenEnded { token: *id });
-        let Some(token) = self.view.token(id)? else {
-            return Err(ended);
-        };
-        if !is_grant_valid(self.view, &token, self.stamp.time)? {
-            return Err(ended);
-        }
-        let previous = token.grant.as_ref().and_then(|grant| grant.previous);
-        let event = if token.digest == *presented {
-            Some(StateChangeEvent::TokenStored(Box::new(AccountToken {
-                digest: *next,
-                used: Some(token.rounded_use_time(self.stamp.time)),
-                grant: token.grant.clone().map(|grant| OauthAppGrant {
-                    previous: Some(*presented),
-                    ..grant
-                }),
-                ..token
-            })))
-        } else if previous == Some(*presented) && token.digest == *next {
-            None
-        } else {
-            Some(removed(*id))
-        };
-        Ok(self.directory_result(None, event.into_iter().collect()))
-    }
-
     /// Revokes tokens of an account.
     pub(crate) fn revoke_tokens(
         self,
@@ -96,8 +63,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         if tokens.is_empty() {
             return Ok(OperationExecutionResult::unchanged(account));
         }
-        let mut events = logout_notices(self.view, self.stamp.time, &account.id, tokens)?;
-        events.extend(tokens.iter().map(|token| removed(token.id)));
+        let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
         let changes = tokens.iter().filter_map(|token| change(token, false));
         Ok(self.recorded(account, changes.collect(), events))
     }
@@ -106,6 +72,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
         let token = self.view.token(id)?.filter(|it| it.should_store_use(now));
+        // A use must not revive a session or a grant that has timed out.
+        let is_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        let token = token.filter(|it| !(is_final && it.purpose.is_login() && it.is_expired(now)));
         let Some(token) = token else {
             return Ok(self.directory_result(None, Vec::new()));
         };
@@ -169,7 +138,60 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
     login: LoginMethod,
 ) -> Result<Vec<StateChangeEvent>, OperationExecutionError<V::Error>> {
     let now = stamp.time;
-    let tokens = view.tokens_of(&account.id)?;
+    let has_own_idle_time =
+        new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
+    let idle_max_ms = match has_own_idle_time {
+        true => Some(view.setting(DirectorySetting::SessionIdle)?),
+        false => None,
+    };
+    let token = AccountToken {
+        id: new.id,
+        account: account.id,
+        purpose: new.purpose,
+        scope: new.scope,
+        label: new.label.clone(),
+        digest: new.digest,
+        created: stamp.clone(),
+        expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
+        used: None,
+        idle_max_ms,
+        grant: new.grant.clone(),
+        login,
+        credential: None,
+        epoch: if new.purpose.is_login() {
+            view.login_epoch()?
+        } else {
+            Revision(0)
+        },
+    };
+    let mut events = if new.purpose.is_login() && view.level()? >= FeatureLevel::GRANT_STATES {
+        let mut logins = Logins::of(view, now, &account.id)?;
+        logins.add(token);
+        logins.into_events()?
+    } else {
+        let replaced = replaced_tokens(view, stamp, account, new)?.into_iter();
+        let stored = StateChangeEvent::TokenStored(Box::new(token));
+        replaced.map(removed).chain([stored]).collect()
+    };
+    events.extend(new.grant.as_ref().and_then(|it| it.device).map(removed));
+    if new.purpose == TokenPurpose::Session {
+        events.extend(login_event(view, account.id, now)?);
+    }
+    Ok(events)
+}
+
+/// The expired tokens of an account, and those that a new one replaces. From feature level 13, sessions and grants are
+/// left to [`Logins`].
+fn replaced_tokens<V: DirectoryStateReader>(
+    view: &V,
+    stamp: &ChangeMetadata,
+    account: &DirectoryObject,
+    new: &NewTokenSpec,
+) -> Result<Vec<TokenId>, OperationExecutionError<V::Error>> {
+    let now = stamp.time;
+    let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
+    let mut tokens = view.tokens_of(&account.id)?;
+    tokens.retain(|token| !(has_states && token.purpose.is_login()));
     let (mut expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
     let without_session: Vec<_> = others
@@ -182,6 +204,18 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
     match new.purpose {
         TokenPurpose::Program | TokenPurpose::ClientSecret | TokenPurpose::SecondFactor(_) => {
             check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
+        }
+        // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
+        // those of others.
+        TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
+            let share = |login: &AccountToken| {
+                let clients = others.iter().map(|it| &it.created.client);
+                clients.filter(|it| **it == login.created.client).count()
+            };
+            let surplus = others
+                .iter()
+                .min_by_key(|it| (Reverse(share(it)), it.created.time));
+            ended.extend(surplus.map(|token| token.id));
         }
         // If the account has the maximum number of tokens, a new session or login to an app
         // replaces the oldest one. Refusing the login would let old sessions in other browsers lock
@@ -217,33 +251,7 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
         // A new password reset link replaces all earlier ones of the account.
         TokenPurpose::PasswordLink => ended.extend(others.iter().map(|token| token.id)),
     }
-    let has_own_idle_time =
-        new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
-    let idle_max_ms = match has_own_idle_time {
-        true => Some(view.setting(DirectorySetting::SessionIdle)?),
-        false => None,
-    };
-    let token = AccountToken {
-        id: new.id,
-        account: account.id,
-        purpose: new.purpose,
-        scope: new.scope,
-        label: new.label.clone(),
-        digest: new.digest,
-        created: stamp.clone(),
-        expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
-        used: None,
-        idle_max_ms,
-        grant: new.grant.clone(),
-        login,
-        credential: None,
-    };
-    let mut events: Vec<_> = ended.into_iter().map(removed).collect();
-    events.push(StateChangeEvent::TokenStored(Box::new(token)));
-    if new.purpose == TokenPurpose::Session {
-        events.extend(login_event(view, account.id, now)?);
-    }
-    Ok(events)
+    Ok(ended)
 }
 
 /// Whether the browser session in which an app got `token` is among the `valid` tokens. Always true
@@ -251,82 +259,6 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
 fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
     let grant = token.grant.as_ref().filter(|it| !it.outlives_session());
     grant.is_none_or(|grant| valid.iter().any(|it| it.id == grant.session))
-}
-
-/// Checks a new OAuth grant for an app: the client must be authenticated by the session that the
-/// grant names, and its account must have access to the app.
-pub(crate) fn check_new_grant<V: DirectoryStateReader>(
-    view: &V,
-    now: Time,
-    principal: &Principal,
-    grant: &OauthAppGrant,
-) -> Result<(), OperationExecutionError<V::Error>> {
-    if is_planted(PlantedBug::AppLoginUnchecked) {
-        return Ok(());
-    }
-    let account = match principal {
-        Principal::Token { id, account } if *id == grant.session => *account,
-        Principal::Token { .. }
-        | Principal::Unauthenticated
-        | Principal::Operator(_)
-        | Principal::Account { .. } => {
-            let token = grant.session;
-            return reject(Rejection::TokenEnded { token });
-        }
-    };
-    let app = find(view, &ObjectSelector::AccountId(grant.app))?;
-    let is_open = is_app(&app) && app.may_log_in(now) && may_open_app(view, &app.id, &account)?;
-    if !is_open {
-        return reject(Rejection::AppNotOpen { app: app.id });
-    }
-    let login = view.token(&grant.session)?.map(|session| session.login);
-    match is_strong_enough(view, login.unwrap_or_default(), &account, &app)? {
-        true => Ok(()),
-        false => Err(second_factor_needed(account)),
-    }
-}
-
-/// Whether a login had a second factor, or neither the app nor the person needs one.
-fn is_strong_enough<O: DirectoryObjectReader>(
-    objects: &O,
-    login: LoginMethod,
-    account: &ObjectId,
-    app: &DirectoryObject,
-) -> Result<bool, O::Error> {
-    Ok(login.is_multi_factor()
-        || !LoginRequirement::SecondFactor.applies_at_app(objects, account, app)?)
-}
-
-fn second_factor_needed<E>(account: ObjectId) -> OperationExecutionError<E> {
-    OperationExecutionError::Rejected(Rejection::SecondFactorNeeded { account })
-}
-
-/// Whether an app's OAuth grant is still valid: the token has not expired, the person may log in
-/// and has access to the app, and the session has not ended unless the grant outlives it.
-pub fn is_grant_valid<O: DirectoryObjectReader>(
-    objects: &O,
-    token: &AccountToken,
-    now: Time,
-) -> Result<bool, O::Error> {
-    let Some(grant) = token.grant.as_ref().filter(|_| !token.is_expired(now)) else {
-        return Ok(false);
-    };
-    if is_planted(PlantedBug::AppLoginUnchecked) {
-        return Ok(true);
-    }
-    let session = objects.token(&grant.session)?;
-    let has_session = session.is_some_and(|session| !session.is_expired(now));
-    if !has_session && !grant.outlives_session() {
-        return Ok(false);
-    }
-    let (person, app) = (objects.object(&token.account)?, objects.object(&grant.app)?);
-    let is_active = |object: &DirectoryObject| object.may_log_in(now);
-    let Some(app) = app.filter(|app| is_app(app) && is_active(app)) else {
-        return Ok(false);
-    };
-    Ok(person.as_ref().is_some_and(is_active)
-        && may_open_app(objects, &grant.app, &token.account)?
-        && is_strong_enough(objects, token.login, &token.account, &app)?)
 }
 
 /// Finds the tokens that a request selects, and the account that owns them. Selecting a session
@@ -362,14 +294,26 @@ pub(crate) fn find_tokens<V: DirectoryStateReader>(
     }
 }
 
-/// Whether an app revokes only the OAuth grant with which it has authenticated. An app may always
-/// do that.
-pub(crate) fn is_own_grant(principal: &Principal, selected: &[AccountToken]) -> bool {
-    let [token] = selected else {
+/// Whether a client revokes the grant or the session with which it has authenticated. That needs no rights, and works
+/// after a time-out too, so that the session's apps are told.
+pub(crate) fn revokes_itself(
+    level: FeatureLevel,
+    principal: &Principal,
+    named: &TokenSelector,
+    selected: &[AccountToken],
+) -> bool {
+    let Principal::Token { id, account } = principal else {
         return false;
     };
-    token.purpose == TokenPurpose::Grant
-        && matches!(principal, Principal::Token { id, .. } if *id == token.id)
+    match selected {
+        [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
+        [token, ..] if token.purpose == TokenPurpose::Session => {
+            level >= FeatureLevel::GRANT_STATES
+                && *named == TokenSelector::Id(*id)
+                && token.account == *account
+        }
+        _ => false,
+    }
 }
 
 /// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
@@ -399,8 +343,32 @@ pub(crate) fn end_tokens<V: DirectoryStateReader>(
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let mut ended = view.tokens_of(account)?;
     ended.retain(is_selected);
-    let mut events = logout_notices(view, now, account, &ended)?;
-    events.extend(ended.into_iter().map(|token| removed(token.id)));
+    revocation_events(view, now, account, &ended)
+}
+
+/// Events that revoke these tokens of an account, and tell apps about the logins that end.
+pub(crate) fn revocation_events<V: DirectoryStateReader>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+    tokens: &[AccountToken],
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let has_logins = tokens.iter().any(|token| token.purpose.is_login());
+    if !has_logins || view.level()? < FeatureLevel::GRANT_STATES {
+        let mut events = logout_notices(view, now, account, tokens)?;
+        events.extend(tokens.iter().map(|token| removed(token.id)));
+        return Ok(events);
+    }
+    let mut logins = Logins::of(view, now, account)?;
+    let mut events = Vec::new();
+    for token in tokens {
+        if token.purpose.is_login() {
+            logins.revoke(&token.id)?;
+        } else {
+            events.push(removed(token.id));
+        }
+    }
+    events.extend(logins.into_events()?);
     Ok(events)
 }
 

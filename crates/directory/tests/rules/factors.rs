@@ -193,13 +193,12 @@ fn create_app() -> Operation {
 }
 
 fn open_app(number: u8) -> Operation {
-    let grant = OauthAppGrant {
-        app: account_id(APP),
-        session: token_id(SESSION),
-        scopes: "openid".to_owned(),
-        logged_in: Time(START),
-        previous: None,
-    };
+    let grant = OauthAppGrant::new(
+        account_id(APP),
+        token_id(SESSION),
+        "openid".to_owned(),
+        Time(START),
+    );
     let token = NewTokenSpec {
         grant: Some(grant),
         ..token(number, TokenPurpose::Grant)

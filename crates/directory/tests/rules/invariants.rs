@@ -323,6 +323,7 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::LastLoginStored { .. }
         | StateChangeEvent::LastLoginRemoved { .. }
         | StateChangeEvent::SsoConfigured(_)
+        | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::LogoutNoticeStored(_)
         | StateChangeEvent::LogoutNoticeRemoved { .. }
         | StateChangeEvent::ClockSet { .. } => None,

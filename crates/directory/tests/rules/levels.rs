@@ -223,6 +223,20 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
         (Operation::ConfigureSso(sso()), FeatureLevel(8)),
         (Operation::ForgetLogoutNotices(Vec::new()), FeatureLevel(8)),
         (
+            Operation::RedeemGrant { grant: token_id(1) },
+            FeatureLevel(13),
+        ),
+        (
+            Operation::ReleaseGrant { grant: token_id(1) },
+            FeatureLevel(13),
+        ),
+        (
+            Operation::EndStaleLogins {
+                account: account_id(1),
+            },
+            FeatureLevel(13),
+        ),
+        (
             Operation::ReplaceRefreshToken {
                 grant: token_id(1),
                 presented: TokenSecretDigest::from_bytes([1; 32]),

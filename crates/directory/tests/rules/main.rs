@@ -5,6 +5,7 @@ mod attributes;
 mod deleted;
 mod factors;
 mod filters;
+mod grants;
 mod groups;
 mod history;
 mod invariants;

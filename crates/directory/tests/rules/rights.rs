@@ -457,6 +457,10 @@ impl DirectoryObjectReader for ReadCountingTestDirectory<'_> {
         self.directory.setting(setting)
     }
 
+    fn login_epoch(&self) -> Result<Revision, Infallible> {
+        self.directory.login_epoch()
+    }
+
     fn last_login(&self, account: &ObjectId) -> Result<Option<quorid_directory::Time>, Infallible> {
         self.directory.last_login(account)
     }

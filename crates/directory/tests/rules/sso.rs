@@ -1,11 +1,11 @@
 //! Tests of single sign-on: who can open an app, how long the app keeps its access, and its refresh tokens.
 
 use quorid_directory::{
-    Command, DirectoryObjectReader as _, DirectorySetting, DirectoryStateReader as _,
-    InMemoryDirectoryState, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectKind,
-    ObjectOrDirectoryChangeSummary, Operation, PasswordHashChange, Principal, Rejection, Revision,
-    SchemaViolation, SettingChange, SsoConfiguration, Time, TokenPurpose, TokenScope,
-    TokenSecretDigest, is_grant_valid,
+    ClientAddress, Command, DirectoryObjectReader as _, DirectorySetting,
+    DirectoryStateReader as _, InMemoryDirectoryState, LoginPageAppearance, NewTokenSpec,
+    OauthAppGrant, ObjectKind, ObjectOrDirectoryChangeSummary, Operation, PasswordHashChange,
+    Principal, Rejection, Revision, SchemaViolation, SettingChange, SsoConfiguration, Time,
+    TokenPurpose, TokenScope, TokenSecretDigest, is_grant_valid,
 };
 
 use crate::support::{
@@ -70,13 +70,12 @@ fn run_at(
 }
 
 fn open_app(number: u8, scopes: &str) -> Operation {
-    let grant = OauthAppGrant {
-        app: account_id(GITEA),
-        session: token_id(SESSION),
-        scopes: scopes.to_owned(),
-        logged_in: Time(START),
-        previous: None,
-    };
+    let grant = OauthAppGrant::new(
+        account_id(GITEA),
+        token_id(SESSION),
+        scopes.to_owned(),
+        Time(START),
+    );
     let token = NewTokenSpec {
         purpose: TokenPurpose::Grant,
         grant: Some(grant),
@@ -403,4 +402,28 @@ fn an_app_is_told_once_that_a_session_has_ended_in_which_it_was_opened() {
         assert_eq!(log.directory.logout_notices().count(), 0);
         run(&mut log, &Principal::Unauthenticated, forget).expect("nothing left to do");
     }
+}
+
+#[test]
+fn device_logins_of_one_address_do_not_cancel_those_of_another() {
+    let mut log = log();
+    for number in 100..200 {
+        let pending = NewTokenSpec {
+            purpose: TokenPurpose::DeviceLogin,
+            ..new_token(number, TokenScope::Read)
+        };
+        let address = if number == 100 {
+            "192.0.2.1"
+        } else {
+            "192.0.2.2"
+        };
+        let (ms, begin) = (number.into(), create_token(by_login("gitea"), pending));
+        let command = Command {
+            client: ClientAddress::parse(address).expect("an address"),
+            ..command(request_at(ms, 0), ms, begin)
+        };
+        log.execute(&command).result.expect("begun");
+    }
+    let Ok(pending) = log.directory.tokens_of(&account_id(GITEA));
+    assert_eq!((pending.len(), pending[0].id), (64, token_id(100)));
 }

@@ -348,6 +348,16 @@ async fn respond_unauthenticated(
             let forms = LoginForms::of_parameters(frontend, query);
             Ok(WebConsoleResponse::LoginPage(forms.first_page("")))
         }
+        // The apps of a session that has timed out may still be open.
+        (Some(WebConsoleRoute::LogOut), Some(_)) => {
+            if let Some((cookie, _)) = visit::session(&parts.headers) {
+                let service = &frontend.service;
+                service
+                    .log_out(&caller, cookie.id, |it| it.digest == cookie.digest)
+                    .await?;
+            }
+            Ok(WebConsoleResponse::LoggedOut)
+        }
         (_, None) => {
             let next = parts.uri.path_and_query();
             let next = next.map_or("/console", |it| it.as_str());

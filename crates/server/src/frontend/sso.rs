@@ -309,6 +309,8 @@ async fn answer(State(frontend): State<Arc<SharedFrontendServices>>, request: Re
     if endpoint.is_for_scripts() {
         let anywhere = HeaderValue::from_static("*");
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, anywhere);
+        let exposed = HeaderValue::from_static("www-authenticate, retry-after");
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
     if !headers.contains_key(header::CACHE_CONTROL) {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -325,9 +327,10 @@ fn preflight(allowed: &str) -> Response {
     let headers = [
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (header::ACCESS_CONTROL_ALLOW_METHODS, allowed),
+        // The wildcard does not cover `authorization`.
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type",
+            "authorization, content-type, *",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "3600"),
     ];

@@ -198,6 +198,11 @@ impl RunningQuoridServer {
         let service = Arc::new(service);
         service.count_guesses();
         service.start_housekeeping();
+        drop(
+            threads
+                .connection_runtime()
+                .spawn(service.sweep_stale_logins()),
+        );
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
         let notices = LogoutNoticeSender {
             service: Arc::downgrade(&service),

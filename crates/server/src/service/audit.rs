@@ -384,6 +384,15 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
         }
+        Operation::RedeemGrant { grant } => ("redeem_grant", named(&grant.to_string())),
+        Operation::ReleaseGrant { grant } => (
+            "revoke_tokens",
+            removing(format!("token {grant}"), AuditLine::default()),
+        ),
+        Operation::EndStaleLogins { account } => (
+            "end_logins",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::ForgetLogoutNotices(_) => ("tell_apps", AuditLine::default()),
         Operation::LogIn(login) => {

@@ -90,11 +90,14 @@ impl DirectoryService {
         let fits = |token: &AccountToken| {
             let digests = [&token.digest, &given.digest].map(|it| it.as_bytes().as_slice());
             let fits = bool::from(digests[0].ct_eq(digests[1]));
-            fits && token.purpose == purpose && !token.is_expired(now)
+            fits && token.purpose == purpose
         };
         let Some(token) = view.token(&given.id)?.filter(fits) else {
             return Ok(None);
         };
+        if token.has_ended(view, now)? {
+            return Ok(None);
+        }
         let account = view.object(&token.account)?.filter(|account| {
             let meant = login_name.is_none_or(|name| name.as_str() == account.login_name());
             meant && self.may_log_in(account)

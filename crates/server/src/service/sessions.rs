@@ -146,8 +146,13 @@ impl DirectoryService {
         let principal = self.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let now = self.clock.now();
-        let mut sessions = self.node.read()?.tokens_of(&account)?;
-        sessions.retain(|it| it.purpose == TokenPurpose::Session && !it.is_expired(now));
+        let view = self.node.read()?;
+        let mut sessions = Vec::new();
+        for token in view.tokens_of(&account)? {
+            if token.purpose == TokenPurpose::Session && !token.has_ended(&view, now)? {
+                sessions.push(token);
+            }
+        }
         sessions.sort_by_key(|it| std::cmp::Reverse(it.created.time));
         Ok(sessions)
     }

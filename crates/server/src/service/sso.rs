@@ -8,6 +8,7 @@ mod appearance;
 mod apps;
 mod configure;
 mod devices;
+mod stale_logins;
 
 use std::sync::Arc;
 
@@ -15,12 +16,12 @@ use parking_lot::Mutex;
 use quorid_directory::{
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice,
     DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _,
-    DirectoryStateReader as _, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-    LoginName, LoginPageAppearance, LoginRequirement, NewTokenSpec, OauthAppGrant, ObjectId,
-    ObjectSelector, Operation, PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection,
-    RequestId, Revision, SIGNING_ALGORITHM, SsoConfiguration, Time, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecret, TokenSelector, is_app, is_grant_valid, may_open_app,
-    token_lifetime_ms,
+    DirectoryStateReader as _, FeatureLevel, GrantState, ID_TOKEN_LIFETIME, LOGIN_NAME,
+    LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, LoginName, LoginPageAppearance, LoginRequirement,
+    NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, Operation, PUBLIC_CLIENT,
+    PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId, Revision, SIGNING_ALGORITHM,
+    SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
+    TokenSelector, is_app, is_grant_valid, may_open_app, token_lifetime_ms,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
@@ -37,16 +38,11 @@ pub use self::{
     configure::{
         SsoConfigurationChangeError, SsoConfigurationChangeRequest, SsoConfigurationOverview,
     },
-    devices::{DeviceLoginPollStatus, PendingDeviceLogin, device_refresh_secret},
+    devices::{DeviceLoginPollStatus, PendingDeviceLogin},
 };
 use super::{DirectoryService, RequestingClient, ServiceError};
 use crate::{access::AccessDenied, hex, state::DirectoryReadView};
 
-/// Time after the first redemption in which an app may redeem an authorization code again, in ms.
-/// Some apps repeat the request if the connection breaks.
-const REDEEMED_AGAIN_MS: u64 = 10_000;
-/// Maximum number of pending back-channel logout notices that the Raft leader reads at once.
-const NOTICES_AT_ONCE: usize = 16_384;
 /// Context label with which private signing keys are encrypted by the cluster secret.
 const PRIVATE_KEY: &str = "signing key";
 /// Purpose under which earlier cluster secrets are encrypted with the current one.
@@ -309,27 +305,24 @@ impl DirectoryService {
             scope: TokenScope::Read,
             label: TokenLabel::parse(&login.client_id).unwrap_or_default(),
             lifetime_ms: None,
-            grant: Some(OauthAppGrant {
-                app: login.app,
-                session: login.session,
-                scopes: login.scopes,
-                logged_in: login.logged_in,
-                previous: None,
-            }),
+            grant: Some(OauthAppGrant::new(
+                login.app,
+                login.session,
+                login.scopes,
+                login.logged_in,
+            )),
         };
         let account = ObjectSelector::AccountId(login.account);
         let operation = Operation::CreateToken { account, token };
         let proposed = self.propose_any(caller, principal, Some(login.request), operation);
-        match proposed.await {
-            Ok(_) => {}
-            Err(ServiceError::Rejected { .. } | ServiceError::Denied(_)) => return Ok(None),
-            Err(error) => return Err(error),
+        if !is_accepted(proposed.await)? {
+            return Ok(None);
         }
         let Some(active) = self.active_grant(&self.node.read()?, &login.grant)? else {
             return Ok(None);
         };
-        if active.token.created.time.after(REDEEMED_AGAIN_MS) < asked {
-            self.end_grant(caller, &active.token).await?;
+        if !active.token.allows_retry(GrantState::Redeemed, asked) {
+            self.end_login(caller, &active.token).await?;
             return Ok(None);
         }
         Ok(Some(active))
@@ -341,27 +334,20 @@ impl DirectoryService {
         self.active_grant(&self.node.read()?, id)
     }
 
-    /// Checks a refresh token and returns its OAuth grant. If `next` returns the secret of a new
-    /// refresh token, that token replaces the presented one.
+    /// Checks a refresh token of a grant, and returns the grant if it is right. With `next`, that secret replaces the
+    /// presented one.
     pub async fn refresh_grant(
         &self,
         caller: &RequestingClient,
         presented: &PresentedToken,
-        app: &SsoApp,
+        active: ActiveOauthGrant,
         next: Option<&TokenSecret>,
     ) -> Result<Option<ActiveOauthGrant>, ServiceError> {
-        let Some(active) = self
-            .grant(&presented.id)?
-            .filter(|it| it.grant.app == app.id)
-        else {
-            return Ok(None);
-        };
-        let digests = [Some(active.token.digest), active.grant.previous];
-        // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
-        if !digests.contains(&Some(presented.digest)) && next.is_none() {
-            return Ok(None);
-        }
         let Some(next) = next else {
+            // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
+            if presented.digest != active.token.digest {
+                return Ok(None);
+            }
             self.grant_used(caller, &active)?;
             return Ok(Some(active));
         };
@@ -371,10 +357,8 @@ impl DirectoryService {
             next: next.digest(),
         };
         let proposed = self.propose_any(caller, Principal::Unauthenticated, None, operation);
-        match proposed.await {
-            Ok(_) => {}
-            Err(ServiceError::Rejected { .. } | ServiceError::Denied(_)) => return Ok(None),
-            Err(error) => return Err(error),
+        if !is_accepted(proposed.await)? {
+            return Ok(None);
         }
         let renewed = self.grant(&presented.id)?;
         let renewed = renewed.filter(|it| it.token.digest == next.digest());
@@ -393,34 +377,81 @@ impl DirectoryService {
     ) -> Result<(), Fault> {
         let session = self.node.read()?.token(&active.grant.session)?;
         let used = [Some(&active.token), session.as_ref()];
+        let now = self.clock.now();
         for token in used.into_iter().flatten() {
-            if token.should_store_use(self.clock.now()) {
+            if token.should_store_use(now) && !token.is_expired(now) {
                 self.propose_use(caller, token.id);
             }
         }
         Ok(())
     }
 
-    /// Revokes an app's OAuth grant. Succeeds if the grant has ended already.
-    pub async fn end_grant(
+    /// Revokes a grant at the request of its app. Succeeds if the grant has ended already.
+    pub async fn release_grant(
         &self,
         caller: &RequestingClient,
         token: &AccountToken,
+    ) -> Result<(), ServiceError> {
+        if !self.has_grant_states()? {
+            return self.end_login(caller, token).await;
+        }
+        let operation = Operation::ReleaseGrant { grant: token.id };
+        self.end_by(caller, token, operation).await
+    }
+
+    /// Ends a session, also one that has timed out, and tells its apps. `is_proved` compares the stored session with the
+    /// cookie or the ID token of the request.
+    pub async fn log_out(
+        &self,
+        caller: &RequestingClient,
+        session: TokenId,
+        is_proved: impl Fn(&AccountToken) -> bool,
+    ) -> Result<(), ServiceError> {
+        self.read_barrier(caller).await?;
+        let stored = self.node.read()?.token(&session)?;
+        match stored.filter(|it| it.purpose == TokenPurpose::Session && is_proved(it)) {
+            Some(session) => self.end_login(caller, &session).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Revokes a session or a grant, and tells the apps.
+    async fn end_login(
+        &self,
+        caller: &RequestingClient,
+        token: &AccountToken,
+    ) -> Result<(), ServiceError> {
+        let tokens = TokenSelector::Id(token.id);
+        self.end_by(caller, token, Operation::RevokeTokens { tokens })
+            .await
+    }
+
+    /// Proposes an operation by which a token ends itself. Succeeds if it has ended already.
+    async fn end_by(
+        &self,
+        caller: &RequestingClient,
+        token: &AccountToken,
+        operation: Operation,
     ) -> Result<(), ServiceError> {
         let principal = Principal::Token {
             id: token.id,
             account: token.account,
         };
-        let tokens = TokenSelector::Id(token.id);
-        let operation = Operation::RevokeTokens { tokens };
         match self.propose_any(caller, principal, None, operation).await {
-            Ok(_) => Ok(()),
-            Err(ServiceError::Rejected {
-                rejection: Rejection::TokenNotFound { .. },
-                ..
-            }) => Ok(()),
+            Ok(_)
+            | Err(
+                ServiceError::Denied(AccessDenied::WrongToken)
+                | ServiceError::Rejected {
+                    rejection: Rejection::TokenNotFound { .. },
+                    ..
+                },
+            ) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+
+    fn has_grant_states(&self) -> Result<bool, Fault> {
+        Ok(self.node.read()?.level()? >= FeatureLevel::GRANT_STATES)
     }
 
     /// Returns the apps that have access to the data of the requesting person, each with its grants.
@@ -448,11 +479,15 @@ impl DirectoryService {
         Ok(apps)
     }
 
-    /// Returns the pending back-channel logout notices, which tell apps that a session has ended.
+    /// Returns up to `limit` pending logout notices that follow the session and app `after`.
     /// Fails unless this server is the Raft leader, which alone sends them.
-    pub fn logout_notices(&self) -> Result<Vec<BackChannelLogoutNotice>, ServiceError> {
+    pub fn logout_notices(
+        &self,
+        after: Option<(TokenId, ObjectId)>,
+        limit: usize,
+    ) -> Result<Vec<BackChannelLogoutNotice>, ServiceError> {
         self.node.check_leader()?;
-        Ok(self.node.read()?.logout_notices(NOTICES_AT_ONCE)?)
+        Ok(self.node.read()?.logout_notices(after, limit)?)
     }
 
     /// Signs a back-channel logout notice. Returns none if single sign-on is not available at this
@@ -545,6 +580,15 @@ impl DirectoryService {
         }
         let user = self.user_claims(view, &person)?;
         Ok(Some(ActiveOauthGrant { token, grant, user }))
+    }
+}
+
+/// Whether the rules have accepted a step of a grant. OAuth has one error for all their refusals.
+fn is_accepted<T>(proposed: Result<T, ServiceError>) -> Result<bool, ServiceError> {
+    match proposed {
+        Ok(_) => Ok(true),
+        Err(ServiceError::Rejected { .. } | ServiceError::Denied(_)) => Ok(false),
+        Err(error) => Err(error),
     }
 }
 

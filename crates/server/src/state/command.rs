@@ -96,6 +96,9 @@ stored_oneof! {
         DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),
         ReplaceRefreshToken { grant, presented, next } =>
             ReplaceRefreshToken(proto::ReplaceRefreshToken { grant, presented, next }),
+        RedeemGrant { grant } => RedeemGrant(grant),
+        ReleaseGrant { grant } => ReleaseGrant(grant),
+        EndStaleLogins { account } => EndStaleLogins(account),
         ConfigureSso(sso) => ConfigureSso(sso),
         ForgetLogoutNotices(keys) => ForgetLogoutNotices(proto::ForgetLogoutNotices { keys }),
         LogIn(login) => LogIn(login),

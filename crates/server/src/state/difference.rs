@@ -68,11 +68,12 @@ impl DirectoryReadView {
             }
         }
         let Ok(sso) = model.sso_configuration();
-        if self.sso_configuration()? != sso {
+        let Ok(epoch) = model.login_epoch();
+        if self.sso_configuration()? != sso || self.login_epoch()? != epoch {
             return Ok(Some("the configuration of single sign-on differs"));
         }
         if !self
-            .logout_notices(usize::MAX)?
+            .logout_notices(None, usize::MAX)?
             .iter()
             .eq(model.logout_notices())
         {

@@ -5,7 +5,7 @@ use quorid_directory::{
     DirectoryObjectReader, DirectorySetting, GroupMembership, HistoryRecord, ObjectId, ObjectKind,
     Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
 };
-use quorid_storage::Fault;
+use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
     DirectoryReadView, StateWriteBatch, change, index, last_login, member, object, single_values,
@@ -52,6 +52,10 @@ macro_rules! implement_readers {
 
             fn setting(&self, setting: DirectorySetting) -> Result<u64, Fault> {
                 single_values::setting(self.rows(), setting)
+            }
+
+            fn login_epoch(&self) -> Result<Revision, Fault> {
+                Ok(Revision(self.rows().number(single_values::LOGIN_EPOCH)?))
             }
 
             fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Fault> {

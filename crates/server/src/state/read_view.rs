@@ -394,9 +394,13 @@ impl DirectoryReadView {
         revocation::all(&*self.rows)
     }
 
-    /// Up to `limit` pending back-channel logout notices, which tell apps that a session has ended.
-    pub fn logout_notices(&self, limit: usize) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
-        sso::notices(&*self.rows, limit)
+    /// Up to `limit` pending back-channel logout notices that follow the session and app `after`.
+    pub fn logout_notices(
+        &self,
+        after: Option<(TokenId, ObjectId)>,
+        limit: usize,
+    ) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
+        sso::notices(&*self.rows, after, limit)
     }
 
     /// The feature level of the directory, which determines the commands that its servers accept.

@@ -21,6 +21,8 @@ pub(super) const NEXT_NUMBER: &str = "next_number";
 /// Time up to which outcomes of commands may have been deleted, in Unix ms. Applies to request ids that are UUIDs of
 /// version 7.
 pub(super) const TIMED_REQUESTS_FLOOR: &str = "timed_requests_floor";
+/// Revision at which an operator last replaced the keys of single sign-on.
+pub(super) const LOGIN_EPOCH: &str = "login_epoch";
 /// The feature level of the directory. The first cluster membership in the log sets it.
 pub(super) const LEVEL: &str = "level";
 /// The highest server id that any cluster member has or had.
@@ -61,6 +63,7 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::VisibleAttributes.stored_name(),
             DirectorySetting::Confirmations.stored_name(),
             TIMED_REQUESTS_FLOOR,
+            LOGIN_EPOCH,
         ],
     },
     check_row: |_, _, _| Ok(()),
@@ -83,6 +86,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         CHANGES_BYTES,
         SERVER_ID_MAX,
         TIMED_REQUESTS_FLOOR,
+        LOGIN_EPOCH,
     ] {
         view.number(name)?;
     }

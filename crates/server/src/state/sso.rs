@@ -87,9 +87,11 @@ pub(super) fn put_notice(
 /// Up to `limit` back-channel logout notices that were not delivered to their apps yet.
 pub(super) fn notices(
     rows: &impl StateTableReader,
+    after: Option<(TokenId, ObjectId)>,
     limit: usize,
 ) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
-    first_rows(rows, &NOTICES, None, limit, notice)
+    let after = after.map(|(session, app)| notice_key(&session, &app));
+    first_rows(rows, &NOTICES, after.as_deref(), limit, notice)
 }
 
 fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AccountToken, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
+    AccountToken, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
     TokenCreationOrRevocation, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
@@ -145,11 +145,15 @@ fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(
 stored_struct! {
     AccountToken as Token {
         id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
-        grant, login, credential,
+        grant, login, credential, epoch,
     }
 }
 
-stored_struct! { OauthAppGrant as AppGrant { app, session, scopes, logged_in as logged_in_ms, previous } }
+stored_struct! {
+    OauthAppGrant as AppGrant {
+        app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device,
+    }
+}
 
 stored_struct! { TokenCreationOrRevocation as TokenChange { id, purpose, label, created } }
 
@@ -181,6 +185,32 @@ impl ProtobufFieldCodec<i32> for Option<TokenScope> {
             proto::Scope::Write => Some(TokenScope::Write),
             proto::Scope::Unspecified => None,
         })
+    }
+}
+
+impl ProtobufFieldCodec<i32> for GrantState {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Self::Approved => proto::GrantState::Approved,
+            Self::Redeemed => proto::GrantState::Redeemed,
+            Self::Rotated => proto::GrantState::Rotated,
+            Self::Revoked => proto::GrantState::Revoked,
+            Self::Expired => proto::GrantState::Expired,
+            Self::Evicted => proto::GrantState::Evicted,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(
+            match proto::GrantState::try_from(number).or_fault(READING)? {
+                proto::GrantState::Approved => Self::Approved,
+                proto::GrantState::Redeemed => Self::Redeemed,
+                proto::GrantState::Rotated => Self::Rotated,
+                proto::GrantState::Revoked => Self::Revoked,
+                proto::GrantState::Expired => Self::Expired,
+                proto::GrantState::Evicted => Self::Evicted,
+            },
+        )
     }
 }
 

@@ -305,6 +305,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 self.current_secret = Some(it.secret);
                 sso::put(self.batch, it)
             }
+            StateChangeEvent::LoginEpochBegun(epoch) => self
+                .batch
+                .set_value(single_values::LOGIN_EPOCH, &epoch.0.to_be_bytes()),
             StateChangeEvent::LogoutNoticeStored(notice) => sso::put_notice(self.batch, notice),
             StateChangeEvent::LogoutNoticeRemoved { session, app } => self
                 .batch

@@ -274,6 +274,7 @@ impl DirectoryModelFromCommittedLog {
             }
             StateChangeEvent::NumberCounterAdvanced { .. }
             | StateChangeEvent::SsoConfigured(_)
+            | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }

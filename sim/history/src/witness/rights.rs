@@ -102,6 +102,9 @@ impl DirectoryModelFromCommittedLog {
             | Asks::NoteLogin { .. }
             | Asks::DeleteUnusedInvitation { .. }
             | Asks::ReplaceRefreshToken { .. }
+            | Asks::RedeemGrant { .. }
+            | Asks::ReleaseGrant { .. }
+            | Asks::EndStaleLogins { .. }
             | Asks::ConfigureSso(_)
             | Asks::ForgetLogoutNotices(_)
             | Asks::AddFactors(_)

@@ -45,6 +45,7 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::VerifierRemoved { .. }
             | StateChangeEvent::TokenRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)
+            | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }

@@ -29,9 +29,7 @@ pub(super) use self::{
     pages::page_size,
     schema::{attribute_row, definition},
     sso::{sso_change, sso_configuration},
-    tokens::{
-        LISTED, new_password_link, new_token, password_link, revoked_tokens, token, token_purpose,
-    },
+    tokens::{listed_purpose, new_password_link, new_token, password_link, revoked_tokens, token},
 };
 use super::InvalidGrpcRequestReason;
 use crate::{

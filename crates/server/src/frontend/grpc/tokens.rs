@@ -44,16 +44,19 @@ impl GrpcCall<'_> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::TOKENS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let purpose = convert::token_purpose(&request.purpose, convert::LISTED)?;
+        let (purpose, ended) = convert::listed_purpose(&request.purpose)?;
         let of = match request.account.as_str() {
             "" => None,
             name => Some(convert::account_name(name)?),
         };
         let service = self.service;
         let page = service.tokens(self.caller, purpose, of.as_ref(), after, size, consistency);
-        Ok(page.await?.map(|page| ListTokensResponse {
-            tokens: page.items.iter().map(convert::token).collect(),
-            next_page_token: pages::TOKENS.token(page.next),
+        Ok(page.await?.map(|mut page| {
+            page.items.retain(|it| it.token.is_ended_grant() == ended);
+            ListTokensResponse {
+                tokens: page.items.iter().map(convert::token).collect(),
+                next_page_token: pages::TOKENS.token(page.next),
+            }
         }))
     }
 

@@ -41,7 +41,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
         OauthGrantToRedeem::RefreshToken { token, scopes } => {
             refresh(request, &app, &token, scopes).await
         }
-        OauthGrantToRedeem::DeviceCode { code } => devices::redeem(request, &app, &code),
+        OauthGrantToRedeem::DeviceCode { code } => devices::redeem(request, &app, &code).await,
     }
 }
 
@@ -179,16 +179,19 @@ async fn refresh(
         TokenSecret::new(*next)
     });
     let service = request.service();
-    let renewed = service
-        .refresh_grant(&request.caller, &token, app, next.as_ref())
-        .await?;
-    let active = renewed.ok_or_else(invalid)?;
+    let active = service.grant(&token.id)?;
+    let active = active
+        .filter(|it| it.grant.app == app.id)
+        .ok_or_else(invalid)?;
+    // The scopes are checked first, so that a refused request does not use up the token.
     let granted = OauthScopeSet::parse(&active.grant.scopes);
     let scopes = narrowed.unwrap_or(granted);
     if scopes.is_empty() || !scopes.is_subset(granted) {
         let text = "The app asks for more than the person has allowed.";
         return Err(OauthError::new(OauthErrorCode::InvalidScope, text).into());
     }
+    let renewed = service.refresh_grant(&request.caller, &token, active, next.as_ref());
+    let active = renewed.await?.ok_or_else(invalid)?;
     let refresh_token = match next {
         Some(next) => SecretFromOauthClient::new(next.text(token.id).to_string()),
         None => presented.clone(),
@@ -360,7 +363,9 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpoi
         it.grant.app == app.id && refresh.is_none_or(|token| digests.contains(&Some(token.digest)))
     };
     if let Some(active) = active.filter(is_own) {
-        service.end_grant(&request.caller, &active.token).await?;
+        service
+            .release_grant(&request.caller, &active.token)
+            .await?;
     }
     Ok(Json::Null)
 }

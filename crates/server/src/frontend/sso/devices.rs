@@ -1,7 +1,7 @@
 //! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the person.
 
 use http::StatusCode;
-use quorid_directory::LoginRequirement;
+use quorid_directory::{LoginRequirement, OauthAppGrant, TokenSecretDigest};
 use quorid_oidc::{
     DEVICE_PAGE_PATH, DeviceAuthorizationRequest, DeviceLoginUserCode, OauthError, OauthErrorCode,
     OauthScope, OauthScopeSet, SecretFromOauthClient, device_authorization_response,
@@ -14,9 +14,7 @@ use super::{
 };
 use crate::{
     frontend::console::page::{HtmlFormField, PageForm, PageSection, WebConsolePage, time},
-    service::{
-        DeviceLoginPollStatus, DirectoryService, ServiceError, SsoApp, device_refresh_secret,
-    },
+    service::{DeviceLoginPollStatus, DirectoryService, ServiceError, SsoApp},
 };
 
 /// Label for deriving the key that encrypts OAuth device codes.
@@ -27,6 +25,8 @@ const DEVICE_CODE: &str = "device code";
 struct OauthDeviceCodeContent {
     client_id: String,
     user_code: String,
+    /// Random digest of the pending login.
+    digest: Option<[u8; 32]>,
 }
 
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
@@ -37,12 +37,13 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
     let service = request.service();
     let code = DeviceLoginUserCode::from_random(service.random_bytes());
     let scopes = asked.scopes.to_string();
-    service
+    let digest = service
         .begin_device_login(&request.caller, &request.sso, &app, &code, &scopes)
         .await?;
     let content = OauthDeviceCodeContent {
         client_id: app.registration.client_id,
         user_code: code.as_str().to_owned(),
+        digest: Some(*digest.as_bytes()),
     };
     let content = serde_json::to_vec(&content).unwrap_or_default();
     let sealed = request.seal(DEVICE_CODE, &content);
@@ -50,13 +51,13 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
         &request.sso.issuer,
         &SecretFromOauthClient::new(sealed),
         &code,
-        DirectoryService::DEVICE_CODE_MS / 1_000,
+        OauthAppGrant::DEVICE_CODE_MS / 1_000,
         DirectoryService::DEVICE_POLL_S,
     ))
 }
 
 /// Answers a device that asks for its tokens.
-pub(super) fn redeem(
+pub(super) async fn redeem(
     request: &SsoHttpRequest,
     app: &SsoApp,
     sealed: &SecretFromOauthClient,
@@ -65,15 +66,22 @@ pub(super) fn redeem(
     let content = request.sso.secret.open(DEVICE_CODE, sealed.expose());
     let content = content.and_then(|it| serde_json::from_slice::<OauthDeviceCodeContent>(&it).ok());
     let content = content.filter(|it| it.client_id == app.registration.client_id);
+    let digest = content
+        .as_ref()
+        .and_then(|it| it.digest.map(TokenSecretDigest::from_bytes));
     let Some(code) = content.and_then(|it| DeviceLoginUserCode::parse(&it.user_code).ok()) else {
         return refused(
             OauthErrorCode::InvalidGrant,
             "The device code is not valid.",
         );
     };
-    match request.service().device_login(&request.sso, app, &code)? {
-        DeviceLoginPollStatus::Allowed(active) => {
-            let refresh = device_refresh_secret(&request.sso, &code).text(active.token.id);
+    let (service, caller) = (request.service(), &request.caller);
+    match service
+        .device_login(caller, &request.sso, app, &code, digest)
+        .await?
+    {
+        DeviceLoginPollStatus::Allowed(active, secret) => {
+            let refresh = secret.text(active.token.id);
             let scopes = OauthScopeSet::parse(&active.grant.scopes);
             let refresh = SecretFromOauthClient::new(refresh.to_string());
             Ok(apps::tokens(request, app, &active, scopes, None, Some(refresh)).to_json())
@@ -92,7 +100,7 @@ pub(super) fn redeem(
         ),
         DeviceLoginPollStatus::Expired => refused(
             OauthErrorCode::ExpiredToken,
-            "The code has expired. Ask for another one.",
+            "The code has expired or was used. Ask for another one.",
         ),
     }
 }

@@ -1,5 +1,6 @@
 //! Logout that an app begins (OpenID Connect RP-Initiated Logout).
 
+use quorid_directory::TokenId;
 use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
 
 use super::{
@@ -15,8 +16,8 @@ use crate::{
     service::{ServiceError, SsoApp},
 };
 
-/// Logout endpoint: ends the browser's session. Unless the request has an ID token of this session,
-/// the user must confirm, because any web site can link to this endpoint.
+/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A person who is logged in
+/// by another session than that must confirm, because any web site can link to this endpoint.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
     let refused = |text: &str| {
         let page = WebConsolePage::new("The application sent an invalid request");
@@ -52,23 +53,34 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
             "{LOGOUT_PATH}?{parameters}"
         )));
     }
-    let Some(visitor) = login::visitor(request).await? else {
-        return Ok(gone(next, app.as_ref()));
-    };
-    let session = visitor.user.session.to_string();
-    let is_meant = hint.is_some_and(|hint| hint.session_id.as_deref() == Some(session.as_str()));
-    if !is_meant && !visitor.has_sent_form(request) {
-        return Ok(SsoBrowserResponse::Page(question(
-            request,
-            &visitor,
-            app.as_ref(),
-        )));
+    let hinted = hint.and_then(|it| Some((it.session_id?.parse::<TokenId>().ok()?, it.account_id)));
+    if let Some(visitor) = login::visitor(request).await?
+        && hinted
+            .as_ref()
+            .is_none_or(|(session, _)| *session != visitor.user.session)
+        && !visitor.has_sent_form(request)
+    {
+        let page = question(request, &visitor, app.as_ref());
+        return Ok(SsoBrowserResponse::Page(page));
     }
-    let service = request.service();
-    service
-        .end_session(&visitor.caller, visitor.user.session)
-        .await?;
-    Ok(gone(next, app.as_ref()))
+    let (service, caller) = (request.service(), &request.caller);
+    let cookie = visit::session(&request.headers);
+    if let Some((cookie, _)) = cookie {
+        service
+            .log_out(caller, cookie.id, |it| it.digest == cookie.digest)
+            .await?;
+    }
+    if let Some((session, account)) = &hinted {
+        service
+            .log_out(caller, *session, |it| it.account.to_string() == *account)
+            .await?;
+    }
+    let title = if cookie.is_some() || hinted.is_some() {
+        "You are logged out"
+    } else {
+        "This browser is not logged in"
+    };
+    Ok(gone(title, next, app.as_ref()))
 }
 
 fn question(
@@ -81,7 +93,12 @@ fn question(
         Some(app) => format!("{} asks to log you out everywhere.", app.registration.name),
         None => format!("You are logged in as {name}."),
     };
-    let kept = ["client_id", "post_logout_redirect_uri", "state"];
+    let kept = [
+        "id_token_hint",
+        "client_id",
+        "post_logout_redirect_uri",
+        "state",
+    ];
     let kept = kept.map(|name| (name, request.parameter(name)));
     let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
     let form = PageForm {
@@ -98,8 +115,8 @@ fn question(
 
 /// Creates the response after a logout. It deletes the session cookie, and returns the browser to
 /// the app if `next` has a registered URL.
-fn gone(next: Option<String>, app: Option<&SsoApp>) -> SsoBrowserResponse {
-    let page = WebConsolePage::new("You are logged out");
+fn gone(title: &str, next: Option<String>, app: Option<&SsoApp>) -> SsoBrowserResponse {
+    let page = WebConsolePage::new(title);
     let page = match app.filter(|app| !app.address.is_empty()) {
         Some(app) => page.link(&format!("Back to {}", app.registration.name), &app.address),
         None => page.link("Log in again", "/login"),

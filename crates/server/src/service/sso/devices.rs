@@ -2,8 +2,8 @@
 //! the login in a browser on another machine.
 //!
 //! For each device that waits for a login, the directory stores a token of the device's app. When a
-//! person approves the login, the app gets an OAuth grant as at any other login. The id and the
-//! secret of the grant are derived from the code, so that every server can find the grant.
+//! person approves the login, a grant takes its place. The id and the secret of the grant are derived from the random
+//! digest of that token, which the device code carries, so that every server can find the grant.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use quorid_directory::{
     AccountToken, DirectoryObjectReader as _, NewTokenSpec, OauthAppGrant, ObjectSelector,
     Operation, PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret,
+    TokenSecret, TokenSecretDigest,
 };
 use quorid_oidc::DeviceLoginUserCode;
 use tokio::time::Instant;
@@ -21,11 +21,13 @@ use super::{
         DirectoryService, RequestingClient, ServiceError, WebConsoleUser,
         failure_counters::LoginAccountOrNameKey,
     },
-    ActiveOauthGrant, SsoApp, SsoIssuerWithKeys,
+    ActiveOauthGrant, SsoApp, SsoIssuerWithKeys, is_accepted,
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Time by which a poll may be early, because the network has delayed the one before.
+const POLL_SLACK: Duration = Duration::from_secs(1);
 const REMEMBERED_MAX: usize = 16_384;
 
 /// Time at which each device with a pending login last polled this server.
@@ -41,7 +43,7 @@ impl DeviceLoginPollTimes {
             last.retain(|_, at| now < *at + POLL_INTERVAL);
         }
         let before = last.insert(id, now);
-        before.is_some_and(|at| now < at + POLL_INTERVAL)
+        before.is_some_and(|at| now + POLL_SLACK < at + POLL_INTERVAL)
     }
 }
 
@@ -53,10 +55,10 @@ pub enum DeviceLoginPollStatus {
     TooSoon,
     /// A person has refused the device's login.
     Refused,
-    /// The device code was never issued, or has expired.
+    /// The device code was never issued, has expired or is used up.
     Expired,
-    /// A person has approved the device's login.
-    Allowed(Box<ActiveOauthGrant>),
+    /// A person has approved the device's login. The secret is that of its refresh token.
+    Allowed(Box<ActiveOauthGrant>, TokenSecret),
 }
 
 /// Pending login of a device, for the page on which a person approves or refuses it.
@@ -69,12 +71,10 @@ pub struct PendingDeviceLogin {
 }
 
 impl DirectoryService {
-    /// Time for which the code of a device is valid, in ms.
-    pub const DEVICE_CODE_MS: u64 = 10 * 60 * 1_000;
     /// Minimum interval at which a device may poll for its tokens, in seconds.
     pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
 
-    /// Stores a pending login of an app on a device, under the code that the device shows.
+    /// Stores a pending login of an app on a device, under the code that the device shows. Returns its random digest.
     pub async fn begin_device_login(
         &self,
         caller: &RequestingClient,
@@ -82,23 +82,24 @@ impl DirectoryService {
         app: &SsoApp,
         code: &DeviceLoginUserCode,
         scopes: &str,
-    ) -> Result<(), ServiceError> {
+    ) -> Result<TokenSecretDigest, ServiceError> {
+        let digest = TokenSecret::new(self.random_bytes()).digest();
         let token = NewTokenSpec {
-            id: derived_id(sso, "device code", code),
-            digest: TokenSecret::new(self.random_bytes()).digest(),
+            id: pending_id(sso, code),
+            digest,
             purpose: TokenPurpose::DeviceLogin,
             scope: TokenScope::Read,
             // Parsing cannot fail here: even the list of all OAuth scopes fits into a token's
             // label.
             label: TokenLabel::parse(scopes).unwrap_or_default(),
-            lifetime_ms: Some(Self::DEVICE_CODE_MS),
+            lifetime_ms: Some(OauthAppGrant::DEVICE_CODE_MS),
             grant: None,
         };
         let account = ObjectSelector::AccountId(app.id);
         let operation = Operation::CreateToken { account, token };
         self.propose_any(caller, Principal::Unauthenticated, None, operation)
             .await?;
-        Ok(())
+        Ok(digest)
     }
 
     /// Finds a device's pending login by the code that a person has typed. Returns none if the code has expired or was
@@ -117,7 +118,7 @@ impl DirectoryService {
         if found.is_none() {
             let guess = PresentedToken {
                 id: user.session,
-                digest: device_refresh_secret(sso, code).digest(),
+                digest: derived_grant(sso, code.as_str().as_bytes()).1.digest(),
             };
             self.count_wrong_token(caller, &guess).await?;
         }
@@ -131,22 +132,10 @@ impl DirectoryService {
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
         let view = self.node.read()?;
         let now = self.clock.now();
-        let is_waiting = |token: &AccountToken| {
-            let purpose = token.purpose == TokenPurpose::DeviceLogin;
-            purpose && token.used.is_none() && !token.is_expired(now)
-        };
-        let Some(token) = view
-            .token(&derived_id(sso, "device code", code))?
-            .filter(is_waiting)
-        else {
+        let token = view.token(&pending_id(sso, code))?;
+        let Some(token) = token.filter(|it| it.is_pending_login(now)) else {
             return Ok(None);
         };
-        if view
-            .token(&derived_id(sso, "device grant", code))?
-            .is_some()
-        {
-            return Ok(None);
-        }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
             app: super::registered(&app),
@@ -163,64 +152,87 @@ impl DirectoryService {
         (code, device): (&DeviceLoginUserCode, &PendingDeviceLogin),
         allow: bool,
     ) -> Result<(), ServiceError> {
-        let operation = match allow {
-            false => Operation::NoteTokenUse {
-                token: device.token.id,
-            },
-            true => Operation::CreateToken {
-                account: ObjectSelector::AccountId(user.account.id),
-                token: NewTokenSpec {
-                    id: derived_id(sso, "device grant", code),
-                    digest: device_refresh_secret(sso, code).digest(),
-                    purpose: TokenPurpose::Grant,
-                    scope: TokenScope::Read,
-                    label: TokenLabel::parse(&device.app.registration.client_id)
-                        .unwrap_or_default(),
-                    lifetime_ms: None,
-                    grant: Some(OauthAppGrant {
-                        app: device.app.id,
-                        session: user.session,
-                        scopes: device.token.label.as_str().to_owned(),
-                        logged_in: user.logged_in,
-                        previous: None,
-                    }),
-                },
-            },
-        };
         let principal = Principal::Token {
             id: user.session,
             account: user.account.id,
         };
-        self.propose_any(caller, principal, None, operation).await?;
+        let (pending, has_states) = (device.token.id, self.has_grant_states()?);
+        if allow {
+            let scopes = device.token.label.as_str().to_owned();
+            let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in);
+            let (grant, seed) = if has_states {
+                (
+                    grant.for_device(pending),
+                    device.token.digest.as_bytes().as_slice(),
+                )
+            } else {
+                (grant, code.as_str().as_bytes())
+            };
+            let (id, secret) = derived_grant(sso, seed);
+            let token = NewTokenSpec {
+                id,
+                digest: secret.digest(),
+                purpose: TokenPurpose::Grant,
+                scope: TokenScope::Read,
+                label: TokenLabel::parse(&device.app.registration.client_id).unwrap_or_default(),
+                lifetime_ms: None,
+                grant: Some(grant),
+            };
+            let account = ObjectSelector::AccountId(user.account.id);
+            let operation = Operation::CreateToken { account, token };
+            self.propose_any(caller, principal.clone(), None, operation)
+                .await?;
+        }
+        // Below feature level 13, an approval does not use up the pending login by itself.
+        if !allow || !has_states {
+            let operation = Operation::NoteTokenUse { token: pending };
+            self.propose_any(caller, principal, None, operation).await?;
+        }
         Ok(())
     }
 
-    /// Returns the state of a login to the device that polls for it. The caller must have passed a
-    /// read barrier.
-    pub fn device_login(
+    /// Returns the state of a login to the device that polls for it, and redeems an approved one. Device codes of version
+    /// 0.2 have no `digest`. The caller must have passed a read barrier.
+    pub async fn device_login(
         &self,
+        caller: &RequestingClient,
         sso: &SsoIssuerWithKeys,
         app: &SsoApp,
         code: &DeviceLoginUserCode,
+        digest: Option<TokenSecretDigest>,
     ) -> Result<DeviceLoginPollStatus, ServiceError> {
-        let (waiting, granted) = (
-            derived_id(sso, "device code", code),
-            derived_id(sso, "device grant", code),
-        );
-        if let Some(active) = self.grant(&granted)?.filter(|it| it.grant.app == app.id) {
-            // Otherwise the device code would be a second refresh token, which is never replaced.
-            let ends = active.token.created.time.after(Self::DEVICE_CODE_MS);
-            return Ok(match self.clock.now() < ends {
-                true => DeviceLoginPollStatus::Allowed(Box::new(active)),
-                false => DeviceLoginPollStatus::Expired,
+        let (now, has_states) = (self.clock.now(), self.has_grant_states()?);
+        // Read before the grant: an approval in between removes the pending login.
+        let pending = self.node.read()?.token(&pending_id(sso, code))?;
+        let (grant, secret) = match digest.filter(|_| has_states) {
+            Some(digest) => derived_grant(sso, digest.as_bytes()),
+            None => derived_grant(sso, code.as_str().as_bytes()),
+        };
+        if let Some(active) = self.grant(&grant)?.filter(|it| it.grant.app == app.id) {
+            let is_redeemed = if has_states {
+                let operation = Operation::RedeemGrant { grant };
+                let proposed =
+                    self.propose_any(caller, Principal::Unauthenticated, None, operation);
+                is_accepted(proposed.await)?
+            } else {
+                let ends = active
+                    .token
+                    .created
+                    .time
+                    .after(OauthAppGrant::DEVICE_CODE_MS);
+                now < ends && active.grant.previous.is_none()
+            };
+            return Ok(if is_redeemed {
+                DeviceLoginPollStatus::Allowed(Box::new(active), secret)
+            } else {
+                DeviceLoginPollStatus::Expired
             });
         }
-        let token = self.node.read()?.token(&waiting)?;
-        let is_own = |it: &AccountToken| it.account == app.id && !it.is_expired(self.clock.now());
-        Ok(match token.filter(is_own) {
+        let is_own = |it: &AccountToken| it.account == app.id && !it.is_expired(now);
+        Ok(match pending.filter(is_own) {
             None => DeviceLoginPollStatus::Expired,
             Some(token) if token.used.is_some() => DeviceLoginPollStatus::Refused,
-            Some(_) if self.device_polls.is_too_soon(waiting, Instant::now()) => {
+            Some(token) if self.device_polls.is_too_soon(token.id, Instant::now()) => {
                 DeviceLoginPollStatus::TooSoon
             }
             Some(_) => DeviceLoginPollStatus::Pending,
@@ -228,15 +240,34 @@ impl DirectoryService {
     }
 }
 
-/// Derives the secret of a device's refresh token from the code that the device shows.
-pub fn device_refresh_secret(sso: &SsoIssuerWithKeys, code: &DeviceLoginUserCode) -> TokenSecret {
-    TokenSecret::new(
-        *sso.secret
-            .derive("device refresh token", code.as_str().as_bytes()),
-    )
+/// Derives the id and the refresh token of a device's grant. Below feature level 13, `seed` is the code that the device
+/// shows, because servers of version 0.2 look for the grant there.
+fn derived_grant(sso: &SsoIssuerWithKeys, seed: &[u8]) -> (TokenId, TokenSecret) {
+    let secret = TokenSecret::new(*sso.secret.derive("device refresh token", seed));
+    (derived_id(sso, "device grant", seed), secret)
 }
 
-fn derived_id(sso: &SsoIssuerWithKeys, purpose: &str, code: &DeviceLoginUserCode) -> TokenId {
-    let bytes = sso.secret.derive(purpose, code.as_str().as_bytes());
+fn pending_id(sso: &SsoIssuerWithKeys, code: &DeviceLoginUserCode) -> TokenId {
+    derived_id(sso, "device code", code.as_str().as_bytes())
+}
+
+fn derived_id(sso: &SsoIssuerWithKeys, purpose: &str, seed: &[u8]) -> TokenId {
+    let bytes = sso.secret.derive(purpose, seed);
     TokenId::from_bytes(std::array::from_fn(|at| bytes[at]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_that_polls_every_five_seconds_is_not_slowed_down() {
+        let (polls, start) = (DeviceLoginPollTimes::default(), Instant::now());
+        let id = TokenId::from_bytes([1; 8]);
+        let is_too_soon = |ms| polls.is_too_soon(id, start + Duration::from_millis(ms));
+        assert_eq!(
+            [300, 5_010, 10_000, 12_000].map(is_too_soon),
+            [false, false, false, true]
+        );
+    }
 }

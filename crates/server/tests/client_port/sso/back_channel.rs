@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use quorid_api::proto::{
+    Attribute, ChangeSsoRequest, ListTokensRequest, groups_client::GroupsClient,
+    sso_client::SsoClient, tokens_client::TokensClient,
+};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -10,6 +15,7 @@ use tokio::{
 };
 
 use super::testbed::{ISSUER, SsoTestbed, document, encoded, verified};
+use crate::rights::{group, join};
 
 /// Listens on a local port for back-channel logout notices, and registers the port as an app's
 /// logout URL.
@@ -23,7 +29,12 @@ pub(super) async fn listen(testbed: &SsoTestbed, app: &str) -> TcpListener {
 
 /// Receives a back-channel logout notice, and answers with this HTTP status. Returns the logout
 /// token.
-pub(super) async fn receive(listener: &TcpListener, status: &str) -> Value {
+pub(super) async fn receive(listener: &TcpListener, status: &'static str) -> Value {
+    receive_with(listener, |_| status).await
+}
+
+/// Receives a logout notice, and answers with the status that `status` chooses for its token.
+async fn receive_with(listener: &TcpListener, status: impl Fn(&Value) -> &'static str) -> Value {
     let received = async {
         let (mut connection, _) = listener.accept().await.expect("a connection");
         let (mut request, mut length) = (String::new(), None);
@@ -34,23 +45,24 @@ pub(super) async fn receive(listener: &TcpListener, status: &str) -> Value {
             request += std::str::from_utf8(&part[..read]).expect("text");
             length = whole_length(&request);
         }
+        assert!(
+            request.starts_with("POST /logout HTTP/1.1\r\n"),
+            "{request}"
+        );
+        let (_, token) = request
+            .split_once("\r\n\r\nlogout_token=")
+            .expect("a token");
+        let token = json!(token);
+        let status = status(&token);
         let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
         connection
             .write_all(answer.as_bytes())
             .await
             .expect("answered");
-        request
+        token
     };
-    let request = timeout(Duration::from_secs(30), received).await;
-    let request = request.expect("a notice");
-    assert!(
-        request.starts_with("POST /logout HTTP/1.1\r\n"),
-        "{request}"
-    );
-    let (_, token) = request
-        .split_once("\r\n\r\nlogout_token=")
-        .expect("a token");
-    json!(token)
+    let token = timeout(Duration::from_secs(30), received).await;
+    token.expect("a notice")
 }
 
 /// Returns the length of an HTTP request including its body; `None` while its headers are
@@ -98,4 +110,204 @@ async fn each_app_of_a_session_is_told_of_its_end_although_another_one_hangs() {
         );
         assert!(claims["iat"].as_u64() < claims["exp"].as_u64(), "{claims}");
     }
+}
+
+/// The session that an ID token or a logout token names.
+fn sid(token: &Value) -> String {
+    let claims = token.as_str().and_then(|it| it.split('.').nth(1));
+    let claims = BASE64_URL_SAFE_NO_PAD.decode(claims.expect("a JWT"));
+    let claims: Value = serde_json::from_slice(&claims.expect("base64url")).expect("JSON");
+    claims["sid"].as_str().expect("a session").to_owned()
+}
+
+/// The number of stored notices. A notice is stored until the test has answered it.
+fn pending(testbed: &SsoTestbed) -> usize {
+    let service = testbed.servers[0].server.service();
+    service.logout_notices(None, 100).expect("read").len()
+}
+
+/// Answers notices until one names the session of these tokens.
+async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
+    while sid(&receive(listener, "200 OK").await) != sid(&tokens["id_token"]) {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_is_told_of_a_session_that_has_timed_out() {
+    let testbed = SsoTestbed::start().await;
+    let gitea = listen(&testbed, "gitea").await;
+    for then in ["lifetime", "login", "logout", "console", "disable"] {
+        let mut browser = testbed.browser_of_ana().await;
+        let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
+        let (_, page) = browser.open("/console/apps").await.page();
+        testbed.pass_s(3_700);
+        match then {
+            "lifetime" => testbed.pass_s(11 * 3_600),
+            "login" => drop(testbed.browser_of_ana().await),
+            "logout" => drop(browser.open("/oauth2/logout").await),
+            "console" => drop(browser.press(&page, "Log out", &[]).await),
+            _ => testbed.set("ana", "disabled", "true").await,
+        }
+        wait_for_notice(&gitea, &tokens).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apps_of_an_earlier_session_stay_listed_for_the_receipt_of_disable() {
+    let testbed = SsoTestbed::start().await;
+    let mut browser = testbed.browser_of_ana().await;
+    testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
+    testbed.pass_s(13 * 3_600);
+    let mut browser = testbed.browser_of_ana().await;
+    testbed.tokens(&testbed.cli, &mut browser, &[]).await;
+    for (purpose, app) in [("grant", "cli"), ("ended_grant", "gitea")] {
+        let request = ListTokensRequest {
+            purpose: purpose.to_owned(),
+            ..ListTokensRequest::default()
+        };
+        let mut client = TokensClient::new(testbed.operator.clone());
+        let listed = client
+            .list_tokens(request)
+            .await
+            .expect("listed")
+            .into_inner()
+            .tokens;
+        let listed: Vec<_> = listed
+            .iter()
+            .map(|it| [it.purpose.as_str(), &it.label])
+            .collect();
+        assert_eq!(listed, [[purpose, app]]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_is_told_of_a_lost_group_and_an_expired_account_and_its_tokens_stay_dead() {
+    let testbed = SsoTestbed::start().await;
+    let (app, http) = (&testbed.gitea, testbed.http());
+    let gitea = listen(&testbed, "gitea").await;
+    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut staff = group("staff", None);
+    staff
+        .group
+        .as_mut()
+        .expect("a group")
+        .attributes
+        .push(Attribute {
+            name: "opens_app".to_owned(),
+            values: vec!["gitea".to_owned()],
+        });
+    groups.create_group(staff).await.expect("created");
+    groups
+        .change_members(join("staff", "ana"))
+        .await
+        .expect("joined");
+    let offline = [("scope", "openid offline_access")];
+
+    let mut browser = testbed.browser_of_ana().await;
+    let tokens = testbed.tokens(app, &mut browser, &offline).await;
+    let other = testbed.tokens(&testbed.cli, &mut browser, &[]).await;
+    let mut leave = join("staff", "ana");
+    leave.remove = std::mem::take(&mut leave.add);
+    groups.change_members(leave).await.expect("left");
+    wait_for_notice(&gitea, &tokens).await;
+    groups
+        .change_members(join("staff", "ana"))
+        .await
+        .expect("joined");
+    assert_eq!(app.refresh(http, &tokens["refresh_token"]).await.0, 400);
+    assert_eq!(http.user_info(&other["access_token"]).await.0, 200);
+
+    let tokens = testbed
+        .tokens(app, &mut testbed.browser_of_ana().await, &offline)
+        .await;
+    let now_s = testbed.servers[0].server.service().time().0 / 1_000;
+    let seconds = i64::try_from(now_s + 600).expect("a time");
+    let soon = prost_types::Timestamp { seconds, nanos: 0 };
+    testbed.set("ana", "expires", &soon.to_string()).await;
+    testbed.pass_s(601);
+    wait_for_notice(&gitea, &tokens).await;
+    testbed.set("ana", "expires", "2999-01-01T00:00:00Z").await;
+    assert_eq!(app.refresh(http, &tokens["refresh_token"]).await.0, 400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_keys_end_all_sessions_and_refresh_tokens_and_apps_are_told() {
+    let testbed = SsoTestbed::start().await;
+    let (app, http) = (&testbed.gitea, testbed.http());
+    let gitea = listen(&testbed, "gitea").await;
+    let mut browser = testbed.browser_of_ana().await;
+    let online = testbed.tokens(app, &mut browser, &[]).await;
+    let offline = testbed
+        .tokens(app, &mut browser, &[("scope", "openid offline_access")])
+        .await;
+    let rekey = ChangeSsoRequest {
+        renew_keys: true,
+        ..ChangeSsoRequest::default()
+    };
+    let mut sso = SsoClient::new(testbed.operator.clone());
+    sso.change_sso(rekey).await.expect("replaced");
+
+    for tokens in [&online, &offline] {
+        assert_eq!(app.refresh(http, &tokens["refresh_token"]).await.0, 400);
+    }
+    let silent = app.authorization(&[("prompt", "none")]);
+    assert_eq!(browser.open(&silent).await.error(), "login_required");
+    let later = testbed
+        .tokens(app, &mut testbed.browser_of_ana().await, &[])
+        .await;
+    wait_for_notice(&gitea, &online).await;
+    assert_eq!(app.refresh(http, &later["refresh_token"]).await.0, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_revokes_its_token_is_told_only_when_the_session_ends() {
+    let testbed = SsoTestbed::start().await;
+    let gitea = listen(&testbed, "gitea").await;
+    let mut browser = testbed.browser_of_ana().await;
+    let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
+    let form = encoded(&[("token", tokens["refresh_token"].as_str().expect("a token"))]);
+    testbed
+        .http()
+        .post_as(&testbed.gitea, "/oauth2/revoke", &form)
+        .await;
+    assert_eq!(
+        testbed.http().user_info(&tokens["access_token"]).await.0,
+        401
+    );
+    assert_eq!(pending(&testbed), 0);
+    let (_, page) = browser.open("/oauth2/logout").await.page();
+    browser.press(&page, "Log out", &[]).await.page();
+    wait_for_notice(&gitea, &tokens).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_notice_that_an_app_always_refuses_does_not_hold_up_its_others() {
+    let testbed = SsoTestbed::start().await;
+    let gitea = listen(&testbed, "gitea").await;
+    let mut logins = Vec::new();
+    for _ in 0..2 {
+        let mut browser = testbed.browser_of_ana().await;
+        logins.push(testbed.tokens(&testbed.gitea, &mut browser, &[]).await["id_token"].take());
+    }
+    logins.sort_by_key(sid);
+    let log_out = async |hint: &Value| {
+        let hint = hint.as_str().expect("an ID token");
+        testbed
+            .http()
+            .get(&format!("/oauth2/logout?id_token_hint={hint}"))
+            .await;
+    };
+    let status = |token: &Value| {
+        if sid(token) == sid(&logins[0]) {
+            "500 Internal Server Error"
+        } else {
+            "200 OK"
+        }
+    };
+    log_out(&logins[0]).await;
+    receive_with(&gitea, status).await;
+    log_out(&logins[1]).await;
+    let other = async { while sid(&receive_with(&gitea, status).await) != sid(&logins[1]) {} };
+    timeout(Duration::from_secs(60), other)
+        .await
+        .expect("the other notice");
 }

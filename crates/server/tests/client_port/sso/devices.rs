@@ -1,5 +1,6 @@
 //! Logins of devices without a browser (RFC 8628).
 
+use quorid_directory::FeatureLevel;
 use quorid_server::{access::AnonymousAccessMode, config::ServerSettings};
 use serde_json::Value;
 
@@ -45,7 +46,7 @@ async fn answer(testbed: &SsoTestbed, codes: &Value, button: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_has_expired() {
+async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is_used_up() {
     let testbed = SsoTestbed::start().await;
     let codes = begin(&testbed).await;
     assert_eq!(
@@ -58,7 +59,7 @@ async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_ha
     let (_, user) = testbed.http().user_info(&tokens["access_token"]).await;
     assert_eq!(user["email"], "ana@example.org");
 
-    testbed.pass_s(601);
+    testbed.pass_s(11);
     assert_eq!(poll(&testbed, &codes).await["error"], "expired_token");
     let renewed = testbed
         .cli
@@ -103,4 +104,31 @@ async fn guessed_user_codes_are_delayed_like_wrong_passwords() {
         statuses.starts_with(&[404; 3]) && statuses.contains(&429),
         "{statuses:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_codes_of_a_device_stay_dead_after_a_rotation_and_a_revocation() {
+    for level in [FeatureLevel(12), FeatureLevel::SUPPORTED] {
+        let testbed = SsoTestbed::with(vec![TestServer::start_at_level(level).await]).await;
+        let (cli, http) = (&testbed.cli, testbed.http());
+        let codes = begin(&testbed).await;
+        answer(&testbed, &codes, "Log in").await;
+        let first = poll(&testbed, &codes).await;
+        let (status, second) = cli.refresh(http, &first["refresh_token"]).await;
+        assert_eq!(status, 200, "{level}: {second}");
+        assert_eq!(poll(&testbed, &codes).await["error"], "expired_token");
+
+        let form = encoded(&[("token", second["refresh_token"].as_str().expect("a token"))]);
+        http.post_as(cli, "/oauth2/revoke", &form).await;
+        testbed.create_person("ben").await;
+        let path = format!(
+            "/device?user_code={}",
+            codes["user_code"].as_str().expect("a code")
+        );
+        let (status, page) = testbed.browser().log_in(&path, "ben").await.page();
+        assert_eq!(status, 404, "{level}: {page}");
+        for tokens in [first, second] {
+            assert_eq!(cli.refresh(http, &tokens["refresh_token"]).await.0, 400);
+        }
+    }
 }

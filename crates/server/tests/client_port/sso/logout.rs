@@ -158,3 +158,44 @@ async fn only_offline_access_outlives_a_logout_and_none_a_disabled_account() {
     assert_eq!(gitea.refresh(http, &offline["refresh_token"]).await.0, 400);
     assert_eq!(http.user_info(&offline["access_token"]).await.0, 401);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_logout_without_the_cookie_ends_only_the_session_that_its_id_token_names() {
+    let testbed = SsoTestbed::start().await;
+    let (mut named, mut other) = (
+        testbed.browser_of_ana().await,
+        testbed.browser_of_ana().await,
+    );
+    let tokens = testbed.tokens(&testbed.gitea, &mut named, &[]).await;
+    let others = testbed.tokens(&testbed.gitea, &mut other, &[]).await;
+    let hint = tokens["id_token"].as_str().expect("an ID token");
+    for (hint, goes_on) in [(&hint[..hint.len() - 8], true), (hint, false)] {
+        let path = format!("/oauth2/logout?id_token_hint={hint}");
+        let (_, page) = testbed.browser().open(&path).await.page();
+        assert_eq!(page.contains("You are logged out"), !goes_on, "{page}");
+        check_session(&testbed, &mut named, &tokens, goes_on).await;
+    }
+    check_session(&testbed, &mut other, &others, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_confirmed_logout_with_the_id_token_of_an_earlier_session_returns_to_the_app() {
+    let testbed = SsoTestbed::start().await;
+    let (mut earlier, mut browser) = (
+        testbed.browser_of_ana().await,
+        testbed.browser_of_ana().await,
+    );
+    let tokens = testbed.tokens(&testbed.gitea, &mut earlier, &[]).await;
+    let own = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
+    let form = encoded(&[
+        (
+            "id_token_hint",
+            tokens["id_token"].as_str().expect("an ID token"),
+        ),
+        ("post_logout_redirect_uri", AFTER_LOGOUT),
+    ]);
+    let (_, page) = browser.open(&format!("/oauth2/logout?{form}")).await.page();
+    browser.press(&page, "Log out", &[]).await.app();
+    check_session(&testbed, &mut earlier, &tokens, false).await;
+    check_session(&testbed, &mut browser, &own, false).await;
+}

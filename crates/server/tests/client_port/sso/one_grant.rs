@@ -21,7 +21,7 @@ use super::{
 
 /// Number of people who log in at the same time.
 const PEOPLE: usize = 4;
-/// Number of authorization codes for each person. An account has at most 64 logins to apps.
+/// Number of authorization codes for each person. An account has at most 64 logins to an app.
 const CODES: usize = 20;
 /// Number of a person's codes that are redeemed at the same time. With long queues on a busy machine, the second request
 /// for a code would arrive more than ten seconds after the first, which ends the grant.

@@ -160,3 +160,65 @@ async fn an_app_can_ask_whether_its_tokens_are_active() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_refresh_token_ends_the_access_once_it_is_too_late_for_a_retry() {
+    let testbed = SsoTestbed::start().await;
+    let (cli, http) = (&testbed.cli, testbed.http());
+    let first = testbed
+        .tokens(cli, &mut testbed.browser_of_ana().await, &[])
+        .await;
+    let token = first["refresh_token"].as_str().expect("a token");
+    let wider = format!("grant_type=refresh_token&refresh_token={token}&scope=phone");
+    assert_eq!(
+        http.post_as(cli, "/oauth2/token", &wider).await.1["error"],
+        "invalid_scope"
+    );
+    testbed.pass_s(11);
+    let (status, second) = cli.refresh(http, &first["refresh_token"]).await;
+    assert_eq!(status, 200, "a refused request does not use up the token");
+    testbed.pass_s(11);
+    for tokens in [&first, &second] {
+        assert_eq!(
+            cli.refresh(http, &tokens["refresh_token"]).await.1["error"],
+            "invalid_grant"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logins_to_one_app_evict_neither_another_app_nor_offline_access() {
+    let testbed = SsoTestbed::start().await;
+    let (cli, gitea, http) = (&testbed.cli, &testbed.gitea, testbed.http());
+    let mut browser = testbed.browser_of_ana().await;
+    let other = testbed.tokens(gitea, &mut browser, &[]).await;
+    let offline = testbed
+        .tokens(cli, &mut browser, &[("scope", "openid offline_access")])
+        .await;
+    let oldest = testbed.tokens(cli, &mut browser, &[]).await;
+    testbed.pass_s(1);
+    for _ in 0..64 {
+        testbed.tokens(cli, &mut browser, &[]).await;
+    }
+    for (app, tokens, status) in [(cli, oldest, 400), (cli, offline, 200), (gitea, other, 200)] {
+        assert_eq!(app.refresh(http, &tokens["refresh_token"]).await.0, status);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scripts_may_send_their_own_headers_and_read_why_a_token_is_refused() {
+    let testbed = SsoTestbed::start().await;
+    let preflight = testbed
+        .http()
+        .send("OPTIONS", "/oauth2/token", &[], "")
+        .await;
+    assert_eq!(
+        preflight.headers()["access-control-allow-headers"],
+        "authorization, content-type, *"
+    );
+    let refused = testbed.http().get("/oauth2/userinfo").await;
+    assert_eq!(
+        refused.headers()["access-control-expose-headers"],
+        "www-authenticate, retry-after"
+    );
+}

@@ -45,15 +45,25 @@ pub(crate) fn new_token(
 /// Kinds of tokens that gRPC clients can create: access tokens for programs, and client secrets.
 const CREATED: &[TokenPurpose] = &[TokenPurpose::Program, TokenPurpose::ClientSecret];
 /// Kinds of tokens that gRPC clients can list.
-pub(crate) const LISTED: &[TokenPurpose] = &[
+const LISTED: &[TokenPurpose] = &[
     TokenPurpose::Program,
     TokenPurpose::ClientSecret,
     TokenPurpose::Grant,
 ];
+/// Purpose under which grants in a final state are listed.
+const ENDED_GRANT: &str = "ended_grant";
+
+/// Parses the purpose of the tokens in a list. The flag is set for ended grants.
+pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), InvalidGrpcRequestReason> {
+    if text == ENDED_GRANT {
+        return Ok((TokenPurpose::Grant, true));
+    }
+    Ok((token_purpose(text, LISTED)?, false))
+}
 
 /// Parses the token purpose in a gRPC request, which must be one of `allowed`. The default is an
 /// access token for a program.
-pub(crate) fn token_purpose(
+fn token_purpose(
     text: &str,
     allowed: &[TokenPurpose],
 ) -> Result<TokenPurpose, InvalidGrpcRequestReason> {
@@ -135,6 +145,11 @@ pub(crate) fn token(shown: &TokenWithLoginName) -> Token {
         create_actor: token.created.actor.to_string(),
         expire_time: token.expires.map(timestamp),
         last_use_day: token.used.map(timestamp),
-        purpose: token.purpose.as_str().to_owned(),
+        purpose: if token.is_ended_grant() {
+            ENDED_GRANT
+        } else {
+            token.purpose.as_str()
+        }
+        .to_owned(),
     }
 }

@@ -1,0 +1,204 @@
+//! The end of sessions and grants, and the logout notices for it.
+//!
+//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as the record that the app
+//! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
+//! grant of it, in any state.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{GrantState, OauthAppGrant};
+use crate::event::StateChangeEvent;
+use crate::execute::{OperationExecution, RuleResult};
+use crate::id::ObjectId;
+use crate::members::DirectoryLimit;
+use crate::model::Time;
+use crate::sso::{logout_notices, may_open_app, takes_logout_notices};
+use crate::token::{AccountToken, TokenId, TokenPurpose};
+use crate::view::DirectoryStateReader;
+
+impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+    /// Ends the sessions and grants of an account that became invalid without a command for that account.
+    pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
+        let events = Logins::of(self.view, self.stamp.time, account)?.end_stale()?;
+        Ok(self.directory_result(None, events))
+    }
+}
+
+/// Whether [`Operation::EndStaleLogins`](crate::Operation::EndStaleLogins) would change anything for this account.
+pub fn has_stale_logins<V: DirectoryStateReader>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+) -> Result<bool, V::Error> {
+    Ok(!Logins::of(view, now, account)?.end_stale()?.is_empty())
+}
+
+/// The sessions and grants of one account, while a command changes them.
+pub(crate) struct Logins<'a, V> {
+    view: &'a V,
+    now: Time,
+    account: ObjectId,
+    before: BTreeMap<TokenId, AccountToken>,
+    tokens: BTreeMap<TokenId, AccountToken>,
+    /// Removed sessions and grants whose apps get a notice.
+    announced: Vec<AccountToken>,
+}
+
+impl<'a, V: DirectoryStateReader> Logins<'a, V> {
+    pub(crate) fn of(view: &'a V, now: Time, account: &ObjectId) -> Result<Self, V::Error> {
+        let tokens = view.tokens_of(account)?.into_iter();
+        let tokens = tokens.filter(|it| it.purpose.is_login());
+        let tokens: BTreeMap<_, _> = tokens.map(|it| (it.id, it)).collect();
+        Ok(Self {
+            view,
+            now,
+            account: *account,
+            before: tokens.clone(),
+            tokens,
+            announced: Vec::new(),
+        })
+    }
+
+    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a refusal would let
+    /// forgotten browsers lock the person out.
+    pub(crate) fn add(&mut self, new: AccountToken) {
+        // The browser loses the cookie of its earlier session, and with it the means to log out of that session's apps.
+        if new.purpose == TokenPurpose::Session {
+            self.end_expired_sessions();
+        }
+        let is_over = |it: &AccountToken| it.is_expired(self.now) || it.epoch != new.epoch;
+        let has_no_session = |grant: &OauthAppGrant| {
+            !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(is_over)
+        };
+        for id in self.ids(|it| is_over(it) || it.grant.as_ref().is_some_and(has_no_session)) {
+            self.end_grant(&id, GrantState::Expired);
+        }
+        let kind = |it: &AccountToken| it.grant.as_ref().map(|it| (it.app, it.outlives_session()));
+        let is_peer =
+            |it: &&AccountToken| it.id != new.id && kind(it) == kind(&new) && !it.is_ended_grant();
+        let peers: Vec<_> = self.tokens.values().filter(is_peer).collect();
+        if peers.len() >= DirectoryLimit::Tokens.max()
+            && let Some(id) = peers.iter().min_by_key(|it| it.last_use()).map(|it| it.id)
+        {
+            match new.grant {
+                Some(_) => self.end_grant(&id, GrantState::Evicted),
+                None => self.end_session(&id, GrantState::Evicted),
+            }
+        }
+        self.tokens.insert(new.id, new);
+    }
+
+    /// Ends a session or a grant, and tells the apps.
+    pub(crate) fn revoke(&mut self, id: &TokenId) -> Result<(), V::Error> {
+        let Some(token) = self.tokens.get(id) else {
+            return Ok(());
+        };
+        match token.grant.as_ref().map(|it| it.app) {
+            None => {
+                self.end_session(id, GrantState::Revoked);
+                // People who log out everywhere do not see these sessions in their list.
+                self.end_expired_sessions();
+            }
+            Some(app) if takes_logout_notices(self.view, &app)? => {
+                self.announced.extend(self.tokens.remove(id));
+            }
+            Some(_) => self.end_grant(id, GrantState::Revoked),
+        }
+        Ok(())
+    }
+
+    /// Ends a grant without telling its app. Does nothing for a session.
+    pub(super) fn end_grant(&mut self, id: &TokenId, state: GrantState) {
+        if let Some(grant) = self.tokens.get_mut(id).and_then(|it| it.grant.as_mut()) {
+            grant.enter(state, self.now);
+        }
+    }
+
+    /// Removes a session and tells its apps. The grants that do not outlive it enter `state`.
+    fn end_session(&mut self, id: &TokenId, state: GrantState) {
+        self.announced.extend(self.tokens.remove(id));
+        for grant in self.tokens.values_mut().filter_map(|it| it.grant.as_mut()) {
+            if grant.session == *id && !grant.outlives_session() {
+                grant.enter(state, self.now);
+            }
+        }
+    }
+
+    fn end_expired_sessions(&mut self) {
+        for id in self.ids(|it| it.grant.is_none() && it.is_expired(self.now)) {
+            self.end_session(&id, GrantState::Expired);
+        }
+    }
+
+    /// Ends what time, a change of groups or new keys have made invalid.
+    ///
+    /// A session that is only idle stays until the end of its lifetime. It opens nothing, but the person may be at work in
+    /// an app that never asks, and a notice would log them out there.
+    fn end_stale(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
+        let (view, now) = (self.view, self.now);
+        let person = view.object(&self.account)?;
+        let may_log_in = person.is_some_and(|it| it.may_log_in(now));
+        let epoch = view.login_epoch()?;
+        let apps: BTreeSet<_> = self.grants().map(|(_, it)| it.app).collect();
+        let mut closed = BTreeSet::new();
+        for app in apps {
+            if !may_open_app(view, &app, &self.account)? {
+                closed.insert(app);
+            }
+        }
+        let is_closed = |grant: &OauthAppGrant| closed.contains(&grant.app);
+        let is_revoked = |it: &AccountToken| {
+            !may_log_in || it.epoch != epoch || it.grant.as_ref().is_some_and(is_closed)
+        };
+        for id in self.ids(is_revoked) {
+            self.revoke(&id)?;
+        }
+        for id in self.ids(|it| it.grant.is_none() && it.expires.is_some_and(|end| end <= now)) {
+            self.end_session(&id, GrantState::Expired);
+        }
+        self.into_events()
+    }
+
+    /// The logout notices, and the events that store the changes.
+    pub(crate) fn into_events(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
+        self.prune();
+        let mut events = logout_notices(self.view, self.now, &self.account, &self.announced)?;
+        for (id, token) in self.tokens {
+            if self.before.remove(&id).as_ref() != Some(&token) {
+                events.push(StateChangeEvent::TokenStored(Box::new(token)));
+            }
+        }
+        let removed = self.before.into_keys();
+        events.extend(removed.map(|id| StateChangeEvent::TokenRemoved { id }));
+        Ok(events)
+    }
+
+    /// Removes the ended grants that no notice needs. Each app keeps one for each stored session. If it has no other, it
+    /// keeps the last one until that expires, so that disabling the account names the app.
+    fn prune(&mut self) {
+        let mut grants: Vec<_> = self.grants().collect();
+        let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
+        grants.sort_by_key(|(token, it)| (!it.state.is_final(), has_session(it), token.last_use()));
+        let (mut apps, mut logins, mut surplus) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for (token, grant) in grants.into_iter().rev() {
+            let stands_for_app = apps.insert(grant.app) && !token.is_expired(self.now);
+            let stands_for_login = logins.insert((grant.app, grant.session)) && has_session(grant);
+            if grant.state.is_final() && !stands_for_app && !stands_for_login {
+                surplus.push(token.id);
+            }
+        }
+        for id in surplus {
+            self.tokens.remove(&id);
+        }
+    }
+
+    fn grants(&self) -> impl Iterator<Item = (&AccountToken, &OauthAppGrant)> {
+        let tokens = self.tokens.values();
+        tokens.filter_map(|token| Some((token, token.grant.as_ref()?)))
+    }
+
+    fn ids(&self, is_selected: impl Fn(&AccountToken) -> bool) -> Vec<TokenId> {
+        let selected = self.tokens.values().filter(|it| is_selected(it));
+        selected.map(|it| it.id).collect()
+    }
+}
