@@ -18,7 +18,7 @@ use crate::{
 
 /// Maximum length of the OAuth parameter `state`, in bytes. The value is echoed in a redirect, and
 /// web servers limit headers to 8 KiB.
-const STATE_BYTES_MAX: usize = 4096;
+pub const STATE_BYTES_MAX: usize = 4096;
 
 const PARAMETERS: &[ParameterNameAndMaxLength] = &[
     ("client_id", WORD_BYTES_MAX),

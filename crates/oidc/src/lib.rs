@@ -38,7 +38,8 @@ mod token;
 pub use app::OidcAppRegistration;
 pub use authorization::{
     NonRedirectableOauthError, OauthAuthorizationError, OauthAuthorizationRequest,
-    OauthRequestAwaitingLogin, OidcPromptParameter, ValidOauthAuthorizationRequest,
+    OauthRequestAwaitingLogin, OidcPromptParameter, STATE_BYTES_MAX,
+    ValidOauthAuthorizationRequest,
 };
 pub use claims::{IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims, OidcUserClaims};
 pub use client::OauthClientCredentials;

@@ -55,11 +55,12 @@ const UNREAD_BYTES_MAX_KNOWN: u32 = 1024 * 1024;
 /// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the window that HTTP/2 begins
 /// with: after a smaller one was announced, a client that has sent more has a negative window, and some fail then.
 const UNREAD_OF_ONE_BYTES_MAX: u32 = 65_535;
-/// Maximum size of the headers of one HTTP request, in bytes.
-const HEADERS_BYTES_MAX: u32 = 8 * 1024;
+/// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy sends all cookies of
+/// an application, and its address up to three times.
+const HEADERS_BYTES_MAX: u32 = 64 * 1024;
 /// Size of the read buffer for an HTTP/1.1 connection, in bytes. It also limits the size of the
 /// headers.
-const BUFFER_BYTES_MAX: usize = 16 * 1024;
+const BUFFER_BYTES_MAX: usize = HEADERS_BYTES_MAX as usize;
 /// Maximum time from the TLS handshake until the client has sent enough to tell HTTP/2 from
 /// HTTP/1.1. The HTTP library has no time-out for this.
 pub(crate) const OPENING_TIMEOUT: Duration = Duration::from_secs(20);

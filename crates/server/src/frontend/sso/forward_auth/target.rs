@@ -1,0 +1,111 @@
+//! The address that a browser has requested from a reverse proxy.
+//!
+//! A browser can forge each of these headers that its proxy does not set. So the address decides only where a login
+//! ends, among the app's registered hosts. The app's name in the proxy's configuration and the cookie decide who passes.
+
+use http::HeaderMap;
+
+/// End of the redirect URIs of an app behind a proxy.
+const CALLBACK: &str = "/.quorid/callback";
+
+/// Address of a browser's request.
+pub(super) struct Target {
+    /// Scheme, host and port, as browsers write them.
+    origin: String,
+    /// Path and query.
+    path: String,
+    /// Whether the proxy can pass a redirect on to the browser. nginx cannot.
+    pub(super) passes_redirects: bool,
+}
+
+impl Target {
+    /// Reads the address from the headers of Caddy, nginx or Traefik, in this order.
+    pub(super) fn read(headers: &HeaderMap) -> Option<Self> {
+        let text = |name| Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()));
+        if let Some(url) = text("x-quorid-url") {
+            return Self::parse(&url);
+        }
+        if let Some(url) = text("x-original-url") {
+            return Some(Self {
+                passes_redirects: false,
+                ..Self::parse(&url)?
+            });
+        }
+        let (scheme, host) = (text("x-forwarded-proto")?, text("x-forwarded-host")?);
+        Self::new(&scheme, &host, &text("x-forwarded-uri")?)
+    }
+
+    fn parse(url: &str) -> Option<Self> {
+        let (scheme, rest) = url.split_once("://")?;
+        let (host, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
+        Self::new(scheme, host, path)
+    }
+
+    fn new(scheme: &str, host: &str, path: &str) -> Option<Self> {
+        let (scheme, default_port) = match scheme.to_ascii_lowercase().as_str() {
+            "https" | "wss" => ("https", ":443"),
+            "http" | "ws" => ("http", ":80"),
+            _ => return None,
+        };
+        let host = host.strip_suffix(default_port).unwrap_or(host);
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-:[]".contains(c);
+        let is_valid = !host.is_empty() && host.chars().all(is_allowed) && path.starts_with('/');
+        is_valid.then(|| Self {
+            origin: format!("{scheme}://{}", host.to_ascii_lowercase()),
+            path: path.to_owned(),
+            passes_redirects: true,
+        })
+    }
+
+    /// Restores the host that a proxy in front of the issuer has replaced with its own, if the app has only one.
+    pub(super) fn restore_host(&mut self, issuer: &str, redirect_uris: &[String]) {
+        let mut origins = homes(redirect_uris).map(|(home, _)| home.origin);
+        if Self::parse(issuer).is_some_and(|it| it.origin == self.origin)
+            && let Some(first) = origins.next()
+            && origins.all(|it| it == first)
+        {
+            self.origin = first;
+        }
+    }
+
+    /// Selects the redirect URI on this host. Of several above the address, the topmost wins.
+    pub(super) fn callback<'a>(&self, redirect_uris: &'a [String]) -> Option<&'a str> {
+        homes(redirect_uris)
+            .filter(|(home, _)| home.origin == self.origin)
+            .min_by_key(|(home, _)| (!self.path.starts_with(&home.path), home.path.len()))
+            .map(|(_, uri)| uri)
+    }
+
+    /// Redirect URI that would serve the whole host.
+    pub(super) fn root_callback(&self) -> String {
+        format!("{}{CALLBACK}", self.origin)
+    }
+
+    /// Whether the browser returns from a login.
+    pub(super) fn is_callback(&self) -> bool {
+        let path = self.path.split('?').next();
+        path.is_some_and(|it| it.ends_with(CALLBACK))
+    }
+
+    /// Value of a query parameter; empty if it is missing.
+    pub(super) fn parameter(&self, name: &str) -> String {
+        let (_, query) = self.path.split_once('?').unwrap_or_default();
+        let found = form_urlencoded::parse(query.as_bytes()).find(|(has, _)| has == name);
+        found.unwrap_or_default().1.into_owned()
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("{}{}", self.origin, self.path)
+    }
+}
+
+/// Start page of the app with this redirect URI.
+pub(super) fn home(callback: &str) -> String {
+    format!("{}/", callback.trim_end_matches(CALLBACK))
+}
+
+/// Start pages of an app, each with its redirect URI.
+fn homes(redirect_uris: &[String]) -> impl Iterator<Item = (Target, &str)> {
+    let callbacks = redirect_uris.iter().filter(|it| it.ends_with(CALLBACK));
+    callbacks.filter_map(|uri| Some((Target::parse(&home(uri))?, uri.as_str())))
+}
