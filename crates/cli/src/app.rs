@@ -9,6 +9,8 @@ mod presets;
 mod record;
 mod secret;
 mod settings;
+mod show;
+mod snippet;
 mod spec;
 
 use std::process::ExitCode;
@@ -27,6 +29,7 @@ use add::AddAppArgs;
 use apply::ApplyAppsArgs;
 use record::{AllowedGroupsByApp, SsoAppCliOutput, find};
 use secret::AppClientSecretCommandArgs;
+use show::ShowAppArgs;
 
 const ADD_EXAMPLES: &str = "\
 Examples:
@@ -60,7 +63,8 @@ Examples:
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid app show gitea                      also its client secrets, and when they were last used";
+  quorid app show gitea                      also its client secrets, and when they were last used
+  quorid app show wiki --preset nginx        with the lines for this reverse proxy";
 
 const REMOVE_EXAMPLES: &str = "\
 Examples:
@@ -85,7 +89,7 @@ pub(crate) enum SsoAppSubcommand {
     /// Lists all apps with the groups that may open them
     #[command(after_help = LIST_EXAMPLES)]
     List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
-    /// Shows an app and lists its client secrets, without their values
+    /// Shows an app, the settings to paste into it, and its client secrets without their values
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClusterClientCommandArgs<ShowAppArgs>),
     /// Deletes an app with its service account
@@ -94,14 +98,6 @@ pub(crate) enum SsoAppSubcommand {
     /// Adds a client secret to an app, or revokes one
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClusterClientCommandArgs<AppClientSecretCommandArgs>),
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct ShowAppArgs {
-    /// Name of the app, which is its client id
-    name: String,
-    #[command(flatten)]
-    read: ReadConsistencyCliOptions,
 }
 
 #[derive(Args, Debug)]
@@ -119,7 +115,7 @@ impl SsoAppSubcommand {
             Self::Add(c) => client(outer, *c, add::run),
             Self::Apply(c) => client(outer, c, apply::run),
             Self::List(c) => client(outer, c, list),
-            Self::Show(c) => client(outer, c, show),
+            Self::Show(c) => client(outer, c, show::run),
             Self::Remove(c) => client(outer, c, remove),
             Self::Secret(c) => client(outer, c, secret::run),
         }
@@ -142,14 +138,6 @@ async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> 
         .accounts_of(AccountKinds::Services, "redirect_uri=*", read);
     let apps = apps.map_ok(|account| SsoAppCliOutput::new(account, &access));
     context.out.table(apps, COLUMNS).await
-}
-
-async fn show(args: ShowAppArgs, context: &CliClientAndOutput) -> CommandResult {
-    let read = args.read.read(context)?;
-    let account = find(&args.name, read, context).await?;
-    let access = AllowedGroupsByApp::read(context, read).await?;
-    let secrets = secret::list(&account, read, context).await?;
-    SsoAppCliOutput::new(account, &access).show(&secrets, context)
 }
 
 async fn remove(args: RemoveAppArgs, context: &CliClientAndOutput) -> CommandResult {

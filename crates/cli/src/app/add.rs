@@ -6,7 +6,8 @@ use quorid_api::Read;
 use super::{
     plan::{ExistingAppUpdateMode, SsoAppChangePlan},
     record::AllowedGroupsByApp,
-    settings::{self, SsoAppSettingsOutput},
+    settings::SsoAppSettingsOutput,
+    snippet::Issuer,
     spec::AppSpec,
 };
 use crate::{context::CliClientAndOutput, errors::CommandResult};
@@ -25,7 +26,7 @@ pub(super) async fn run(args: AddAppArgs, context: &CliClientAndOutput) -> Comma
     // A missing flag parses as false, but it leaves the property unchanged.
     spec.public.take_if(|flag| !*flag);
     spec.consent.take_if(|flag| !*flag);
-    let issuer = settings::issuer(context).await?;
+    let issuer = Issuer::read(context).await?;
     let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;
     let plan = SsoAppChangePlan::new(spec, ExistingAppUpdateMode::Add, &access, context).await?;
     if dry_run {

@@ -14,7 +14,8 @@ use serde_json::json;
 use super::{
     plan::{ExistingAppUpdateMode, SsoAppChangePlan},
     record::AllowedGroupsByApp,
-    settings::{self, SsoAppSettingsOutput},
+    settings::SsoAppSettingsOutput,
+    snippet::Issuer,
     spec::AppSpec,
 };
 use crate::{
@@ -42,7 +43,7 @@ struct AppsFile {
 
 pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> CommandResult {
     let apps = parse(&read(&args.file)?)?;
-    let issuer = settings::issuer(context).await?;
+    let issuer = Issuer::read(context).await?;
     let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;
     // Validate all apps in the file before changing any of them.
     let mut plans = Vec::new();

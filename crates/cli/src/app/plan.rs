@@ -13,8 +13,8 @@ use quorid_api::{
 use super::{
     presets::SsoAppPreset,
     record::{
-        AllowedGroupsByApp, LOGOUT_URI, OPENS_APP, PUBLIC_CLIENT, REDIRECT_URI, account_name,
-        values,
+        APP_ADDRESS, AllowedGroupsByApp, ID_TOKEN_LIFETIME, LOGOUT_URI, OPENS_APP, PUBLIC_CLIENT,
+        REDIRECT_URI, account_name, values,
     },
     secret,
     spec::{AppSpec, ValidatedAppSpec},
@@ -62,8 +62,7 @@ pub(super) enum SsoAppChangeOutcome {
 #[derive(Debug)]
 pub(super) struct SsoAppRegistrationResult {
     pub(super) outcome: SsoAppChangeOutcome,
-    /// Redirect URIs of the app.
-    pub(super) redirect_uris: Vec<String>,
+    pub(super) account: Account,
     pub(super) is_public: bool,
     /// New client secret; `None` if the app is public or has one already.
     pub(super) secret: Option<String>,
@@ -96,9 +95,19 @@ impl SsoAppChangePlan {
                 .hint("--redirect-uri, as the app's documentation names it")
                 .hint("--preset and --url, for the programs that `quorid app add --help` lists"));
         }
-        for (attribute, value) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
-            if !is_stored(attribute) && spec.values(attribute).is_empty() {
-                spec.attributes.push((attribute, vec![value.to_owned()]));
+        for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
+            // An app that is in use may rely on the lifetime that its tokens have.
+            if attribute == ID_TOKEN_LIFETIME && is_stored(REDIRECT_URI) {
+                continue;
+            }
+            let at = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
+            // A value that the preset has set moves with the app's address.
+            let is_default = present.iter().any(|account| {
+                let mut urls = values(account, APP_ADDRESS).iter();
+                urls.any(|url| values(account, attribute) == [at(url)])
+            });
+            if (is_default || !is_stored(attribute)) && spec.values(attribute).is_empty() {
+                spec.attributes.push((attribute, vec![at(&spec.url)]));
             }
         }
         let edits = match &present {
@@ -213,7 +222,7 @@ impl SsoAppChangePlan {
         };
         Ok(SsoAppRegistrationResult {
             outcome: self.outcome(),
-            redirect_uris: values(&account, REDIRECT_URI).to_vec(),
+            account,
             is_public,
             secret,
         })

@@ -2,9 +2,11 @@
 //! settings.
 //!
 //! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`, `{client_id}` and
-//! `{client_secret}` are what the app needs to know.
+//! `{client_secret}` are what the app needs to know. `{origin}` and `{path}` are the two parts of `{url}`, and
+//! `{authorities}` is the file that verifies the issuer's certificate. docs/decisions/forward-auth.md explains the lines
+//! for reverse proxies.
 
-use super::record::{APP_NAME, ID_TOKEN_LIFETIME};
+use super::record::{APP_NAME, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS};
 
 /// Known settings of a program that logs people in by OpenID Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub(crate) struct SsoAppPreset {
     pub(crate) redirect_uris: &'static [&'static str],
     /// Addresses to which the browser returns after a logout from the program.
     pub(crate) logout_uris: &'static [&'static str],
+    /// Address at which the program takes logout notices. Empty if it has none.
+    pub(crate) logout_notice: &'static str,
     /// Whether the program is a public OAuth client, which cannot store a client secret safely.
     pub(crate) is_public: bool,
     /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for the default.
@@ -26,7 +30,20 @@ pub(crate) struct SsoAppPreset {
     pub(crate) place: &'static str,
     /// Template of the single sign-on settings, in the program's own configuration format.
     pub(crate) settings: &'static str,
+    /// How long a disabled person stays in. Completes the sentence "A disabled person".
+    pub(crate) disabled: &'static str,
+    /// Settings by which an installation may know people by login name, unlike `settings`. It must keep them.
+    pub(crate) by_name: &'static str,
+    /// What else the operator must know.
+    pub(crate) note: &'static str,
 }
+
+const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
+
+const AT_ONCE: &str = "is refused at the next request; a WebSocket that is open stays open";
+const WITH_ID_TOKEN: &str = "stays in until the ID token expires, for up to {id_token_lifetime}";
+const UNTIL_BLOCKED: &str = "cannot log in again, but keeps sessions, tokens and keys of the program until you disable them there too";
+const BY_NOTICE: &str = "is logged out by a logout notice within seconds, but keeps app passwords and API keys until you disable them there too";
 
 /// Values of the fields that a preset leaves out.
 const DEFAULTS: SsoAppPreset = SsoAppPreset {
@@ -38,6 +55,10 @@ const DEFAULTS: SsoAppPreset = SsoAppPreset {
     id_token_lifetime: "",
     place: "",
     settings: "",
+    logout_notice: "",
+    disabled: "",
+    by_name: "",
+    note: "",
 };
 
 pub(crate) const PRESETS: &[SsoAppPreset] = &[
@@ -45,16 +66,25 @@ pub(crate) const PRESETS: &[SsoAppPreset] = &[
         name: "apache",
         redirect_uris: &["{url}/login"],
         logout_uris: &["{url}/"],
-        place: "In the configuration of the site, with a text of your own for the last line",
+        place: "In the configuration of the site",
         settings: "\
 OIDCProviderMetadataURL {issuer}/.well-known/openid-configuration
 OIDCClientID {client_id}
 OIDCClientSecret {client_secret}
 OIDCRedirectURI {url}/login
 OIDCScope \"openid profile email groups\"
-OIDCRemoteUserClaim preferred_username
+OIDCRemoteUserClaim sub
 OIDCPKCEMethod S256
-OIDCCryptoPassphrase A_LONG_RANDOM_TEXT",
+OIDCSessionMaxDuration 28800
+OIDCCryptoPassphrase \"exec:/usr/bin/openssl rand -hex 32\"
+<Location {path}/>
+    AuthType openid-connect
+    Require valid-user
+</Location>",
+        logout_notice: "{url}/login?logout=backchannel",
+        disabled: "is logged out by a logout notice within seconds, or else after up to 8h",
+        by_name: "`OIDCRemoteUserClaim preferred_username`",
+        note: "Keep stricter `Require` lines that the site has. Several Apache servers need the same OIDCCryptoPassphrase.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -72,6 +102,7 @@ oidc.config: |
   clientID: {client_id}
   clientSecret: $oidc.quorid.clientSecret
   requestedScopes: [openid, profile, email, groups]",
+        disabled: WITH_ID_TOKEN,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -81,20 +112,15 @@ oidc.config: |
         is_public: true,
         place: "In the ConfigMap argocd-cm, below oidc.config",
         settings: "  cliClientID: {client_id}",
+        disabled: WITH_ID_TOKEN,
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "caddy",
-        redirect_uris: &["{url}/.quorid/callback"],
+        redirect_uris: PROXY_CALLBACK,
         place: "In the Caddyfile, which needs no client secret",
-        settings: "\
-{url} {
-    forward_auth {issuer} {
-        uri /forward-auth?app={client_id}
-        copy_headers Remote-User Remote-Name Remote-Email Remote-Groups
-    }
-    reverse_proxy APPLICATION
-}",
+        settings: include_str!("presets/Caddyfile"),
+        disabled: AT_ONCE,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -107,6 +133,7 @@ gitea admin auth add-oauth --name quorid --provider openidConnect \\
   --key {client_id} --secret {client_secret} \\
   --auto-discover-url {issuer}/.well-known/openid-configuration \\
   --scopes openid --scopes profile --scopes email --scopes groups --group-claim-name groups",
+        disabled: UNTIL_BLOCKED,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -136,6 +163,7 @@ gitlab_rails['omniauth_providers'] = [{
     }
   }
 }]",
+        disabled: UNTIL_BLOCKED,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -163,6 +191,7 @@ name_attribute_path = name
 groups_attribute_path = groups
 use_pkce = true
 use_refresh_token = true",
+        disabled: "stays in until the access token expires, for up to 10m",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -179,6 +208,9 @@ Issuer URL:     {issuer}
 Client ID:      {client_id}
 Client secret:  {client_secret}
 Scope:          openid email profile",
+        logout_notice: "{url}/api/oauth/backchannel-logout",
+        disabled: BY_NOTICE,
+        note: "Versions of Immich without back-channel logout keep the session too.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -189,12 +221,15 @@ Scope:          openid email profile",
         place: "For the API server, and then on each user's machine",
         settings: "\
 kube-apiserver --oidc-issuer-url={issuer} --oidc-client-id={client_id} \\
-  --oidc-username-claim=preferred_username --oidc-groups-claim=groups
+  --oidc-username-claim=sub --oidc-groups-claim=groups --oidc-groups-prefix=quorid:
 
 kubectl config set-credentials quorid --exec-api-version=client.authentication.k8s.io/v1 \\
   --exec-interactive-mode=Never --exec-command=kubectl --exec-arg=oidc-login --exec-arg=get-token \\
   --exec-arg=--oidc-issuer-url={issuer} --exec-arg=--oidc-client-id={client_id} \\
   --exec-arg=--oidc-extra-scope=profile --exec-arg=--oidc-extra-scope=groups",
+        disabled: WITH_ID_TOKEN,
+        by_name: "`--oidc-username-claim=preferred_username`",
+        note: "Role bindings name the group engineers as quorid:engineers. Add that name to existing bindings first.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -211,6 +246,7 @@ MINIO_IDENTITY_OPENID_CLIENT_SECRET={client_secret}
 MINIO_IDENTITY_OPENID_SCOPES=openid,profile,email,groups
 MINIO_IDENTITY_OPENID_CLAIM_NAME=groups
 MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid",
+        disabled: "stays in for up to {id_token_lifetime}, and keeps access keys until you delete them in MinIO",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -226,49 +262,35 @@ MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid",
 php occ app:install user_oidc
 php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_secret} \\
   --discoveryuri={issuer}/.well-known/openid-configuration --scope=\"openid profile email groups\" \\
-  --unique-uid=0 --mapping-uid=preferred_username --mapping-groups=groups --group-provisioning=1",
+  --unique-uid=1 --mapping-uid=sub --mapping-groups=groups --group-provisioning=1",
+        logout_notice: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
+        disabled: BY_NOTICE,
+        by_name: "`--unique-uid=0 --mapping-uid=preferred_username`",
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "nginx",
-        redirect_uris: &["{url}/.quorid/callback"],
+        redirect_uris: PROXY_CALLBACK,
         place: "In the server block of nginx, which needs no client secret",
-        settings: "\
-location / {
-    auth_request /.quorid/check;
-    auth_request_set $login $upstream_http_location;
-    auth_request_set $login_cookie $upstream_http_set_cookie;
-    auth_request_set $user $upstream_http_remote_user;
-    error_page 401 = @login;
-    proxy_set_header Remote-User $user;
-    proxy_pass http://APPLICATION;
-}
-location @login {
-    add_header Set-Cookie $login_cookie;
-    return 302 $login;
-}
-location /.quorid/ {
-    rewrite ^ /forward-auth?app={client_id}? break;
-    proxy_pass {issuer};
-    proxy_redirect off;
-    proxy_pass_request_body off;
-    proxy_set_header Content-Length \"\";
-    proxy_set_header X-Original-URL $scheme://$http_host$request_uri;
-    proxy_ssl_server_name on;
-}",
+        settings: include_str!("presets/nginx.conf"),
+        disabled: AT_ONCE,
+        note: "On nginx's machine, proxy_ssl_trusted_certificate must have the authority of the certificate of {issuer}.",
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "oauth2-proxy",
         title: "oauth2-proxy",
         redirect_uris: &["{url}/oauth2/callback"],
+        // After a refresh that failed, oauth2-proxy keeps a session as long as its ID token is valid.
+        id_token_lifetime: "1m",
         place: "Flags of oauth2-proxy, besides --upstream and the address that it listens at",
         settings: "\
 oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
   --client-id={client_id} --client-secret={client_secret} \\
   --redirect-url={url}/oauth2/callback --scope=\"openid profile email groups\" \\
-  --code-challenge-method=S256 --email-domain=\"*\" \\
+  --code-challenge-method=S256 --email-domain=\"*\" --cookie-refresh=30s --cookie-csrf-per-request=true \\
   --cookie-secret=\"$(openssl rand -base64 32 | tr -- '+/' '-_')\"",
+        disabled: "stays in until the ID token ({id_token_lifetime}) or the access token (10m) expires, whichever is first",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -279,20 +301,19 @@ oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
         settings: "\
 pveum realm add quorid --type openid --issuer-url {issuer} \\
   --client-id {client_id} --client-key {client_secret} \\
-  --username-claim username --autocreate 1 --scopes \"email profile\"",
+  --username-claim subject --autocreate 1 --scopes \"email profile\"",
+        disabled: UNTIL_BLOCKED,
+        by_name: "`--username-claim username`",
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "traefik",
-        redirect_uris: &["{url}/.quorid/callback"],
+        redirect_uris: PROXY_CALLBACK,
         place: "In Traefik's dynamic configuration, as a middleware of the router; it needs no client secret",
-        settings: "\
-http:
-  middlewares:
-    quorid:
-      forwardAuth:
-        address: {issuer}/forward-auth?app={client_id}
-        authResponseHeaders: [Remote-User, Remote-Name, Remote-Email, Remote-Groups]",
+        settings: include_str!("presets/traefik.yaml"),
+        disabled: AT_ONCE,
+        note: "The router needs `middlewares: [quorid-{client_id}]`. If {issuer} is behind a Traefik, \
+            its entry point needs the address of this one in forwardedHeaders.trustedIPs.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -308,9 +329,10 @@ vault auth enable oidc
 vault write auth/oidc/config oidc_discovery_url={issuer} \\
   oidc_client_id={client_id} oidc_client_secret={client_secret} default_role=default
 vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
-  oidc_scopes=profile,email,groups token_policies=default \\
+  oidc_scopes=profile,email,groups token_policies=default token_max_ttl=8h \\
   allowed_redirect_uris={url}/ui/vault/auth/oidc/oidc/callback \\
   allowed_redirect_uris=http://localhost:8250/oidc/callback",
+        disabled: "stays in until the token of Vault expires, for up to 8h",
         ..DEFAULTS
     },
 ];
@@ -321,13 +343,19 @@ impl SsoAppPreset {
         PRESETS.iter().find(|preset| preset.name == name)
     }
 
-    /// Attributes with the values that an app gets if it has none, and none is requested.
+    /// Attributes with the templates of the values that an app gets if it has none, and none is requested.
     pub(crate) fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
             (APP_NAME, self.title),
             (ID_TOKEN_LIFETIME, self.id_token_lifetime),
+            (LOGOUT_NOTICE_ADDRESS, self.logout_notice),
         ];
         all.into_iter().filter(|(_, value)| !value.is_empty())
+    }
+
+    /// Whether the program is a reverse proxy that uses forward authentication.
+    pub(crate) fn is_proxy(&self) -> bool {
+        self.redirect_uris == PROXY_CALLBACK
     }
 
     /// Whether the preset's redirect URIs contain the placeholder `{url}` for the app's address.
@@ -366,6 +394,7 @@ mod tests {
     fn settings_name_the_app_and_need_no_secret_if_it_has_none() {
         for preset in PRESETS {
             assert!(preset.settings.contains("{client_id}"), "{}", preset.name);
+            assert!(!preset.disabled.is_empty(), "{}", preset.name);
             let needs_secret = preset.settings.contains("{client_secret}");
             assert!(!needs_secret || !preset.is_public, "{}", preset.name);
         }

@@ -72,14 +72,6 @@ pub(super) struct SsoAppCliOutput {
     groups: Vec<String>,
 }
 
-/// JSON output for an app with its client secrets.
-#[derive(Serialize)]
-struct SsoAppJsonOutput<'a> {
-    #[serde(flatten)]
-    record: &'a SsoAppCliOutput,
-    secrets: &'a [ClientSecretMetadataOutput],
-}
-
 impl SsoAppCliOutput {
     pub(super) fn new(account: Account, access: &AllowedGroupsByApp) -> Self {
         let groups = access.groups_of(&account.id);
@@ -109,11 +101,7 @@ impl SsoAppCliOutput {
         open_to(&self.groups)
     }
 
-    pub(super) fn show(
-        &self,
-        secrets: &[ClientSecretMetadataOutput],
-        context: &CliClientAndOutput,
-    ) -> CommandResult {
+    pub(super) fn rows(&self, secrets: &[ClientSecretMetadataOutput]) -> NameValueTextTable {
         let yes = |flag| if flag { "yes" } else { "" };
         let mut rows = NameValueTextTable::default();
         rows.push("id", &self.id);
@@ -132,8 +120,7 @@ impl SsoAppCliOutput {
         for secret in secrets {
             rows.push("client secret", &secret.to_text());
         }
-        let record = self;
-        context.show(&SsoAppJsonOutput { record, secrets }, rows.to_text())
+        rows
     }
 }
 

@@ -1,24 +1,20 @@
 //! Settings that an operator pastes into an app.
 
-use quorid_api::SsoConfiguration;
 use serde::Serialize;
 use serde_json::json;
 
 use super::{
     plan::{SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
-    record::open_to,
+    record::{REDIRECT_URI, open_to, values},
+    snippet::{Issuer, Snippet},
 };
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CommandFailure, CommandResult},
-    record::{NameValueTextTable, if_empty},
-    terminal::{STRONG, escape},
+    context::CliClientAndOutput, errors::CommandResult, record::NameValueTextTable,
+    terminal::escape,
 };
 
 /// Scopes with all data that apps usually need.
 const SCOPES: &str = "openid profile email groups";
-/// Placeholder printed for an existing client secret, because servers cannot show a secret again.
-const HIDDEN_SECRET: &str = "CLIENT_SECRET";
 
 /// Settings of an app, as the commands print them.
 #[derive(Debug, Serialize)]
@@ -39,12 +35,8 @@ pub(super) struct SsoAppSettingsOutput {
     public: bool,
     scopes: &'static str,
     redirect_uris: Vec<String>,
-    /// Single sign-on settings in the app's own configuration format. Empty if the app has no
-    /// preset.
-    settings: String,
-    /// Heading that tells the operator where in the app to enter the settings.
-    #[serde(skip)]
-    place: &'static str,
+    #[serde(flatten)]
+    snippet: Snippet,
     /// One line that says what was done and who may open the app.
     #[serde(skip)]
     pub(super) summary: String,
@@ -92,35 +84,19 @@ impl SsoAppChangeOutcome {
     }
 }
 
-/// Reads the issuer of the directory. Fails if single sign-on is not set up.
-pub(super) async fn issuer(context: &CliClientAndOutput) -> CommandResult<String> {
-    let SsoConfiguration { issuer, .. } = context.client.sso().await?;
-    match issuer.is_empty() {
-        true => Err(CommandFailure::check_failed(
-            quorid_api::Reason::InvalidSetting.into(),
-            "single sign-on is not set up",
-        )
-        .hint("quorid sso init https://id.example.org")),
-        false => Ok(issuer),
-    }
-}
-
 impl SsoAppSettingsOutput {
     pub(super) fn new(
-        issuer: &str,
+        issuer: &Issuer,
         plan: &SsoAppChangePlan,
         app: SsoAppRegistrationResult,
     ) -> Self {
         let (outcome, changed) = app.outcome.name_and_changes();
         let client_id = &plan.spec.name;
         let secret = app.secret.unwrap_or_default();
-        let settings = plan.spec.preset.map_or_else(String::new, |preset| {
-            let text = preset.settings.replace("{url}", &plan.spec.url);
-            let text = text
-                .replace("{issuer}", issuer)
-                .replace("{client_id}", client_id);
-            text.replace("{client_secret}", if_empty(&secret, HIDDEN_SECRET))
+        let snippet = plan.spec.preset.map_or_else(Snippet::default, |preset| {
+            Snippet::new(preset, issuer, &app.account, &plan.spec.url, &secret)
         });
+        let issuer = issuer.url.as_str();
         Self {
             name: client_id.clone(),
             outcome,
@@ -132,9 +108,8 @@ impl SsoAppSettingsOutput {
             client_id: client_id.clone(),
             public: app.is_public,
             scopes: SCOPES,
-            redirect_uris: app.redirect_uris,
-            settings,
-            place: plan.spec.preset.map_or("", |preset| preset.place),
+            redirect_uris: values(&app.account, REDIRECT_URI).to_vec(),
+            snippet,
             client_secret: secret,
         }
     }
@@ -148,12 +123,8 @@ impl SsoAppSettingsOutput {
         rows.push("client secret", &self.secret_text());
         rows.push("scopes", self.scopes);
         rows.all("redirect URI", &self.redirect_uris);
-        let mut text = format!("{}\n\n{}", escape(&self.summary), rows.to_text());
-        if !self.settings.is_empty() {
-            // The app's settings need no escaping: they consist of a built-in template and
-            // validated values, so line breaks are their only control characters.
-            text += &format!("\n\n{STRONG}{}:{STRONG:#}\n\n{}", self.place, self.settings);
-        }
+        let (summary, snippet) = (escape(&self.summary), self.snippet.to_text());
+        let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
         context.show(self, text)?;
         if !self.client_secret.is_empty() {
             let name = &self.name;

@@ -57,7 +57,7 @@ pub(super) struct AppSpec {
     pub(super) signing_algorithm: Option<String>,
 }
 
-fn preset_names() -> PossibleValuesParser {
+pub(super) fn preset_names() -> PossibleValuesParser {
     PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name))
 }
 
@@ -90,7 +90,12 @@ impl AppSpec {
             let why = format!("the preset {} needs the address of the app", preset.name);
             return Err(CommandFailure::usage(why).hint("--url https://app.example.org"));
         }
-        let url = url.unwrap_or_default();
+        let mut url = url.unwrap_or_default();
+        // Browsers send the host in small letters. Other programs send their redirect URI as it was typed.
+        if preset.is_some_and(SsoAppPreset::is_proxy) {
+            let (origin, path) = split_path(&url);
+            url = origin.to_ascii_lowercase() + path;
+        }
         let expanded = |uris: fn(&SsoAppPreset) -> &'static [&'static str]| {
             let uris = preset.map_or(&[][..], uris).iter();
             uris.map(|uri| uri.replace("{url}", &url))
@@ -162,7 +167,7 @@ impl ValidatedAppSpec {
 }
 
 /// Checks the name of an app. Apps send it in URLs and forms, and some accept only these characters in their settings.
-fn client_id(name: String) -> CommandResult<String> {
+pub(super) fn client_id(name: String) -> CommandResult<String> {
     let is_valid = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "._-".contains(it);
     match !name.is_empty() && name.chars().all(is_valid) {
         true => Ok(name),
@@ -175,7 +180,7 @@ fn client_id(name: String) -> CommandResult<String> {
 
 /// Checks the address of an app and removes slashes at its end. The address is inserted into commands and configuration
 /// files, so it must not contain a character with a meaning there.
-fn address(text: &str) -> CommandResult<String> {
+pub(super) fn address(text: &str) -> CommandResult<String> {
     let text = valid(AttributeSyntax::WebAddress, text, "address of the app")?;
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._~:/[]%".contains(it);
     match text.chars().all(is_plain) {
@@ -185,6 +190,12 @@ fn address(text: &str) -> CommandResult<String> {
         ))
         .hint("--url https://app.example.org")),
     }
+}
+
+/// Splits an address into its origin and its path.
+pub(super) fn split_path(url: &str) -> (&str, &str) {
+    let third_slash = url.match_indices('/').nth(2);
+    third_slash.map_or((url, ""), |(at, _)| url.split_at(at))
 }
 
 fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> CommandResult<String> {

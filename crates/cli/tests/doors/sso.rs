@@ -329,3 +329,46 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
         assert_eq!(shown.map(str::trim), Some(value), "{text}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
+    let directory = with_issuer().await;
+    let add = |name, preset, url| {
+        one(
+            &directory,
+            &["app", "add", name, "--preset", preset, "--url", url],
+        )
+    };
+    let text = |value: &Value| value.as_str().expect("text").to_owned();
+
+    let added = add("files", "nextcloud", "https://files.example.org");
+    let shown = one(&directory, &["app", "show", "files"]);
+    let hidden = text(&added["settings"]).replace(&text(&added["client_secret"]), "CLIENT_SECRET");
+    assert_eq!(shown["settings"], hidden);
+    assert!(hidden.contains("--mapping-uid=sub"), "{hidden}");
+    add("files", "nextcloud", "https://cloud.example.org");
+    let shown = directory.succeed(&["app", "show", "files"]);
+    for part in [
+        "https://cloud.example.org/index.php/apps/user_oidc/backchannel-logout/quorid",
+        "A disabled person is logged out",
+        "--mapping-uid=preferred_username`, keep that",
+    ] {
+        assert!(shown.contains(part), "{part} in {shown}");
+    }
+
+    let added = add("wiki", "nginx", "https://Example.org/Wiki");
+    assert_eq!(
+        added["redirect_uris"][0],
+        "https://example.org/Wiki/.quorid/callback"
+    );
+    assert!(text(&added["settings"]).contains("/etc/ssl/certs/ca-certificates.crt"));
+    let shown = one(&directory, &["app", "show", "wiki"]);
+    assert_eq!(shown["presets"], json!(["caddy", "nginx", "traefik"]));
+    assert_eq!(shown["settings"], "");
+    let show = |preset| ["app", "show", "wiki", "--preset", preset];
+    assert_eq!(
+        one(&directory, &show("nginx"))["settings"],
+        added["settings"]
+    );
+    assert_eq!(directory.refuse(&show("gitea")).0, Some(2));
+}

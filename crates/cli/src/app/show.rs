@@ -1,0 +1,109 @@
+//! `quorid app show`: prints an app, and the settings of its preset.
+//!
+//! The directory does not store the preset. It is recognised by the addresses that it has registered.
+
+use clap::Args;
+use quorid_api::{Account, Read};
+use serde::Serialize;
+
+use super::{
+    presets::{PRESETS, SsoAppPreset},
+    record::{APP_ADDRESS, AllowedGroupsByApp, REDIRECT_URI, SsoAppCliOutput, find, values},
+    secret::{self, ClientSecretMetadataOutput},
+    snippet::{Issuer, Snippet},
+    spec,
+};
+use crate::{
+    consistency::ReadConsistencyCliOptions,
+    context::CliClientAndOutput,
+    errors::{CommandFailure, CommandResult},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowAppArgs {
+    /// Name of the app, which is its client id
+    name: String,
+    /// Print the settings of this program [default: of those that fit the app's addresses]
+    #[arg(long, value_parser = spec::preset_names())]
+    preset: Option<String>,
+    #[command(flatten)]
+    read: ReadConsistencyCliOptions,
+}
+
+#[derive(Serialize)]
+struct Output {
+    #[serde(flatten)]
+    record: SsoAppCliOutput,
+    secrets: Vec<ClientSecretMetadataOutput>,
+    /// Names of the presets that fit.
+    presets: Vec<&'static str>,
+    /// Empty unless exactly one preset fits.
+    #[serde(flatten)]
+    snippet: Snippet,
+}
+
+pub(super) async fn run(args: ShowAppArgs, context: &CliClientAndOutput) -> CommandResult {
+    let read = args.read.read(context)?;
+    let app = find(&args.name, read, context).await?;
+    let access = AllowedGroupsByApp::read(context, read).await?;
+    let secrets = secret::list(&app, read, context).await?;
+    let url = values(&app, APP_ADDRESS).first();
+    let url = url
+        .and_then(|it| spec::address(it).ok())
+        .unwrap_or_default();
+    let presets = presets(&app, &url, args.preset.as_deref())?;
+    // Reading the issuer takes an operator and a majority. The rest is shown without them.
+    let issuer = if args.preset.is_some() {
+        Some(Issuer::read(context).await?)
+    } else if !presets.is_empty() && matches!(read, Read::Linearizable) {
+        Issuer::read(context).await.ok()
+    } else {
+        None
+    };
+    let fill =
+        |preset: &&SsoAppPreset| Some(Snippet::new(preset, issuer.as_ref()?, &app, &url, ""));
+    let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
+    let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
+    let record = SsoAppCliOutput::new(app, &access);
+    let mut rows = record.rows(&secrets);
+    rows.push("fits --preset", &presets.join(", "));
+    let mut text = rows.to_text();
+    text.extend(snippets.iter().map(Snippet::to_text));
+    let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
+    context.show(
+        &Output {
+            record,
+            secrets,
+            presets,
+            snippet,
+        },
+        text,
+    )
+}
+
+/// Returns the presets whose redirect URIs the app has: the `wanted` one, or the one with the app's name, or all.
+fn presets(
+    app: &Account,
+    url: &str,
+    wanted: Option<&str>,
+) -> CommandResult<Vec<&'static SsoAppPreset>> {
+    let name = app.login_name.as_str();
+    // Other interfaces accept names that have a meaning in commands and configuration files.
+    let is_plain = spec::client_id(name.to_owned()).is_ok();
+    let is_registered = |uri: &&str| values(app, REDIRECT_URI).contains(&uri.replace("{url}", url));
+    let fits = |preset: &&SsoAppPreset| is_plain && preset.redirect_uris.iter().all(is_registered);
+    match (
+        SsoAppPreset::named(wanted.unwrap_or(name)).filter(fits),
+        wanted,
+    ) {
+        (Some(preset), _) => Ok(vec![preset]),
+        (None, None) => Ok(PRESETS.iter().filter(fits).collect()),
+        (None, Some(wanted)) => {
+            let why =
+                format!("the app `{name}` does not have the addresses of the preset {wanted}");
+            let hint =
+                format!("quorid app add NAME --preset {wanted} --url https://app.example.org");
+            Err(CommandFailure::usage(why).hint(hint))
+        }
+    }
+}
