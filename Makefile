@@ -138,7 +138,7 @@ upgrade-test: build ## Upgrade servers of the released version under load, and t
 scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/scim.py
 
-sso-test: build ## Have Gitea, Vault and others log somebody in, while leaders are killed (needs Python 3.11)
+sso-test: build ## Test whom proxies let in, and have Gitea and others log somebody in while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/sso/try.py
 
 console-test: console-pages-test factors-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)

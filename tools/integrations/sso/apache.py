@@ -26,27 +26,20 @@ LoadModule authz_user_module modules/mod_authz_user.so
 LoadModule include_module modules/mod_include.so
 LoadModule auth_openidc_module modules/mod_auth_openidc.so
 
-OIDCProviderMetadataURL {discovery_url}
-OIDCClientID {client_id}
-OIDCClientSecret {client_secret}
-OIDCRedirectURI {url}/login
-OIDCScope "{scopes}"
-OIDCRemoteUserClaim preferred_username
-OIDCPKCEMethod S256
+{settings}
+
 OIDCInfoHook access_token
-OIDCCryptoPassphrase "a secret of this server"
 OIDCCABundlePath {folder}/ca.crt
 
 <Location />
-    AuthType openid-connect
-    Require claim groups:engineers
     Options +Includes
     SetOutputFilter INCLUDES
 </Location>
 """
 # Apache fills in what mod_auth_openidc tells it.
 PAGE = """{
-    "login name": "<!--#echo var="REMOTE_USER" -->",
+    "id": "<!--#echo var="REMOTE_USER" -->",
+    "login name": "<!--#echo var="OIDC_CLAIM_preferred_username" -->",
     "name": "<!--#echo var="OIDC_CLAIM_name" -->",
     "mail": "<!--#echo var="OIDC_CLAIM_email" -->",
     "groups": "<!--#echo var="OIDC_CLAIM_groups" -->"
@@ -61,15 +54,13 @@ class Apache(App):
     gets_notices = True
 
     def start(self) -> None:
-        settings = self.register("--redirect-uri", f"{self.url}/login")
-        self.register_logout(f"{self.url}/")
-        self.cluster.run("modify", self.name, "--set", f"logout_notice_address={self.url}/login?logout=backchannel")
+        settings = self.register()["settings"]
         site = self.folder / "site"
         site.mkdir()
         (site / "person").write_text(PAGE)
         shutil.copy(self.cluster.authority, self.folder / "ca.crt")
         config = self.folder / "apache.conf"
-        config.write_text(CONFIG.format(port=self.port, folder=self.folder, url=self.url, **settings))
+        config.write_text(CONFIG.format(port=self.port, folder=self.folder, settings=settings))
         self.background(["apache2", "-D", "FOREGROUND", "-f", config])
 
     def begin(self) -> None:

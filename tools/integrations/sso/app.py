@@ -28,7 +28,7 @@ class App(ABC):
     """Program that logs people in through Quorid, with the settings that `quorid app add` prints."""
 
     # Name of the program, and of its preset in `quorid app add`.
-    name: ClassVar[str]
+    name: str
     # Commands and files that must be installed.
     needs: ClassVar[tuple[str, ...]]
     # Whether Quorid asks people before the program gets their data.
@@ -38,7 +38,8 @@ class App(ABC):
     # Whether Quorid tells the program when a session ends (back-channel logout).
     gets_notices: ClassVar[bool] = False
 
-    def __init__(self, cluster: Cluster, folder: Path) -> None:
+    def __init__(self, cluster: Cluster, folder: Path, name: str = "") -> None:
+        self.name = name or self.name
         self.cluster = cluster
         self.folder = folder / self.name
         self.folder.mkdir(mode=0o755)

@@ -134,12 +134,12 @@ class Browser:
             return Navigation(f"{form.action.split('?')[0]}?{body}", source=self.page, is_form=True)
         return Navigation(form.action, form.method, body, self.page, is_form=True)
 
-    def fetch(self, url: str, document: dict[str, Any] | None = None) -> Page:
+    def fetch(self, url: str, document: dict[str, Any] | None = None, headers: dict[str, str] | None = None) -> Page:
         """Reads an address, or sends JSON to it, as a script of the page would. The browser still shows the page."""
         if document is None:
-            return self._request(Navigation(url, source=self.page))
+            return self._request(Navigation(url, source=self.page), headers)
         body = json.dumps(document)
-        return self._request(Navigation(url, "POST", body, self.page, content_type="application/json"))
+        return self._request(Navigation(url, "POST", body, self.page, content_type="application/json"), headers)
 
     def follow(self, start: Navigation) -> Page:
         """Sends a request, and follows its answers to the page at which the browser stops."""
@@ -167,7 +167,7 @@ class Browser:
                 return None
         raise BrowserError(f"{start.url} leads through more than {STEPS_MAX} addresses, the last one is {step.url}")
 
-    def _request(self, step: Navigation) -> Page:
+    def _request(self, step: Navigation, more_headers: dict[str, str] | None = None) -> Page:
         if step.is_form and step.source:
             _check_form_action(step.source, step.url)
         url = urlsplit(step.url)
@@ -181,6 +181,7 @@ class Browser:
             "Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8",
             "User-Agent": "Mozilla/5.0 (X11; Linux x86_64) Test/1.0",
             **_origin_headers(step),
+            **(more_headers or {}),
         }
         if cookies := self._cookies_for(step):
             headers["Cookie"] = cookies

@@ -38,6 +38,8 @@ class Cluster:
         self.directory = Path(started["directory"])
         self.environment: dict[str, str] = {**os.environ, **started["environment"]}
         self.authority = Path(started["environment"]["QUORID_CA"])
+        # A certificate for this machine that browsers of the test trust.
+        self.certificate, self.key = self.directory / "certs/s1.crt", self.directory / "certs/s1.key"
         self.restarted: list[Process] = []
         self.pids: dict[str, int] = {it["name"]: it["process"] for it in started["servers"]}
         self.ports: dict[str, int] = {
@@ -114,10 +116,14 @@ class Cluster:
         finally:
             self._wait_until_ready(self._start(server))
 
-    def restart(self) -> None:
-        """Restarts all servers."""
+    def stop(self) -> None:
+        """Kills all servers."""
         for server in self.ports:
             self._kill(server)
+
+    def restart(self) -> None:
+        """Restarts all servers."""
+        self.stop()
         for process in [self._start(server) for server in self.ports]:
             self._wait_until_ready(process)
 

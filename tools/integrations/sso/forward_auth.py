@@ -1,156 +1,99 @@
-"""Reverse proxies that ask Quorid who may open an application. The application has no login of its own."""
+"""Reverse proxies that ask Quorid who may open an application, or that stand in front of Quorid.
+
+Their lines are those of `quorid app add` and of docs/operations/console.md. Only what every site of the proxy needs is
+added: addresses, a certificate and folders.
+"""
 
 from __future__ import annotations
 
-import json
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+import re
+import textwrap
+from abc import abstractmethod
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any, ClassVar
 
 from app import App, read_json
+from browser import Browser, BrowserError
+from site_stub import Site
 
-CADDYFILE = """\
-{{
-    admin off
-}}
-{url} {{
-    tls {certificate} {key}
-    forward_auth {issuer} {{
-        uri /forward-auth?app={name}
-        copy_headers Remote-User Remote-Name Remote-Email Remote-Groups
-    }}
-    reverse_proxy {site}
-}}
-"""
-
-TRAEFIK = """\
-entryPoints:
-  https:
-    address: 127.0.0.1:{port}
-providers:
-  file:
-    filename: {folder}/routes.yaml
-"""
-TRAEFIK_ROUTES = """\
-http:
-  routers:
-    site:
-      rule: PathPrefix(`/`)
-      middlewares: [quorid]
-      service: site
-      tls: {{}}
-  middlewares:
-    quorid:
-      forwardAuth:
-        address: {issuer}/forward-auth?app={name}
-        authResponseHeaders: [Remote-User, Remote-Name, Remote-Email, Remote-Groups]
-  services:
-    site:
-      loadBalancer:
-        servers:
-          - url: http://{site}
-tls:
-  certificates:
-    - certFile: {certificate}
-      keyFile: {key}
-"""
-
-NGINX = """\
-daemon off;
-pid {folder}/pid;
-error_log stderr;
-events {{}}
-http {{
-    access_log off;
-    client_body_temp_path {folder}/body;
-    proxy_temp_path {folder}/proxy;
-    fastcgi_temp_path {folder}/fastcgi;
-    uwsgi_temp_path {folder}/uwsgi;
-    scgi_temp_path {folder}/scgi;
-    server {{
-        listen 127.0.0.1:{port} ssl;
-        ssl_certificate {certificate};
-        ssl_certificate_key {key};
-
-        proxy_ssl_trusted_certificate {authority};
-        proxy_ssl_verify on;
-        proxy_ssl_server_name on;
-        proxy_ssl_name localhost;
-
-        location / {{
-            auth_request /.quorid/check;
-            auth_request_set $login $upstream_http_location;
-            auth_request_set $login_cookie $upstream_http_set_cookie;
-            auth_request_set $user $upstream_http_remote_user;
-            auth_request_set $name $upstream_http_remote_name;
-            auth_request_set $email $upstream_http_remote_email;
-            auth_request_set $groups $upstream_http_remote_groups;
-            error_page 401 = @login;
-            proxy_set_header Remote-User $user;
-            proxy_set_header Remote-Name $name;
-            proxy_set_header Remote-Email $email;
-            proxy_set_header Remote-Groups $groups;
-            proxy_pass http://{site};
-        }}
-        location @login {{
-            add_header Set-Cookie $login_cookie;
-            return 302 $login;
-        }}
-        location /.quorid/ {{
-            rewrite ^ /forward-auth?app={name}? break;
-            proxy_pass {issuer};
-            proxy_redirect off;
-            proxy_pass_request_body off;
-            proxy_set_header Content-Length "";
-            proxy_set_header X-Original-URL $scheme://$http_host$request_uri;
-        }}
-    }}
-}}
-"""
+HERE = Path(__file__).resolve().parent
+PAGE = HERE.parents[2] / "docs/operations/console.md"
 
 
-class ForwardAuth(App):
-    """Proxy before an application that shows the headers of a request."""
+class Guard(App):
+    """Program in front of an application that has no login, and shows the requests that it gets."""
 
-    # Configuration files by their names.
-    files: ClassVar[dict[str, str]]
-    command: ClassVar[str]
-    can_refresh = True
-
-    def start(self) -> None:
-        self.url = f"https://127.0.0.1:{self.port}"
-        self.register("--redirect-uri", f"{self.url}/.quorid/callback")
-        site = ThreadingHTTPServer(("127.0.0.1", 0), _HeadersSite)
-        threading.Thread(target=site.serve_forever, daemon=True).start()
-        values = {
-            "name": self.name,
-            "port": self.port,
-            "url": self.url,
-            "folder": self.folder,
-            "issuer": self.cluster.issuer,
-            "authority": self.cluster.authority,
-            # A certificate for this machine that browsers of the test trust.
-            "certificate": self.cluster.directory / "certs/s1.crt",
-            "key": self.cluster.directory / "certs/s1.key",
-            "site": f"127.0.0.1:{site.server_port}",
-        }
-        for file, content in self.files.items():
-            (self.folder / file).write_text(content.format(**values))
-        self.background([*self.command.split(), self.folder / next(iter(self.files))])
+    site: Site
+    # Headers that describe the person, by the keys of `ANA`.
+    headers: ClassVar[dict[str, str]]
+    # Time for which a person stays in without Quorid's consent, as `quorid app add` promises.
+    stays_in_s: ClassVar[int] = 0
 
     def begin(self) -> None:
         self.browser.open(f"{self.url}/page?a=b")
 
     def person(self) -> dict[str, Any]:
         request = read_json(self.browser.page)
-        if request["path"] != "/page?a=b":
+        if not request["path"].endswith("/page?a=b"):
             raise RuntimeError(f"the login leads to another page: {request['path']}")
-        return {
-            "login name": request["Remote-User"],
-            "name": request["Remote-Name"],
-            "mail": request["Remote-Email"],
-            "groups": request["Remote-Groups"].split(","),
-        }
+        known = {key: request.get(header, "") for key, header in self.headers.items()}
+        return {**known, "groups": known["groups"].split(",")}
+
+
+class ForwardAuth(Guard):
+    preset: ClassVar[str]
+    headers: ClassVar = {
+        "login name": "Remote-User",
+        "name": "Remote-Name",
+        "mail": "Remote-Email",
+        "groups": "Remote-Groups",
+    }
+    can_refresh = True
+    # Path below which the application lives.
+    path = ""
+    # Whether the proxy has the lines that version 0.2.0 printed.
+    has_old_lines = False
+
+    def start(self) -> None:
+        self.url, self.site = f"https://127.0.0.1:{self.port}{self.path}", Site()
+        lines = self.register("--preset", self.preset)["settings"]
+        if self.has_old_lines:
+            values = {"{url}": self.url, "{issuer}": self.cluster.issuer, "{client_id}": self.name}
+            lines = replaced((HERE / f"released/{self.preset}.txt").read_text(), values)
+        self.protect(lines.replace("APPLICATION", self.site.address))
+        self.wait_for_status(f"{self.url}/.quorid/callback", lambda status: status != 404)
+
+    def start_front(self, server: str) -> None:
+        """Serves the issuer. `server` is the address of Quorid's port for proxies."""
+        self.url = f"https://localhost:{self.port}"
+        values = {f"10.0.0.{number}:7480": server for number in (1, 2, 3)}
+        self.front({**values, "id.example.org": "localhost"})
+        self.wait_for_status(f"{self.url}/readyz", lambda status: status == 200)
+
+    @abstractmethod
+    def protect(self, lines: str) -> None:
+        """Starts the proxy with the printed lines."""
+
+    @abstractmethod
+    def front(self, values: dict[str, str]) -> None:
+        """Starts the proxy with the documented lines, in which `values` replace the examples."""
+
+    def wait_for_status(self, url: str, is_ready: Callable[[int], bool]) -> None:
+        """Traefik listens before it has read its certificate and routes."""
+
+        def answers() -> bool:
+            try:
+                return is_ready(Browser(self.cluster.authority).fetch(url).status)
+            except BrowserError:
+                return False
+
+        assert self.process
+        self.process.wait_for(answers, f"an answer of {url}")
+
+    def write(self, name: str, text: str) -> Path:
+        (self.folder / name).write_text(text)
+        return self.folder / name
 
     def log_out(self) -> bool:
         self.log_out_of_quorid()
@@ -163,31 +106,79 @@ class ForwardAuth(App):
 
 
 class Caddy(ForwardAuth):
-    name = "caddy"
+    name = preset = "caddy"
     needs = ("caddy",)
-    files: ClassVar = {"Caddyfile": CADDYFILE}
-    command = "caddy run --adapter caddyfile --config"
+
+    def protect(self, lines: str) -> None:
+        options = "admin off\nauto_https disable_redirects\ndefault_bind 127.0.0.1\ndefault_sni 127.0.0.1"
+        site = lines.replace("{\n", f"{{\ntls {self.cluster.certificate} {self.cluster.key}\n", 1)
+        file = self.write("Caddyfile", f"{{\n{options}\n}}\n{site}\n")
+        self.background([self.needs[0], "run", "--config", file])
+
+    def front(self, values: dict[str, str]) -> None:
+        self.protect(documented("Caddy, in the `Caddyfile`:", {**values, "id.example.org": f"localhost:{self.port}"}))
+
+
+class DebianCaddy(Caddy):
+    """Before 2.11, Caddy has other defaults for `Host` and for missing headers."""
+
+    name = "caddy-debian"
+    needs = ("/usr/bin/caddy",)
 
 
 class Traefik(ForwardAuth):
-    name = "traefik"
+    name = preset = "traefik"
     needs = ("traefik",)
-    files: ClassVar = {"traefik.yaml": TRAEFIK, "routes.yaml": TRAEFIK_ROUTES}
-    command = "traefik --configFile"
+
+    def protect(self, lines: str) -> None:
+        middleware = re.findall(r"middlewares:\s+(\S+):", lines)[0]
+        router = f"rule: PathPrefix(`{self.path}/`), middlewares: [{middleware}], service: site, tls: {{}}"
+        service = f'loadBalancer: {{servers: [{{url: "http://{self.site.address}"}}]}}'
+        self.run(f"{lines}\n  routers:\n    site: {{{router}}}\n  services:\n    site: {{{service}}}")
+
+    def front(self, values: dict[str, str]) -> None:
+        flag = documented("Name those proxies in its static configuration:", {"10.0.0.6,": ""})
+        self.run(documented("Traefik, in a file of dynamic configuration:", values), flag.strip())
+
+    def run(self, routes: str, *flags: str) -> None:
+        tls = f"tls:\n  certificates: [{{certFile: {self.cluster.certificate}, keyFile: {self.cluster.key}}}]"
+        file = self.write("routes.yaml", f"{routes}\n{tls}\n")
+        own = [f"--entryPoints.websecure.address=127.0.0.1:{self.port}", f"--providers.file.filename={file}"]
+        self.background(["traefik", "--global.checkNewVersion=false", *own, *flags])
 
 
 class Nginx(ForwardAuth):
-    name = "nginx"
+    name = preset = "nginx"
     needs = ("nginx",)
-    files: ClassVar = {"nginx.conf": NGINX}
-    command = "nginx -c"
+
+    def protect(self, lines: str) -> None:
+        tls = f"ssl_certificate {self.cluster.certificate}; ssl_certificate_key {self.cluster.key};"
+        # Some sites allow underscores, and the lines must be safe there too.
+        self.run(f"server {{\nlisten 127.0.0.1:{self.port} ssl; {tls} underscores_in_headers on;\n{lines}\n}}")
+
+    def front(self, values: dict[str, str]) -> None:
+        own = {
+            "listen 443": f"listen 127.0.0.1:{self.port}",
+            "/etc/ssl/id.example.org.pem": str(self.cluster.certificate),
+            "/etc/ssl/id.example.org.key": str(self.cluster.key),
+        }
+        self.run(documented("nginx:", {**own, **values}))
+
+    def run(self, servers: str) -> None:
+        kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+        folders = "".join(f"{kind}_temp_path {self.folder}/{kind};\n" for kind in kinds)
+        main = f"daemon off; master_process off; pid {self.folder}/pid; error_log stderr; events {{}}"
+        file = self.write("nginx.conf", f"{main}\nhttp {{\naccess_log off;\n{folders}{servers}\n}}\n")
+        self.background(["nginx", "-e", "stderr", "-c", file])
 
 
-class _HeadersSite(BaseHTTPRequestHandler):
-    def do_GET(self) -> None:
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(json.dumps({**self.headers, "path": self.path}).encode())
+def documented(below: str, values: dict[str, str]) -> str:
+    """Returns the block of the page that follows the text `below`."""
+    [block] = re.findall(rf"{re.escape(below)}\n\n((?:    .*\n)+)", PAGE.read_text())
+    return replaced(textwrap.dedent(block), values)
 
-    def log_message(self, *_: object) -> None:
-        """Logs nothing."""
+
+def replaced(text: str, values: dict[str, str]) -> str:
+    for old, new in values.items():
+        text = text.replace(old, new)
+    return text

@@ -89,8 +89,8 @@ class Kubernetes(App):
         answer = send(Request(address, b"{}", login), self.folder / "apiserver.crt")
         user = json.loads(answer)["status"]["userInfo"]
         # Kubernetes adds the issuer to the names, and a group of its own.
-        own = [it for it in user["groups"] if not it.startswith("system:")]
-        return {"login name": user["username"].removeprefix(f"{self.cluster.issuer}#"), "groups": own}
+        own = [it.removeprefix("quorid:") for it in user["groups"] if it.startswith("quorid:")]
+        return {"id": user["username"].removeprefix(f"{self.cluster.issuer}#"), "groups": own}
 
 
 def send(request: Request, authority: Path) -> str:

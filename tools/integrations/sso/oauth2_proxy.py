@@ -2,33 +2,35 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import ClassVar
 from urllib.parse import quote
 
-from app import App, read_json
+from forward_auth import Guard
+from site_stub import Site
 
 
-class Oauth2Proxy(App):
+class Oauth2Proxy(Guard):
     name = "oauth2-proxy"
     needs = ("oauth2-proxy", "openssl")
+    headers: ClassVar = {
+        "login name": "X-Forwarded-Preferred-Username",
+        "mail": "X-Forwarded-Email",
+        "groups": "X-Forwarded-Groups",
+    }
+    stays_in_s = 60
 
     def start(self) -> None:
+        self.site = Site()
         settings = self.register()["settings"]
         issuer = self.cluster.issuer.removeprefix("https://")
-        own = f"--http-address=127.0.0.1:{self.port} --upstream=static://200 --cookie-secure=false"
+        own = f"--http-address=127.0.0.1:{self.port} --upstream=http://{self.site.address} --cookie-secure=false"
         script = f"exec {settings} {own} --whitelist-domain={issuer}"
         self.background(["sh", "-euc", script])
 
     def begin(self) -> None:
-        self.browser.open(f"{self.url}/")
-        self.browser.submit("rd")
-
-    def person(self) -> dict[str, Any]:
-        page = self.browser.page
-        if (page.status, page.text) != (200, "Authenticated"):
-            raise RuntimeError(f"the protected site does not open: {page}")
-        user = read_json(self.browser.open(f"{self.url}/oauth2/userinfo"))
-        return {"login name": user["preferredUsername"], "mail": user["email"], "groups": user["groups"]}
+        super().begin()
+        if self.browser.page.has_form("rd"):
+            self.browser.submit("rd")
 
     def log_out(self) -> bool:
         target = quote(f"{self.cluster.issuer}/oauth2/logout?client_id={self.name}")

@@ -12,6 +12,8 @@ from pathlib import Path
 from types import TracebackType
 
 PATIENCE_S = 120
+# Ports that were handed out. Their programs may not listen yet.
+_TAKEN: set[int] = set()
 
 
 class Processes:
@@ -90,4 +92,6 @@ def free_port() -> int:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
-            return port
+            if port not in _TAKEN:
+                _TAKEN.add(port)
+                return port

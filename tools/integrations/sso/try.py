@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Has real programs log somebody in through Quorid, also while the leader of its three servers is killed.
+For proxies, it first tests the table of who gets in (admission.py).
 
     try.py                  tests all programs except openidconnect
     try.py gitea            tests this program: with the two commands of docs/operations/sso.md, as a newcomer would
     try.py openidconnect    compiles a program with this Rust library, for minutes at first, and tests it
+    try.py --table          tests only the table
     try.py --list           lists the programs, and what is missing for them
     try.py --can            only installs what can be installed; exit code 77 if no program can be tested here
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run downloads programs from conda-forge by micromamba
-(../programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx and GitLab's library
-are Debian packages. What is not installed is listed and skipped.
+(../programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx, an older Caddy and
+GitLab's library are Debian packages. What is not installed is listed and skipped.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent), str(HERE.parents[1])]
+import admission  # noqa: E402
 import environment  # noqa: E402
 import programs  # noqa: E402
 from apache import Apache  # noqa: E402
@@ -35,17 +38,15 @@ from app import ANA, PASSWORD, App  # noqa: E402
 from authlib_client import Authlib  # noqa: E402
 from browser import Browser, Navigation  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from forward_auth import Caddy, Nginx, Traefik  # noqa: E402
 from gitea import Gitea  # noqa: E402
 from gitlab import Gitlab  # noqa: E402
 from kubernetes import Kubernetes  # noqa: E402
 from minio import Minio  # noqa: E402
-from oauth2_proxy import Oauth2Proxy  # noqa: E402
 from openidconnect import Openidconnect  # noqa: E402
 from processes import Processes, wait_for  # noqa: E402
 from vault import Vault  # noqa: E402
 
-APPS: list[type[App]] = [Oauth2Proxy, Gitea, Vault, Minio, Apache, Authlib, Gitlab, Kubernetes, Caddy, Traefik, Nginx]
+APPS: list[type[App]] = [Gitea, Vault, Minio, Apache, Authlib, Gitlab, Kubernetes, *admission.GUARDS]
 # Programs that take long to build, and so are tested only if they are named.
 ON_REQUEST: list[type[App]] = [Openidconnect]
 WORK = environment.target() / "sso"
@@ -55,7 +56,7 @@ BEGAN = time.monotonic()
 def main() -> None:
     arguments = sys.argv[1:]
     known = {app.name: app for app in APPS + ON_REQUEST}
-    if unknown := [it for it in arguments if it not in known and it not in ("--can", "--list")]:
+    if unknown := [it for it in arguments if it not in known and it not in ("--can", "--list", "--table")]:
         sys.exit(f"error: unknown: {unknown[0]}\n\n{__doc__}")
     environment.enter(WORK / "venv", HERE / "requirements.txt", (3, 11))
     chosen = [known[it] for it in arguments if it in known] or APPS
@@ -81,6 +82,11 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         # Apache reads its files as another user.
         os.chmod(folder, 0o755)
+        if failures := admission.test(program, apps, Path(folder)):
+            sys.exit("\n".join(failures))
+        report("the table is complete")
+        if "--table" in arguments:
+            return
         with Processes(Path(folder)) as processes, Cluster(program, processes, "--timing", "busy") as cluster:
             test(cluster, apps, Path(folder))
 

@@ -12,6 +12,7 @@ mod consent;
 mod devices;
 mod discovery;
 mod factors;
+mod forward_auth;
 mod logout;
 mod one_grant;
 mod prompts;
