@@ -62,7 +62,6 @@ class ForwardAuth(Guard):
             values = {"{url}": self.url, "{issuer}": self.cluster.issuer, "{client_id}": self.name}
             lines = replaced((HERE / f"released/{self.preset}.txt").read_text(), values)
         self.protect(lines.replace("APPLICATION", self.site.address))
-        self.wait_for_status(f"{self.url}/.quorid/callback", lambda status: status != 404)
 
     def start_front(self, server: str) -> None:
         """Serves the issuer. `server` is the address of Quorid's port for proxies."""
@@ -135,6 +134,7 @@ class Traefik(ForwardAuth):
         router = f"rule: PathPrefix(`{self.path}/`), middlewares: [{middleware}], service: site, tls: {{}}"
         service = f'loadBalancer: {{servers: [{{url: "http://{self.site.address}"}}]}}'
         self.run(f"{lines}\n  routers:\n    site: {{{router}}}\n  services:\n    site: {{{service}}}")
+        self.wait_for_status(f"{self.url}/.quorid/callback", lambda status: status != 404)
 
     def front(self, values: dict[str, str]) -> None:
         flag = documented("Name those proxies in its static configuration:", {"10.0.0.6,": ""})
