@@ -13,6 +13,7 @@ mod recovery_code;
 #[cfg(feature = "test-authenticator")]
 mod test_authenticator;
 mod totp;
+mod typed;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub use passkey::fuzzing;

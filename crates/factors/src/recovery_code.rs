@@ -5,7 +5,7 @@ use std::fmt;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-use crate::in_groups_of_four;
+use crate::{in_groups_of_four, typed};
 
 /// Douglas Crockford's base32 alphabet. It lacks i, l, o and u, so that no two characters look alike.
 const ALPHABET: &str = "0123456789abcdefghjkmnpqrstvwxyz";
@@ -24,9 +24,8 @@ impl RecoveryCode {
     /// Parses a typed code. Case, spaces and hyphens are ignored; `o` is read as `0`, `i` and `l` as `1`, `u` as `v`.
     pub fn parse(text: &str) -> Option<Self> {
         // Word processors replace hyphens with the dashes from U+2010 to U+2015.
-        let is_separator =
-            |c: char| c.is_whitespace() || matches!(c, '-' | '\u{2010}'..='\u{2015}');
-        let mut characters = text.chars().filter(|c| !is_separator(*c));
+        let is_separator = |c: char| matches!(c, '-' | '\u{2010}'..='\u{2015}');
+        let mut characters = typed::characters(text).filter(|c| !is_separator(*c));
         let mut bits = Zeroizing::new(0_u128);
         for _ in 0..CHARACTERS {
             let character = match characters.next()?.to_ascii_lowercase() {

@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq as _;
 use totp_rs::{Algorithm, Builder, Secret};
 use zeroize::Zeroizing;
 
-use crate::in_groups_of_four;
+use crate::{in_groups_of_four, typed};
 
 const DIGITS: u8 = 6;
 const STEP_S: u64 = 30;
@@ -98,14 +98,14 @@ impl fmt::Debug for TotpSeed {
     }
 }
 
-/// Returns true if the text has the form of a TOTP code: six digits. Spaces are ignored.
+/// Returns true if the text has the form of a TOTP code: six digits of any script. Spaces are ignored.
 pub fn is_totp_code(text: &str) -> bool {
     digits(text).is_some()
 }
 
 /// Returns the ASCII digits of a typed TOTP code, or `None` if the text has another form.
 fn digits(text: &str) -> Option<[u8; DIGITS as usize]> {
-    let mut characters = text.chars().filter(|c| !c.is_whitespace());
+    let mut characters = typed::characters(text);
     let mut digits = [0; DIGITS as usize];
     for digit in &mut digits {
         *digit = characters.next().filter(char::is_ascii_digit)? as u8;

@@ -69,7 +69,12 @@ fn a_totp_code_is_six_digits_with_any_spaces() {
         ("2870820", false),
         ("287-082", false),
         ("+87082", false),
-        ("２８７０８２", false),
+        ("２８７０８２", true),
+        ("٢٨٧ ٠٨٢", true),
+        ("\u{200f}۲۸۷۰۸۲\u{200f}", true),
+        ("२८७०८२", true),
+        ("²87082", false),
+        ("28708:", false),
     ] {
         assert_eq!(is_totp_code(text), is_code, "{text}");
         assert_eq!(
@@ -107,6 +112,7 @@ fn a_recovery_code_forgives_case_separators_and_look_alikes() {
         ("0123-4567-89ab-cdef", Some("0123-4567-89ab-cdef")),
         (" GHJK mnpq\u{2013}RSTVwxyz\n", Some("ghjk-mnpq-rstv-wxyz")),
         ("oOiI-lLuU-zzzz-0000", Some("0011-11vv-zzzz-0000")),
+        ("٠١٢٣-٤٥٦٧-٨٩ab-cdef", Some("0123-4567-89ab-cdef")),
         ("0123-4567-89ab-cde", None),
         ("0123-4567-89ab-cdef0", None),
         ("0123-4567-89ab-cdeü", None),
