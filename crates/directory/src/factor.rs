@@ -12,7 +12,7 @@ use crate::id::ObjectId;
 use crate::model::Time;
 use crate::token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest};
 
-pub use enrolment::check_factor_change;
+pub use enrolment::{check_factor_change, has_confirmed_factor};
 pub use requirements::{LoginRequirement, has_second_factor};
 
 /// Kind of a second factor.
@@ -53,6 +53,8 @@ pub struct SecondFactorCredential {
     pub wrong_codes: u32,
     /// Time until which no one-time code is accepted, after too many wrong ones.
     pub locked_until: Option<Time>,
+    /// Whether a passkey or an authenticator app rests on the password alone, so that a thief may have added it.
+    pub is_unconfirmed: bool,
 }
 
 impl SecondFactorCredential {
@@ -103,6 +105,8 @@ pub struct SecondFactorLogin {
     pub session: NewTokenSpec,
     /// Token by which the browser skips the second factor at later logins; `None` if the person did not ask for that.
     pub device: Option<NewTokenSpec>,
+    /// Whether the browser has also used a password link, which confirms the account's factors.
+    pub confirms: bool,
 }
 
 /// How a person proved their identity at the login that began a session.

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -104,6 +104,8 @@ impl FeatureLevel {
     pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
     /// Feature level from which grants have states, apps are told of every end of a session, and new keys end all logins.
     pub const GRANT_STATES: Self = Self(13);
+    /// Feature level from which a second factor that was added with the password alone is marked as unconfirmed.
+    pub const CONFIRMED_FACTORS: Self = Self(13);
     /// Feature level from which restoring an object does not delay the expiry of its deleted groups and members.
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
     /// The highest feature level that this program version supports.
@@ -216,6 +218,12 @@ impl Operation {
                     FeatureLevel::SECOND_FACTORS
                 }
             },
+            Operation::LogIn(login) if login.confirms => FeatureLevel::CONFIRMED_FACTORS,
+            Operation::AddFactors(factors)
+                if factors.iter().any(|it| it.credential.is_unconfirmed) =>
+            {
+                FeatureLevel::CONFIRMED_FACTORS
+            }
             Operation::LogIn(_)
             | Operation::CountWrongCode { factor: _ }
             | Operation::AddFactors(_)

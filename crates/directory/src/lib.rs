@@ -75,7 +75,8 @@ pub use event::{
 };
 pub use factor::{
     LoginMethod, LoginRequirement, NewSecondFactor, SecondFactorCredential, SecondFactorKind,
-    SecondFactorLogin, SecondFactorProof, check_factor_change, has_second_factor,
+    SecondFactorLogin, SecondFactorProof, check_factor_change, has_confirmed_factor,
+    has_second_factor,
 };
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,

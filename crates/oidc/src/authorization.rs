@@ -392,9 +392,8 @@ pub struct OauthRequestAwaitingLogin {
 }
 
 impl OauthRequestAwaitingLogin {
-    /// Time in ms for which an authorization request waits for the user's login. After that, the
-    /// app has probably forgotten the request.
-    pub const LIFETIME_MS: u64 = 60 * 60 * 1_000;
+    /// Time in ms after which an app has probably forgotten its authorization request.
+    const STALE_AFTER_MS: u64 = 60 * 60 * 1_000;
     const PURPOSE: &str = "authorization request";
 
     /// Encrypts the request into text for a URL or a form.
@@ -402,15 +401,31 @@ impl OauthRequestAwaitingLogin {
         crate::code::seal_json(secret, Self::PURPOSE, salt, self)
     }
 
-    /// Decrypts a request that is not too old.
+    /// Decrypts a request of any age, because a login page may stay open for days. A stale request counts as an hour
+    /// old, so that no older login passes as one that was made for it.
     pub fn open(
         secret: &ClusterSecret,
         text: &str,
         now_ms: u64,
     ) -> Result<Self, InvalidOauthCodeReason> {
-        let pending: Self = crate::code::open_json(secret, Self::PURPOSE, text)?;
-        crate::code::check_age(pending.received_at_ms, now_ms, Self::LIFETIME_MS)?;
+        let mut pending: Self = crate::code::open_json(secret, Self::PURPOSE, text)?;
+        let oldest_ms = now_ms.saturating_sub(Self::STALE_AFTER_MS);
+        pending.received_at_ms = pending.received_at_ms.max(oldest_ms);
         Ok(pending)
+    }
+
+    /// Whether the app has probably forgotten the request.
+    pub fn is_stale(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.received_at_ms) >= Self::STALE_AFTER_MS
+    }
+
+    /// Whether the app's registration, which may have changed since the request arrived, still allows it.
+    pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
+        let sent = &self.request.target.redirect_uri;
+        app.redirect_uris
+            .iter()
+            .any(|it| redirect_uri_matches(it, sent))
+            && (!app.is_public || self.request.code_challenge.is_some())
     }
 
     /// Whether the user's last login is recent enough for the app's `prompt` and `max_age`.

@@ -37,7 +37,7 @@ pub(crate) const CLAIM_NAMES: [&str; 24] = [
     "acr",
 ];
 
-/// Value of the claim `acr` for a login with a password alone.
+/// Value of the claim `acr` for a login that proves no more than the password.
 pub(crate) const PASSWORD_ACR: &str = "pwd";
 /// Value of the claim `acr` for a login with a second factor. The claim `amr` has the same value then.
 pub(crate) const SECOND_FACTOR_ACR: &str = "mfa";
@@ -145,9 +145,11 @@ impl IdTokenClaims<'_> {
         // The claim `at_hash` is the left half of the access token's hash (OpenID Connect Core,
         // section 3.1.3.6). Both signing algorithms use SHA-256.
         let half_digest = |token: &str| BASE64_URL_SAFE_NO_PAD.encode(&Sha256::digest(token)[..16]);
-        let acr = [SECOND_FACTOR_ACR, PASSWORD_ACR]
-            .into_iter()
-            .find(|it| self.amr.contains(it));
+        let acr = if self.amr.contains(&SECOND_FACTOR_ACR) {
+            SECOND_FACTOR_ACR
+        } else {
+            PASSWORD_ACR
+        };
         let mut claims = self.user.claims(&self.scopes);
         claims.extend(to_map(vec![
             ("acr", json!(acr)),

@@ -216,7 +216,7 @@ pub(crate) fn open_json<T: DeserializeOwned>(
 
 /// Fails if a code or request was issued more than `age_max_ms` ago. The issuing server's clock may
 /// be ahead, so a time up to `age_max_ms` in the future is accepted too.
-pub(crate) fn check_age(
+fn check_age(
     issued_at_ms: u64,
     now_ms: u64,
     age_max_ms: u64,

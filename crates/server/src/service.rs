@@ -26,6 +26,7 @@ mod invitations;
 mod keyed_lock;
 mod last_login;
 mod lock;
+mod login_names;
 mod logins;
 mod owner_notices;
 mod password_links;

@@ -149,6 +149,7 @@ impl SimPersonWithFactors {
             },
             session: browser_token(TokenPurpose::Session, chance),
             device,
+            confirms: false,
         }))
     }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{LoginMethod, NewSecondFactor, SecondFactorKind, has_second_factor};
+use super::{
+    LoginMethod, NewSecondFactor, SecondFactorCredential, SecondFactorKind, has_second_factor,
+};
 use crate::change_record::ObjectChangeRecord;
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
@@ -39,6 +41,17 @@ pub fn check_factor_change(
             account: account.id,
         }),
     }
+}
+
+/// Whether an account's tokens include a passkey or an authenticator app that a thief of the password cannot have added.
+pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
+    tokens.iter().any(|token| {
+        token.second_factor().is_some_and(is_lasting)
+            && token
+                .credential
+                .as_ref()
+                .is_some_and(|it| !it.is_unconfirmed)
+    })
 }
 
 impl<V: DirectoryStateReader> OperationExecution<'_, V> {
@@ -81,6 +94,8 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 ..own.clone()
             })));
         }
+        // Further factors need a login with an earlier one, so they inherit its confirmation.
+        let is_confirmed = has_confirmed_factor(&tokens);
         let added = factors.iter().map(|new| AccountToken {
             id: new.id,
             account: account.id,
@@ -94,7 +109,10 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             idle_max_ms: None,
             grant: None,
             login: LoginMethod::Password,
-            credential: Some(new.credential.clone()),
+            credential: Some(SecondFactorCredential {
+                is_unconfirmed: new.credential.is_unconfirmed && !is_confirmed,
+                ..new.credential.clone()
+            }),
             epoch: Revision(0),
         });
         let added: Vec<_> = added.collect();

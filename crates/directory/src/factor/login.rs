@@ -24,7 +24,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let account = find(view, &ObjectSelector::AccountId(login.account))?;
         let factor = view.token(&id)?;
         let factor = factor.filter(|it| it.account == account.id && !it.is_expired(now));
-        let factor = factor.ok_or_else(|| refused(id))?;
+        let mut factor = factor.ok_or_else(|| refused(id))?;
         let by_passkey = Principal::Token {
             id,
             account: account.id,
@@ -43,7 +43,16 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             let action = AuthorizationAction::CreateToken(&account, TokenPurpose::Session);
             self.check_rights(action)?;
         }
-        let mut events = vec![use_factor(self.revision, now, factor, login)?];
+        let mut events = Vec::new();
+        if login.confirms && method.used_factor() {
+            confirm(&mut factor);
+            for mut other in view.tokens_of(&account.id)? {
+                if other.id != id && confirm(&mut other) {
+                    events.push(StateChangeEvent::TokenStored(Box::new(other)));
+                }
+            }
+        }
+        events.push(use_factor(self.revision, now, factor, login)?);
         // A remembered device cannot extend its own time.
         let device = login.device.as_ref().filter(|_| method.used_factor());
         let device = device.map(|device| (device, LoginMethod::Password));
@@ -85,6 +94,14 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let stored = StateChangeEvent::TokenStored(Box::new(factor));
         Ok(self.directory_result(None, vec![stored]))
     }
+}
+
+/// Confirms a factor. Returns whether that has changed the token.
+fn confirm(token: &mut AccountToken) -> bool {
+    token
+        .credential
+        .as_mut()
+        .is_some_and(|it| std::mem::take(&mut it.is_unconfirmed))
 }
 
 /// Returns the event that records the use of a factor, so that the same code or signature is refused from now on.

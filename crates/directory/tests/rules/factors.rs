@@ -2,13 +2,13 @@
 
 use quorid_directory::{
     Command, DirectoryLimit, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, IrreversibleChangeReason, LoginMethod, LoginRequirement,
-    NewSecondFactor, NewTokenSpec, OauthAppGrant, ObjectKind, Operation, PasswordHashChange,
-    Principal, Rejection, RequestId, Revision, Role, SECOND_FACTORS, SchemaViolation,
-    SecondFactorCredential,
+    DirectoryStateReader as _, FeatureLevel, IrreversibleChangeReason, LoginMethod,
+    LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant, ObjectKind, Operation,
+    PasswordHashChange, Principal, Rejection, RequestId, Revision, Role, SECOND_FACTORS,
+    SchemaViolation, SecondFactorCredential,
     SecondFactorKind::{self, Passkey, RecoveryCode, Totp},
     SecondFactorLogin, SecondFactorProof, SettingChange, StateChangeEvent, Time, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecretDigest, is_grant_valid,
+    TokenPurpose, TokenScope, TokenSecretDigest, has_confirmed_factor, is_grant_valid,
 };
 
 use crate::support::{
@@ -93,6 +93,7 @@ impl FactorTestDirectory {
             },
             session: token(self.last_session, TokenPurpose::Session),
             device: device.map(|number| token(number, TokenPurpose::RememberedDevice)),
+            confirms: false,
         };
         self.run(principal, Operation::LogIn(Box::new(login)))?;
         Ok(self.last_session)
@@ -563,4 +564,20 @@ fn only_the_same_account_continues_a_session_by_a_new_login() {
         matches!(taken, Err(Rejection::RequestReused { .. })),
         "{taken:?}"
     );
+}
+
+#[test]
+fn factors_without_the_mark_of_feature_level_13_are_confirmed() {
+    for (is_unconfirmed, level) in [(false, 9), (true, 13)] {
+        let mut directory = FactorTestDirectory::new();
+        let mut app = factor(TOTP, Totp);
+        app.credential.is_unconfirmed = is_unconfirmed;
+        let add = Operation::AddFactors(vec![app, factor(RECOVERY, RecoveryCode)]);
+        assert_eq!(add.level(), FeatureLevel(level));
+
+        assert_eq!(directory.run(&with_token(SESSION, ANA), add), Ok(()));
+
+        let Ok(tokens) = directory.log.directory.tokens_of(&account_id(ANA));
+        assert_eq!(has_confirmed_factor(&tokens), !is_unconfirmed);
+    }
 }

@@ -1,10 +1,10 @@
 //! Tests of authorization requests and of the answers to them.
 
 use quorid_oidc::{
-    InvalidOauthCodeReason, NonRedirectableOauthError, OauthAuthorizationError,
-    OauthAuthorizationRequest, OauthAuthorizationResponse, OauthError, OauthErrorCode,
-    OauthRequestAwaitingLogin, OauthResponseMode, OauthScope, OidcAppRegistration,
-    OidcPromptParameter, ValidOauthAuthorizationRequest,
+    NonRedirectableOauthError, OauthAuthorizationError, OauthAuthorizationRequest,
+    OauthAuthorizationResponse, OauthError, OauthErrorCode, OauthRequestAwaitingLogin,
+    OauthResponseMode, OauthScope, OidcAppRegistration, OidcPromptParameter,
+    ValidOauthAuthorizationRequest,
 };
 
 use crate::support::{
@@ -277,7 +277,7 @@ fn a_form_has_the_parameters_as_fields() {
 }
 
 #[test]
-fn a_request_can_continue_at_another_server_for_an_hour() {
+fn a_request_can_continue_at_another_server_and_is_stale_after_an_hour() {
     let pending = OauthRequestAwaitingLogin {
         request: valid_request(&[
             ("code_challenge", CHALLENGE),
@@ -288,10 +288,10 @@ fn a_request_can_continue_at_another_server_for_an_hour() {
     let sealed = pending.seal(&secret(), [1; 32]);
     let open = |now_ms| OauthRequestAwaitingLogin::open(&secret(), &sealed, now_ms);
     assert_eq!(open(NOW_MS + 3_600_000), Ok(pending));
-    assert_eq!(
-        open(NOW_MS + 3_600_001),
-        Err(InvalidOauthCodeReason::Expired)
-    );
+    let next_day_ms = NOW_MS + 86_400_000;
+    let old = open(next_day_ms).unwrap();
+    assert!(old.is_stale(next_day_ms));
+    assert_eq!(old.received_at_ms, next_day_ms - 3_600_000);
 }
 
 #[test]

@@ -68,7 +68,7 @@ use super::{
 use crate::{
     metrics,
     ports::{RemotePartyInfoAndLimits, until_taken},
-    service::{Fault, NewBrowserSession, RequestingClient, ServiceError},
+    service::{Fault, RequestingClient, ServiceError},
     traces,
 };
 
@@ -116,13 +116,25 @@ enum WebConsoleResponse {
         name: &'static str,
         content: Vec<u8>,
     },
-    /// Redirect with the cookie of a new web console session.
-    Session {
-        session: NewBrowserSession,
-        to: String,
-    },
+    /// Another response, with these values of `Set-Cookie`.
+    WithCookies(Box<Self>, Vec<String>),
     /// Redirect to the login page of the web console, which also deletes the session cookie.
     LoggedOut,
+}
+
+impl WebConsoleResponse {
+    fn with_cookies(self, cookies: impl IntoIterator<Item = String>) -> Self {
+        Self::WithCookies(Box::new(self), cookies.into_iter().collect())
+    }
+
+    /// Gives a page the name, colour and logo of the organisation.
+    fn branded(self, frontend: &SharedFrontendServices) -> Self {
+        match self {
+            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.branded(frontend)),
+            Self::WithCookies(inner, cookies) => inner.branded(frontend).with_cookies(cookies),
+            Self::To(_) | Self::Text(_) | Self::Csv { .. } | Self::LoggedOut => self,
+        }
+    }
 }
 
 /// Creates the HTTP routes of the web console. `/` redirects to the console.
@@ -250,7 +262,8 @@ async fn respond(frontend: &Arc<SharedFrontendServices>, request: Request) -> Re
     let query = SubmittedFormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
     let logs_in = route == Some(WebConsoleRoute::LogIn)
         && (form.is_some() || query.find(login::AGAIN).is_some())
-        || route == Some(WebConsoleRoute::PasswordLink);
+        || route == Some(WebConsoleRoute::PasswordLink)
+        || route == Some(WebConsoleRoute::Forgotten) && frontend.mail.is_some();
     let answered = match authenticate(frontend, &parts, path, found).await {
         Ok((_, Some(mut visit))) if !logs_in => {
             visit.query = query;
@@ -265,14 +278,8 @@ async fn respond(frontend: &Arc<SharedFrontendServices>, request: Request) -> Re
         }
         Err(error) => Err(error),
     };
-    let answered = match answered {
-        Ok(WebConsoleResponse::Page(page) | WebConsoleResponse::LoginPage(page)) => {
-            WebConsoleResponse::Page(page.branded(frontend))
-        }
-        Ok(answered) => answered,
-        Err(error) => WebConsoleResponse::Page(problem::page(&error).branded(frontend)),
-    };
-    response(answered, None)
+    let answered = answered.unwrap_or_else(|error| WebConsoleResponse::Page(problem::page(&error)));
+    response(answered.branded(frontend), None)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
@@ -337,7 +344,7 @@ async fn respond_unauthenticated(
             links::follow(frontend, caller, &parts.headers, path, form).await
         }
         (Some(WebConsoleRoute::Forgotten), form) if frontend.mail.is_some() => Ok(
-            WebConsoleResponse::Page(password_reset::answer(frontend, caller, form.as_ref())),
+            password_reset::answer(frontend, caller, query, form.as_ref()),
         ),
         (Some(WebConsoleRoute::LogIn), Some(form)) => {
             let forms = LoginForms::of_parameters(frontend, &form);
@@ -422,7 +429,9 @@ async fn page(
         WebConsoleRoute::OwnAccount => {
             objects::show(visit, &ObjectSelector::AccountId(visit.visitor.account.id)).await
         }
-        WebConsoleRoute::LogIn => Ok(WebConsoleResponse::To("/console".to_owned())),
+        WebConsoleRoute::LogIn => Ok(WebConsoleResponse::To(
+            login::within(visit.query.get("next")).to_owned(),
+        )),
         WebConsoleRoute::LogOut => own::log_out(visit).await,
         WebConsoleRoute::OwnPassword => own::password_page(visit).map(WebConsoleResponse::Page),
         WebConsoleRoute::ChangeOwnPassword => own::change_password(visit, headers).await,
@@ -527,8 +536,8 @@ fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) 
             ];
             (headers, content).into_response()
         }
-        WebConsoleResponse::Session { session, to } => {
-            redirect(&to, visit::login_cookies(&session))
+        WebConsoleResponse::WithCookies(inner, cookies) => {
+            visit::with_cookies(response(*inner, visit), cookies)
         }
         WebConsoleResponse::LoggedOut => redirect("/console/login", [visit::no_cookie()]),
     }

@@ -3,6 +3,7 @@
 //! `quorid_factors` verifies codes and signatures, and the replicated rules accept each of them once. No server stores a
 //! login or an enrolment that is in progress: the browser carries it encrypted, so any server can continue it.
 
+mod confirmation;
 mod enrolment;
 mod login;
 mod sealed;

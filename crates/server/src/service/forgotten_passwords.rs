@@ -8,15 +8,17 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, DirectoryObjectReader as _, LoginName, MAIL,
-    ObjectSelector, Principal, Time, UniqueValueKey,
+    DirectoryObject, DirectoryObjectReader as _, MAIL, ObjectSelector, Principal, Time,
 };
 use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
-use super::{DirectoryService, RequestingClient, ServiceError, TokenCreationRequest};
-use crate::{source::RateLimitedClientAddress, state::DirectoryReadView};
+use super::{
+    DirectoryService, RequestingClient, ServiceError, TokenCreationRequest,
+    login_names::find_by_name_or_mail,
+};
+use crate::source::RateLimitedClientAddress;
 
 /// Validity of a password link that was sent by mail, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
@@ -124,36 +126,6 @@ impl DirectoryService {
             expires: now.after(LIFETIME_MS),
         }))
     }
-}
-
-/// Finds an account by its login name, or else by its mail address.
-fn find_by_name_or_mail(
-    view: &DirectoryReadView,
-    named: &str,
-) -> Result<Option<DirectoryObject>, ServiceError> {
-    if let Ok(name) = LoginName::parse(named)
-        && let Ok(account) = view.find(&ObjectSelector::LoginName(name))?
-    {
-        return Ok(Some(account));
-    }
-    let key = UniqueValueKey {
-        attribute: MAIL,
-        key: AttributeSyntax::Mail.key(&AttributeValue::Text(named.to_owned())),
-    };
-    let holder = match view.unique_value_owner(&key)? {
-        Some(id) => view.object(&id)?,
-        None => None,
-    };
-    // The index of mail addresses may still point to an account that no longer has the address, so
-    // the account itself is checked.
-    let has = |account: &DirectoryObject| {
-        let mut keys = account
-            .values(MAIL)
-            .iter()
-            .map(|has| AttributeSyntax::Mail.key(has));
-        keys.any(|has| has == key.key)
-    };
-    Ok(holder.filter(has))
 }
 
 #[cfg(test)]

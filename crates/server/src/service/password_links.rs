@@ -6,7 +6,7 @@
 //! password. So a link works only once, even if it is used at several servers at the same time.
 
 use quorid_directory::{
-    AuthorizationAction, DirectoryObject, ObjectSelector, PasswordChangeToAuthorize,
+    AuthorizationAction, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordChangeToAuthorize,
     PresentedToken, Principal, RequestId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
     authorize,
 };
@@ -23,6 +23,8 @@ pub struct PasswordResetLinkAccount {
     pub account: DirectoryObject,
     /// Whether the account may change its own login name.
     pub renames_itself: bool,
+    /// Whether the account has made the link itself, for which its password is enough.
+    pub is_self_made: bool,
 }
 
 impl TokenCreationRequest {
@@ -76,6 +78,7 @@ impl DirectoryService {
         }
         Ok(Some(PasswordResetLinkAccount {
             renames_itself: self.renames_itself(&view, &account.id)?,
+            is_self_made: token.created.actor == ChangeAuthor::Account(account.id),
             account,
         }))
     }

@@ -50,6 +50,7 @@ impl ProtobufFieldCodec<proto::FactorCredential> for SecondFactorCredential {
             synced: self.is_synced,
             wrong_codes: self.wrong_codes,
             locked_until_ms: self.locked_until.store(),
+            unconfirmed: self.is_unconfirmed,
         }
     }
 
@@ -64,6 +65,7 @@ impl ProtobufFieldCodec<proto::FactorCredential> for SecondFactorCredential {
             is_synced: message.synced,
             wrong_codes: message.wrong_codes,
             locked_until: load(message.locked_until_ms)?,
+            is_unconfirmed: message.unconfirmed,
         })
     }
 }
@@ -93,6 +95,7 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
             sign_count: self.proof.sign_count,
             session: Some(self.session.store()),
             device: self.device.store(),
+            confirms: self.confirms,
         }
     }
 
@@ -106,6 +109,7 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
             },
             session: load(message.session.ok_or_else(|| missing("log_in.session"))?)?,
             device: load(message.device)?,
+            confirms: message.confirms,
         }))
     }
 }

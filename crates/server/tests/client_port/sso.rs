@@ -13,6 +13,7 @@ mod devices;
 mod discovery;
 mod factors;
 mod forward_auth;
+mod login_page;
 mod logout;
 mod one_grant;
 mod prompts;

@@ -594,7 +594,7 @@ def check_ended_session(browser, directory, _team):
     browser.enter("Name, mail address", "h")
     if not browser.has_scripts:
         browser.press("Search")
-    browser.enter("Login name", "ana")
+    browser.enter("Login name or mail address", "ana")
     browser.enter("Password", PASSWORD)
     browser.press("Log in")
     same(browser.column("Login name")[:1], directory.names("h"), "the first row")

@@ -2,7 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AccountToken, ObjectSelector, SecondFactorKind, TokenId, TokenLabel, has_second_factor,
+    AccountToken, MAIL, ObjectSelector, SecondFactorKind, TokenId, TokenLabel,
+    has_confirmed_factor, has_second_factor,
 };
 use quorid_factors::QrCodeImage;
 
@@ -12,11 +13,15 @@ use super::{
         ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageAction, PageForm, PageSection,
         PasskeyFormAction, WebConsolePage, time,
     },
-    problem,
+    password_reset, problem,
     visit::LoggedInConsoleRequest,
 };
-use crate::service::{
-    AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
+use crate::{
+    frontend::SharedFrontendServices,
+    service::{
+        AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
+        WebConsoleUser,
+    },
 };
 
 const OVERVIEW: &str = "/console/factors";
@@ -182,6 +187,9 @@ async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Serv
     if !has_factor {
         return Ok(page);
     }
+    if !listed.is_required && !has_confirmed_factor(&listed.factors) {
+        page = page.section(how_to_confirm(&visit.frontend, &visit.visitor, OVERVIEW));
+    }
     let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new("Recovery codes")
         .lead("Each one replaces your second factor for one login, for example after you have lost your phone.")
@@ -199,6 +207,39 @@ async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Serv
         .lead("In these browsers, your password is enough.")
         .table(HtmlTable::new(head, "There are none.", rows));
     Ok(page.section(codes).section(devices))
+}
+
+/// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
+pub(in crate::frontend) fn how_to_confirm(
+    frontend: &SharedFrontendServices,
+    user: &WebConsoleUser,
+    next: &str,
+) -> PageSection {
+    let gets_mail =
+        frontend.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
+    let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
+                thief of the password could have added it. To confirm that it is you:";
+    let section = PageSection::new("Confirm your second factor")
+        .lead(lead)
+        .item(if gets_mail {
+            "Get a link for a new password, by mail or from your administrator."
+        } else {
+            "Ask your administrator for a link for a new password."
+        })
+        .item("Open the link in this browser, and set a password.")
+        .item(if has_second_factor(&user.account) {
+            "Log in with your second factor."
+        } else {
+            "Add a passkey or an authenticator app within an hour."
+        });
+    if !gets_mail {
+        return section;
+    }
+    section.action(PageAction {
+        name: "Get a link by mail",
+        to: password_reset::path(next),
+        is_quiet: true,
+    })
 }
 
 fn of_kind(
@@ -237,7 +278,10 @@ async fn add_totp(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, 
     let (sealed, mut refused) = (visit.form.find("seed"), None);
     if let Some(sealed) = sealed {
         let code = visit.form.get("code");
-        match service.add_totp(&visit.caller, user, sealed, code).await {
+        match service
+            .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
+            .await
+        {
             Ok(codes) => return Ok(added(visit, &codes, "The authenticator app was added.")),
             Err(error @ SecondFactorError::WrongCode) => refused = Some(error),
             Err(error) => return Err(error),
@@ -288,7 +332,7 @@ async fn add_passkey(
         let name = form.get("label").trim();
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
-        let codes = service.add_passkey(&visit.caller, user, label, response);
+        let codes = service.add_passkey(&visit.caller, user, label, response, &visit.receipt);
         return Ok(added(visit, &codes.await?, "The passkey was added."));
     }
     let (prompt, issuer) = service.begin_passkey_enrolment(user)?;

@@ -20,7 +20,7 @@ use super::{
     own,
     page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
     password_reset, problem,
-    visit::{LoggedInConsoleRequest, SubmittedFormValues},
+    visit::{self, LoggedInConsoleRequest, SubmittedFormValues},
 };
 use crate::{
     frontend::SharedFrontendServices,
@@ -185,7 +185,11 @@ pub(super) async fn follow(
         ..caller.clone()
     };
     match frontend.service.modify(&by_link, change).await {
-        Ok(_) => log_in_after_link(frontend, caller, headers, form, true).await,
+        Ok(changed) => {
+            let receipt = frontend.service.link_receipt(&holder, changed.revision);
+            let response = log_in_after_link(frontend, caller, headers, form, true).await?;
+            Ok(response.with_cookies(receipt.as_deref().map(visit::receipt_cookie)))
+        }
         // The password link is no longer valid, because an earlier form has already used it.
         Err(error) if problem::is_session_ended(&error) => {
             log_in_after_link(frontend, caller, headers, form, false).await
@@ -234,12 +238,15 @@ async fn log_in_after_link(
     is_set: bool,
 ) -> Result<WebConsoleResponse, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
-    let forms = LoginForms::of_console(frontend, own::PASSWORD_CHANGED);
+    let back = visit::return_path(headers);
+    let forms = LoginForms::of_console(frontend, back.unwrap_or(own::PASSWORD_CHANGED));
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
-        Ok(outcome) => outcome.console_response(own::PASSWORD_CHANGED),
+        Ok(outcome) => outcome
+            .console_response(&forms.next)
+            .with_cookies(back.map(|_| visit::return_cookie(None))),
         Err(_) if is_set => {
-            let page = LoginForms::of_console(frontend, "/console").first_page(name);
+            let page = forms.first_page(name);
             WebConsoleResponse::Page(page.done("The password is set. Log in with it."))
         }
         Err(SecondFactorError::Failed(error)) if !matches!(error, ServiceError::Denied(_)) => {

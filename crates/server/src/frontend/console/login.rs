@@ -1,7 +1,7 @@
 //! Login pages of the web console and of single sign-on: password or passkey first, then the second factor.
 
 use http::{HeaderMap, StatusCode, header};
-use quorid_directory::{ClearTextPassword, LoginName, Rejection, TokenLabel};
+use quorid_directory::{ClearTextPassword, Rejection, TokenLabel};
 use quorid_factors::is_totp_code;
 
 use super::{
@@ -10,7 +10,7 @@ use super::{
         FormInputType, HtmlFormField, PageForm, PageSection, PasskeyFormAction, WebConsolePage,
         duration, time,
     },
-    problem,
+    password_reset, problem,
     visit::{self, SubmittedFormValues},
 };
 use crate::{
@@ -22,8 +22,10 @@ use crate::{
     },
 };
 
-/// Query parameter and form field of a console login that must be made anew, even in a browser that has a session.
-pub(super) const AGAIN: &str = "again";
+/// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
+pub(in crate::frontend) const AGAIN: &str = "again";
+/// Form field with which a person keeps the session when the browser is closed.
+const STAY: &str = "stay";
 
 /// The forms of one login in a browser.
 pub(in crate::frontend) struct LoginForms<'a> {
@@ -32,6 +34,8 @@ pub(in crate::frontend) struct LoginForms<'a> {
     pub(in crate::frontend) to: &'static str,
     /// Hidden fields of each form, which say where the browser continues after the login.
     pub(in crate::frontend) hidden: Vec<(&'static str, String)>,
+    /// URL path at which the browser continues after the login.
+    pub(in crate::frontend) next: String,
     /// Sentence below the title, such as `to continue to Gitea`. May be empty.
     pub(in crate::frontend) lead: String,
     /// Whether the person must use a second factor even in a remembered browser.
@@ -52,6 +56,7 @@ impl<'a> LoginForms<'a> {
             frontend,
             to: "/console/login",
             hidden: vec![("next", within(next).to_owned())],
+            next: within(next).to_owned(),
             lead: String::new(),
             ignores_devices: false,
         }
@@ -73,8 +78,12 @@ impl<'a> LoginForms<'a> {
 
     /// Creates the page that asks for login name and password, and offers passkeys.
     pub(in crate::frontend) fn first_page(&self, name: &str) -> WebConsolePage {
+        self.password_page(name, false)
+    }
+
+    fn password_page(&self, name: &str, stays: bool) -> WebConsolePage {
         let passkey = self.frontend.service.passkey_login_prompt();
-        let form = PageForm {
+        let mut form = PageForm {
             fields: vec![
                 HtmlFormField {
                     autocomplete: match passkey {
@@ -83,7 +92,7 @@ impl<'a> LoginForms<'a> {
                     },
                     is_required: true,
                     has_focus: name.is_empty(),
-                    ..HtmlFormField::new("name", "Login name", name)
+                    ..HtmlFormField::new("name", "Login name or mail address", name)
                 },
                 HtmlFormField {
                     input: FormInputType::Password,
@@ -97,19 +106,25 @@ impl<'a> LoginForms<'a> {
             passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
             ..self.form()
         };
+        if self.frontend.service.stay_ms().is_some() {
+            form.fields.push(HtmlFormField {
+                input: FormInputType::Checkbox { is_checked: stays },
+                ..HtmlFormField::new(STAY, "Stay logged in", "yes")
+            });
+        }
         let page = WebConsolePage::new("Log in").lead(&self.lead);
         let page = page.section(PageSection::default().form(form));
-        match self.frontend.mail.is_some() && self.frontend.console {
-            true => page.link("Forgot your password?", "/console/forgotten"),
-            false => page,
+        if self.frontend.mail.is_some() && self.frontend.console {
+            return page.link("Forgot your password?", password_reset::path(&self.next));
         }
+        page
     }
 
     /// Creates the page that asks for the second factor. `verified` proves that the password was right.
     fn second_page(
         &self,
         verified: &str,
-        remembers: bool,
+        browser: &BrowserStateAtLogin,
     ) -> Result<WebConsolePage, SecondFactorError> {
         let prompt = self.frontend.service.second_factor_prompt(verified)?;
         let (label, help) = match prompt.has_totp {
@@ -135,6 +150,8 @@ impl<'a> LoginForms<'a> {
             ..self.form()
         };
         form.hidden.push(("verified", verified.to_owned()));
+        form.hidden
+            .extend(browser.stays.then(|| (STAY, "yes".to_owned())));
         if prompt.remembered_ms > 0 && !self.ignores_devices {
             let label = format!(
                 "Remember this device for {}",
@@ -142,7 +159,7 @@ impl<'a> LoginForms<'a> {
             );
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox {
-                    is_checked: remembers,
+                    is_checked: browser.remembers_device,
                 },
                 ..HtmlFormField::new("remember", &label, "yes")
             });
@@ -171,17 +188,20 @@ impl<'a> LoginForms<'a> {
         form: &SubmittedFormValues,
     ) -> LoginFormOutcome {
         let (name, verified) = (form.get("name"), form.get("verified"));
-        let remembers = form.find("remember").is_some();
-        let outcome = match verified.is_empty() && form.get("passkey").is_empty() {
-            true => {
-                self.with_password(caller, headers, name, form.get("password"))
-                    .await
-            }
-            false => self.with_factor(caller, headers, form).await,
+        let browser = BrowserStateAtLogin {
+            remembers_device: form.find("remember").is_some(),
+            stays: form.find(STAY).is_some(),
+            ..self.browser(headers)
+        };
+        let outcome = if verified.is_empty() && form.get("passkey").is_empty() {
+            self.check_password(caller, &browser, name, form.get("password"))
+                .await
+        } else {
+            self.with_factor(caller, &browser, form).await
         };
         outcome.unwrap_or_else(|error| {
-            let second = self.second_page(verified, remembers);
-            let page = second.unwrap_or_else(|_| self.first_page(name));
+            let second = self.second_page(verified, &browser);
+            let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
             // The usual advice about the app's clock does not help a person who has entered a recovery code.
             let is_wrong_recovery_code = matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
             LoginFormOutcome::Page(Box::new(match is_wrong_recovery_code {
@@ -194,7 +214,22 @@ impl<'a> LoginForms<'a> {
         })
     }
 
-    /// Checks a login name and a password. Begins a session, or returns the page for the second factor.
+    fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
+        BrowserStateAtLogin {
+            label: browser_name(headers),
+            session: visit::session(headers).map(|(token, _)| token),
+            devices: if self.ignores_devices {
+                Vec::new()
+            } else {
+                visit::remembered_devices(headers)
+            },
+            receipt: visit::receipt(headers).to_owned(),
+            remembers_device: false,
+            stays: false,
+        }
+    }
+
+    /// Logs a person in with the password that they have just set.
     pub(super) async fn with_password(
         &self,
         caller: &RequestingClient,
@@ -202,9 +237,22 @@ impl<'a> LoginForms<'a> {
         name: &str,
         password: &str,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
+        self.check_password(caller, &self.browser(headers), name, password)
+            .await
+    }
+
+    /// Checks a login name or mail address and a password. Begins a session, or returns the page for the second factor.
+    async fn check_password(
+        &self,
+        caller: &RequestingClient,
+        browser: &BrowserStateAtLogin,
+        name: &str,
+        password: &str,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        let service = &self.frontend.service;
         // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
         // wrong password. Phones add a space after a word that they have completed.
-        let parsed = LoginName::parse(name.trim()).ok();
+        let parsed = service.resolve_login_name(caller, name.trim()).await?;
         let parsed = parsed.zip(ClearTextPassword::parse(password).ok());
         let (login_name, password) =
             parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
@@ -213,22 +261,12 @@ impl<'a> LoginForms<'a> {
             principal: None,
             ..caller.clone()
         };
-        let browser = BrowserStateAtLogin {
-            label: browser_name(headers),
-            session: visit::session(headers).map(|(token, _)| token),
-            devices: match self.ignores_devices {
-                true => Vec::new(),
-                false => visit::remembered_devices(headers),
-            },
-            remembers_device: false,
-        };
-        let service = &self.frontend.service;
-        match service.begin_session(&by_password, &browser).await? {
+        match service.begin_session(&by_password, browser).await? {
             PasswordLoginOutcome::LoggedIn(session) => {
-                Ok(self.logged_in(caller, headers, session).await)
+                Ok(self.logged_in(caller, browser, session).await)
             }
             PasswordLoginOutcome::SecondFactorNeeded(verified) => {
-                let page = self.second_page(&verified, false)?;
+                let page = self.second_page(&verified, browser)?;
                 Ok(LoginFormOutcome::Page(Box::new(page)))
             }
         }
@@ -238,16 +276,10 @@ impl<'a> LoginForms<'a> {
     async fn with_factor(
         &self,
         caller: &RequestingClient,
-        headers: &HeaderMap,
+        browser: &BrowserStateAtLogin,
         form: &SubmittedFormValues,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         let service = &self.frontend.service;
-        let browser = BrowserStateAtLogin {
-            label: browser_name(headers),
-            session: visit::session(headers).map(|(token, _)| token),
-            devices: Vec::new(),
-            remembers_device: form.find("remember").is_some(),
-        };
         let (challenge, response) = (form.get("challenge"), form.get("passkey"));
         let answer = match response {
             "" => SecondFactorAnswer::Code(form.get("code")),
@@ -259,16 +291,16 @@ impl<'a> LoginForms<'a> {
         let session = match form.get("verified") {
             "" => {
                 service
-                    .log_in_by_passkey(caller, challenge, response, &browser)
+                    .log_in_by_passkey(caller, challenge, response, browser)
                     .await
             }
             verified => {
                 service
-                    .finish_login(caller, verified, answer, &browser)
+                    .finish_login(caller, verified, answer, browser)
                     .await
             }
         };
-        Ok(self.logged_in(caller, headers, session?).await)
+        Ok(self.logged_in(caller, browser, session?).await)
     }
 
     /// Ends the browser's earlier session, unless the login has continued it. The browser forgets that session, so a later
@@ -277,11 +309,11 @@ impl<'a> LoginForms<'a> {
     async fn logged_in(
         &self,
         caller: &RequestingClient,
-        headers: &HeaderMap,
+        browser: &BrowserStateAtLogin,
         session: NewBrowserSession,
     ) -> LoginFormOutcome {
         let service = &self.frontend.service;
-        if let Some((earlier, _)) = visit::session(headers)
+        if let Some(earlier) = browser.session.clone()
             && let Ok(Some((visitor, user))) = service.visitor(caller, earlier).await
         {
             let _ = service.end_session(&visitor, user.session).await;
@@ -295,11 +327,25 @@ impl LoginFormOutcome {
     pub(super) fn console_response(self, next: &str) -> WebConsoleResponse {
         match self {
             Self::Page(page) => WebConsoleResponse::LoginPage(*page),
-            Self::LoggedIn(session) => WebConsoleResponse::Session {
-                session,
-                to: within(next).to_owned(),
-            },
+            Self::LoggedIn(session) => {
+                let next = within(next).to_owned();
+                // After a form, the directive `form-action` would block redirects that end at an app.
+                let response = if next.starts_with("/console") {
+                    WebConsoleResponse::To(next)
+                } else {
+                    WebConsoleResponse::LoginPage(moving(next))
+                };
+                response.with_cookies(visit::login_cookies(&session))
+            }
         }
+    }
+}
+
+/// Creates a page that forwards the browser to `address` automatically.
+pub(in crate::frontend) fn moving(address: String) -> WebConsolePage {
+    WebConsolePage {
+        next: address.clone(),
+        ..WebConsolePage::new("One moment").link("Continue", address)
     }
 }
 

@@ -1,40 +1,41 @@
 //! Web console page for forgotten passwords, which sends a link by mail. The response is the same whether or not the
 //! account exists, and does not wait for the mail, so that it does not reveal which accounts exist.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::{
-    login::LoginForms,
+    WebConsoleResponse,
+    login::{self, LoginForms},
     page::{HtmlFormField, PageForm, PageSection, WebConsolePage, time},
-    visit::SubmittedFormValues,
+    visit::{self, SubmittedFormValues},
 };
 use crate::{
     frontend::SharedFrontendServices,
-    mail::{MailClient, MailError},
+    mail::{MailClient, MailError, PAUSES},
     service::{PasswordResetLinkMail, RequestingClient},
 };
 
-/// Pauses between attempts to send a mail with a password link. Retries matter because the account can get no other
-/// link for a while.
-const PAUSES: [Duration; 3] = [
-    Duration::from_secs(1),
-    Duration::from_secs(10),
-    Duration::from_secs(60),
-];
+/// Returns the URL path of the page. After the next login, the browser continues at `next`.
+pub(super) fn path(next: &str) -> String {
+    format!("/console/forgotten?{}", login::query(next, false))
+}
 
 /// Creates the page for forgotten passwords with its form, or the response to the sent form.
 pub(super) fn answer(
     frontend: &Arc<SharedFrontendServices>,
     caller: RequestingClient,
+    query: &SubmittedFormValues,
     form: Option<&SubmittedFormValues>,
-) -> WebConsolePage {
+) -> WebConsoleResponse {
+    let next = login::within(form.unwrap_or(query).get("next"));
     let Some(form) = form else {
         let lead = "You will get a mail with a link to set a new password.";
         let section = PageSection::default().lead(lead).form(PageForm {
             to: "/console/forgotten".to_owned(),
+            hidden: vec![("next", next.to_owned())],
             fields: vec![HtmlFormField {
                 autocomplete: "username",
                 is_required: true,
@@ -43,16 +44,22 @@ pub(super) fn answer(
             submit: "Send the link",
             ..PageForm::default()
         });
-        return WebConsolePage::new("Forgot your password?").section(section);
+        return WebConsoleResponse::Page(
+            WebConsolePage::new("Forgot your password?").section(section),
+        );
     };
     let named = form.get("name").trim().to_owned();
-    let login = LoginForms::of_console(frontend, "/console").first_page("");
+    let login = LoginForms::of_console(frontend, next).first_page("");
     let frontend = Arc::clone(frontend);
     tokio::spawn(async move { send(&frontend, &caller, &named).await });
-    login.done(
+    let page = login.done(
         "If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get \
          none, ask your administrator.",
-    )
+    );
+    // The way back is not in the link: an app accepts a login only in the browser that began it.
+    WebConsoleResponse::Page(page).with_cookies([visit::return_cookie(
+        Some(next).filter(|it| *it != "/console"),
+    )])
 }
 
 async fn send(frontend: &SharedFrontendServices, caller: &RequestingClient, named: &str) {
@@ -71,7 +78,7 @@ async fn send(frontend: &SharedFrontendServices, caller: &RequestingClient, name
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {
-            info!(event = "link_not_mailed", %why, "no link by mail");
+            info!(event = "link_not_mailed", %why, "no password link sent: {why}");
             return;
         }
     };
@@ -98,11 +105,12 @@ pub(super) async fn post(
             info!(
                 event = "link_mailed",
                 account = link.login_name,
-                "a link for a new password was mailed"
+                "a link for a new password was mailed for {:?}",
+                link.login_name
             );
         }
         Err(why) => {
-            warn!(event = "mail_failed", account = link.login_name, %why, "a link for a new password was not mailed");
+            warn!(event = "mail_failed", account = link.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.login_name);
         }
     }
     sent

@@ -32,6 +32,14 @@ pub(in crate::frontend) const COOKIE: &str = "__Host-quorid";
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
 /// Name of the cookie in which `script.js` names the browser's time zone.
 const ZONE_COOKIE: &str = "__Host-quorid-zone";
+/// Name of the cookie that proves that this browser has used a password link.
+const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
+/// Name of the cookie with the URL path at which the browser continues after a mailed password link.
+const RETURN_COOKIE: &str = "__Host-quorid-return";
+/// Lifetime of a mailed password link and of a receipt, in ms.
+const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
+/// Longest URL path in a cookie. nginx takes 4 KiB for all headers of a response.
+const RETURN_BYTES_MAX: usize = 3_000;
 
 /// Request of a visitor who is logged in to the web console.
 pub(super) struct LoggedInConsoleRequest {
@@ -48,6 +56,8 @@ pub(super) struct LoggedInConsoleRequest {
     pub(super) form: SubmittedFormValues,
     /// Time zone of the visitor's account, or else that of the browser.
     pub(super) zone: VisitorTimeZone,
+    /// Proof that the browser has used a password link; empty if it has none.
+    pub(super) receipt: String,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
     /// token.
     seal: String,
@@ -72,7 +82,7 @@ impl SubmittedFormValues {
             .push((name.to_owned(), Zeroizing::new(value.to_owned())));
     }
 
-    pub(super) fn find(&self, name: &str) -> Option<&str> {
+    pub(in crate::frontend) fn find(&self, name: &str) -> Option<&str> {
         let found = self.0.iter().find(|(has, _)| has == name);
         found.map(|(_, value)| value.as_str())
     }
@@ -102,6 +112,29 @@ pub(super) fn remembered_devices(headers: &HeaderMap) -> Vec<PresentedToken> {
     tokens.collect()
 }
 
+/// Returns the browser's receipt for a password link, not verified yet. Empty if it has none.
+pub(in crate::frontend) fn receipt(headers: &HeaderMap) -> &str {
+    cookies::get(headers, RECEIPT_COOKIE).unwrap_or_default()
+}
+
+pub(super) fn receipt_cookie(receipt: &str) -> String {
+    cookies::set_for(RECEIPT_COOKIE, receipt, LINK_COOKIE_MS)
+}
+
+/// Returns the URL path that [`return_cookie`] has stored.
+pub(super) fn return_path(headers: &HeaderMap) -> Option<&str> {
+    cookies::get(headers, RETURN_COOKIE)
+}
+
+/// Returns the cookie that stores the URL path to open after a password link. Deletes the cookie if there is no path, or
+/// one that a cookie cannot hold.
+pub(super) fn return_cookie(path: Option<&str>) -> String {
+    match path.filter(|it| it.len() <= RETURN_BYTES_MAX && !it.contains(';')) {
+        Some(path) => cookies::set_for(RETURN_COOKIE, path, LINK_COOKIE_MS),
+        None => cookies::delete(RETURN_COOKIE),
+    }
+}
+
 /// Computes a fingerprint of a text: 128 bits of a SHA-256 digest. `purpose` makes fingerprints for different uses
 /// differ.
 pub(super) fn fingerprint(purpose: &[u8], text: &str) -> String {
@@ -115,7 +148,10 @@ pub(in crate::frontend) fn login_cookies(session: &NewBrowserSession) -> Vec<Str
         let name = format!("{DEVICE_COOKIE}{}", session.account);
         cookies::set_for(&name, token, *lifetime_ms)
     });
-    let session = cookies::set(COOKIE, &session.token);
+    let session = match session.stay_ms {
+        Some(lifetime_ms) => cookies::set_for(COOKIE, &session.token, lifetime_ms),
+        None => cookies::set(COOKIE, &session.token),
+    };
     [session].into_iter().chain(device).collect()
 }
 
@@ -186,6 +222,7 @@ impl LoggedInConsoleRequest {
             query: SubmittedFormValues::default(),
             form: SubmittedFormValues::default(),
             seal: form_token(session),
+            receipt: receipt(headers).to_owned(),
         }
     }
 

@@ -233,7 +233,7 @@ pub(super) fn tokens(
             id: &random_id(),
             nonce,
             access_token: Some(access_token.expose()),
-            amr: authentication_methods(active.token.login),
+            amr: &authentication_methods(request, app, active),
             authenticated_at_ms: active.grant.logged_in.0,
             issued_at_ms: now_ms,
             expires_at_ms: now_ms + app.id_token_lifetime_ms,
@@ -249,17 +249,31 @@ pub(super) fn tokens(
     }
 }
 
-/// Describes a login by the values of the claim `amr` (RFC 8176).
-fn authentication_methods(login: LoginMethod) -> &'static [&'static str] {
-    match login {
-        LoginMethod::Password => &["pwd"],
-        LoginMethod::RememberedDevice => &["pwd", "mfa"],
+/// Describes a login by the values of the claim `amr` (RFC 8176). `mfa` does not depend on the request's `acr_values`,
+/// because the browser can remove them.
+fn authentication_methods(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    active: &ActiveOauthGrant,
+) -> Vec<&'static str> {
+    let login = active.token.login;
+    let mut methods = match login {
+        LoginMethod::Password | LoginMethod::RememberedDevice => vec!["pwd"],
         LoginMethod::PasswordAnd(SecondFactorKind::Totp | SecondFactorKind::RecoveryCode) => {
-            &["pwd", "otp", "mfa"]
+            vec!["pwd", "otp"]
         }
-        LoginMethod::PasswordAnd(SecondFactorKind::Passkey) => &["pwd", "hwk", "mfa"],
-        LoginMethod::Passkey => &["hwk", "user", "mfa"],
+        LoginMethod::PasswordAnd(SecondFactorKind::Passkey) => vec!["pwd", "hwk"],
+        LoginMethod::Passkey => vec!["hwk", "user"],
+    };
+    if login.is_multi_factor()
+        && matches!(
+            request.service().factors_count(app, &active.token.account),
+            Ok(true)
+        )
+    {
+        methods.push("mfa");
     }
+    methods
 }
 
 /// Userinfo endpoint: returns the data of the person that the scopes of an access token allow.

@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginMethod, LoginRequirement};
+use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
     IdTokenHintClaims, NonRedirectableOauthError, OauthAuthorizationCodeContent,
     OauthAuthorizationError, OauthAuthorizationRequest, OauthAuthorizationResponse, OauthError,
@@ -15,8 +15,9 @@ use super::{
 };
 use crate::{
     frontend::console::{
+        factors,
         page::{PageForm, PageSection, WebConsolePage},
-        problem,
+        problem, visit,
     },
     service::{ServiceError, SsoApp},
 };
@@ -61,6 +62,10 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse
 /// Resumes an app's authorization request after the user has logged in.
 pub(super) async fn resume(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
     match pending(request)? {
+        // The app would refuse the answer to a request that it has forgotten. Its start page makes a new one.
+        Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
+            Ok(SsoBrowserResponse::To(app.address))
+        }
         Ok((pending, app)) => proceed(request, &pending, &app).await,
         Err(page) => Ok(page),
     }
@@ -94,21 +99,25 @@ pub(super) fn resume_path(request: &SsoHttpRequest, pending: &OauthRequestAwaiti
 }
 
 /// Decrypts the pending authorization request in the parameter `request`, and finds its app. The
-/// inner `Err` is the error page for an invalid or expired request.
+/// inner `Err` is the error page for an invalid request.
 pub(super) fn pending(
     request: &SsoHttpRequest,
 ) -> Result<Result<(OauthRequestAwaitingLogin, SsoApp), SsoBrowserResponse>, ServiceError> {
     let sealed = request.parameter("request");
     let opened = OauthRequestAwaitingLogin::open(&request.sso.secret, &sealed, request.now_ms());
     let Ok(pending) = opened else {
-        let text = "This login was started too long ago. Open the application again.";
-        let page =
+        let text = "This login can no longer be continued. Open the application again.";
+        let mut page =
             WebConsolePage::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
+        if request.frontend.console {
+            page = page.link("Show my applications", "/console/apps");
+        }
         return Ok(Err(SsoBrowserResponse::Page(page)));
     };
     let app = request.service().app(&pending.request.client_id)?;
+    let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
-        let text = "The application was removed or disabled.";
+        let text = "The application was removed, disabled or changed.";
         let page = WebConsolePage::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
         SsoBrowserResponse::Page(page)
     }))
@@ -126,7 +135,7 @@ fn failure(
 
 /// Returns the logged-in user, if the login is recent enough for the app and is that of the user
 /// whom the app expects. Otherwise the inner `Err` is the response for the browser.
-async fn accepted_visitor(
+pub(super) async fn accepted_visitor(
     request: &SsoHttpRequest,
     pending: &OauthRequestAwaitingLogin,
     app: &SsoApp,
@@ -146,10 +155,7 @@ async fn accepted_visitor(
         Some(visitor) if is_expected(request, pending, &visitor) => match unmet {
             None => Ok(visitor),
             Some(_) if is_silent => Err(fails("The person must add a second factor.")),
-            Some(_) => Err(login::add_second_factor(
-                request,
-                &resume_path(request, pending),
-            )),
+            Some(_) => Err(second_factor_needed(request, pending, app, &visitor)?),
         },
         // The user has just logged in with another account than the app expects, so showing the
         // login page again would not help.
@@ -158,7 +164,7 @@ async fn accepted_visitor(
             Err(fails(text))
         }
         Some(_) | None if is_silent => Err(fails("The person must log in.")),
-        Some(_) | None => Err(SsoBrowserResponse::To(login::path(request, pending))),
+        Some(_) | None => Err(SsoBrowserResponse::To(login::path(request, pending, false))),
     })
 }
 
@@ -177,9 +183,43 @@ fn unmet_requirement(
     if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
         return Ok(Some(LoginRequirement::FreshLogin));
     }
-    let lacks_factor = pending.request.wants_second_factor() && !user.login.is_multi_factor();
+    let lacks_factor = pending.request.wants_second_factor()
+        && !(user.login.is_multi_factor() && service.factors_count(app, &user.account.id)?);
     let unmet = service.unmet_login_requirement(app, user)?;
     Ok(unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)))
+}
+
+/// Leads to the enrolment if a new factor would count at this app. Otherwise tells the person how to get one that does.
+fn second_factor_needed(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<SsoBrowserResponse, ServiceError> {
+    let (service, account) = (request.service(), &visitor.user.account);
+    let next = resume_path(request, pending);
+    let may_enrol = service.factors_count(app, &account.id)?
+        || !has_second_factor(account)
+            && service.is_receipt_of(visit::receipt(&request.headers), &account.id)?;
+    if may_enrol || !request.frontend.console {
+        return Ok(login::add_second_factor(request, &next));
+    }
+    let text = format!(
+        "{} needs a confirmed second factor, and your account has none.",
+        app.registration.name
+    );
+    let page = WebConsolePage::new("Second factor needed")
+        .error(StatusCode::FORBIDDEN, text)
+        .section(factors::how_to_confirm(
+            &request.frontend,
+            &visitor.user,
+            &next,
+        ));
+    let error = OauthError::new(
+        OauthErrorCode::UnmetAuthenticationRequirements,
+        "The person has no confirmed second factor.",
+    );
+    Ok(with_exits(page, request, pending, app, &error))
 }
 
 /// Whether the logged-in user is the one in the app's `id_token_hint`. A hint that cannot be
@@ -322,19 +362,32 @@ fn not_open(
 ) -> SsoBrowserResponse {
     let name = &app.registration.name;
     let text = format!(
-        "Your account {} has no access to {name}. If you need it, ask your administrator for a group that may open it.",
+        "Your account {} has no access to {name}. If you need it, ask your administrator.",
         visitor.user.account.login_name()
     );
     let error = OauthError::new(
         OauthErrorCode::AccessDenied,
         "The person may not open this app.",
     );
-    let back = pending.request.target.failure(&request.sso.issuer, &error);
-    let mut page = WebConsolePage::new("No access")
-        .error(StatusCode::FORBIDDEN, text)
-        .link("Log in with another account", login::path(request, pending));
+    let page = WebConsolePage::new("No access").error(StatusCode::FORBIDDEN, text);
+    with_exits(page, request, pending, app, &error)
+}
+
+/// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
+fn with_exits(
+    page: WebConsolePage,
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    error: &OauthError,
+) -> SsoBrowserResponse {
+    let mut page = page.link(
+        "Log in with another account",
+        login::path(request, pending, true),
+    );
+    let back = pending.request.target.failure(&request.sso.issuer, error);
     if let OauthAuthorizationResponse::Redirect { location } = back {
-        page = page.link(&format!("Back to {name}"), location);
+        page = page.link(&format!("Back to {}", app.registration.name), location);
     }
     SsoBrowserResponse::Page(page)
 }

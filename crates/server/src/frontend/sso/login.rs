@@ -9,7 +9,7 @@ use super::{SsoHttpRequest, authorize, pages::SsoBrowserResponse};
 use crate::{
     frontend::console::{
         factors,
-        login::{LoginFormOutcome, LoginForms, query, within},
+        login::{AGAIN, LoginFormOutcome, LoginForms, query},
         page::WebConsolePage,
         visit::{self, SubmittedFormValues},
     },
@@ -60,23 +60,37 @@ pub(super) async fn visitor(
     }))
 }
 
-/// Returns the path of the login page for a person who opens an app.
-pub(super) fn path(request: &SsoHttpRequest, pending: &OauthRequestAwaitingLogin) -> String {
+/// Returns the path of the login page for a person who opens an app. With `again`, a browser that has a session gets
+/// the page too.
+pub(super) fn path(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    again: bool,
+) -> String {
     let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
-    format!("/login?request={sealed}")
+    let path = format!("/login?request={sealed}");
+    if again {
+        format!("{path}&{AGAIN}=")
+    } else {
+        path
+    }
 }
 
 /// Shows the login page, or logs a person in.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
     let has_console = request.frontend.console;
     let parameters = SubmittedFormValues::parse(&request.parameters);
-    let next = request.parameter("next");
-    if next.starts_with(DEVICE_PAGE_PATH) {
+    // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
+    let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
+    if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
         let forms = LoginForms {
             to: "/login",
             ..LoginForms::of_parameters(&request.frontend, &parameters)
         };
-        return Ok(page_or_login(request, &forms, &parameters, "", within(&next).to_owned()).await);
+        if may_skip && visitor(request).await?.is_some() {
+            return Ok(SsoBrowserResponse::To(forms.next));
+        }
+        return Ok(page_or_login(request, forms, &parameters, "").await);
     }
     if request.parameter("request").is_empty() {
         let text =
@@ -90,26 +104,35 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
         Ok(known) => known,
         Err(page) => return Ok(page),
     };
+    let next = authorize::resume_path(request, &pending);
+    if may_skip
+        && authorize::accepted_visitor(request, &pending, &app)
+            .await?
+            .is_ok()
+    {
+        return Ok(SsoBrowserResponse::To(next));
+    }
+    let mut hidden = vec![("request", request.parameter("request"))];
+    hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
     let asked = &pending.request;
     let forms = LoginForms {
         frontend: &request.frontend,
         to: "/login",
-        hidden: vec![("request", request.parameter("request"))],
+        hidden,
+        next,
         lead: format!("to continue to {}", app.registration.name),
         ignores_devices: app.needs_fresh_login || asked.wants_fresh_second_factor(),
     };
     let hint = asked.login_hint.as_deref().unwrap_or_default();
-    let next = authorize::resume_path(request, &pending);
-    Ok(page_or_login(request, &forms, &parameters, hint, next).await)
+    Ok(page_or_login(request, forms, &parameters, hint).await)
 }
 
-/// Shows the login page with `login_name` filled in, or handles its form. After a login, the browser continues at `next`.
+/// Shows the login page with `login_name` filled in, or handles its form.
 async fn page_or_login(
     request: &SsoHttpRequest,
-    forms: &LoginForms<'_>,
+    forms: LoginForms<'_>,
     form: &SubmittedFormValues,
     login_name: &str,
-    next: String,
 ) -> SsoBrowserResponse {
     if !request.is_post {
         return SsoBrowserResponse::Page(forms.first_page(login_name));
@@ -121,7 +144,10 @@ async fn page_or_login(
     }
     match forms.submit(&request.caller, &request.headers, form).await {
         LoginFormOutcome::Page(page) => SsoBrowserResponse::Page(*page),
-        LoginFormOutcome::LoggedIn(session) => SsoBrowserResponse::LoggedIn { session, next },
+        LoginFormOutcome::LoggedIn(session) => SsoBrowserResponse::LoggedIn {
+            session,
+            next: forms.next,
+        },
     }
 }
 

@@ -11,12 +11,16 @@ use crate::{
     frontend::{
         SharedFrontendServices,
         console::{
+            login::moving,
             page::{PageForm, PageSection, WebConsolePage},
             problem, visit,
         },
     },
     service::{NewBrowserSession, ServiceError},
 };
+
+/// Directive of the Content Security Policy with which a page sends forms to this server only.
+const OWN_FORMS: &str = "form-action 'self'; ";
 
 /// Response of a single sign-on endpoint to a browser.
 pub(super) enum SsoBrowserResponse {
@@ -69,46 +73,39 @@ impl SsoBrowserResponse {
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
         let frontend = &request.frontend;
         match self {
-            Self::Page(page) => shown(page, frontend, ""),
+            Self::Page(page) => shown(page, frontend, OWN_FORMS),
             Self::To(address) => redirect(&address),
-            Self::Next(address) => shown(moving(address), frontend, ""),
+            Self::Next(address) => shown(moving(address), frontend, OWN_FORMS),
             Self::AppForm { action, fields } => {
                 let form = PageForm {
-                    to: action.clone(),
+                    to: action,
                     hidden: fields,
                     submit: "Continue",
                     is_automatic: true,
                     ..PageForm::default()
                 };
                 let section = PageSection::default().form(form);
+                // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
                 shown(
                     WebConsolePage::new("One moment").section(section),
                     frontend,
-                    &action,
+                    "",
                 )
             }
             Self::LoggedIn { session, next } => {
-                let response = shown(moving(next), frontend, "");
+                let response = shown(moving(next), frontend, OWN_FORMS);
                 visit::with_cookies(response, visit::login_cookies(&session))
             }
             Self::LoggedOut { next, page } => {
                 let page = next.map_or(page, moving);
-                visit::with_cookies(shown(page, frontend, ""), [visit::no_cookie()])
+                visit::with_cookies(shown(page, frontend, OWN_FORMS), [visit::no_cookie()])
             }
         }
     }
 }
 
-/// Creates a page that forwards the browser to `address` automatically.
-fn moving(address: String) -> WebConsolePage {
-    WebConsolePage {
-        next: address.clone(),
-        ..WebConsolePage::new("One moment").link("Continue", address)
-    }
-}
-
-/// Converts a page to a response. `form_target` is an address outside this server to which the page sends a form.
-fn shown(page: WebConsolePage, frontend: &SharedFrontendServices, form_target: &str) -> Response {
+/// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
+fn shown(page: WebConsolePage, frontend: &SharedFrontendServices, form_policy: &str) -> Response {
     let page = page.branded(frontend);
     let html = match page.html(None) {
         Ok(html) => html,
@@ -120,9 +117,8 @@ fn shown(page: WebConsolePage, frontend: &SharedFrontendServices, form_target: &
     let mut response = (page.status, kind, html).into_response();
     // Login pages have no `cross-origin-opener-policy` header, because some apps open the login in
     // a pop-up window and wait for its result.
-    let origin = origin(form_target);
     let policy = format!(
-        "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; form-action 'self' {origin}; \
+        "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; {form_policy}\
          base-uri 'none'; frame-ancestors 'none'"
     );
     for (name, value) in [
@@ -143,24 +139,6 @@ fn shown(page: WebConsolePage, frontend: &SharedFrontendServices, form_target: &
     response
 }
 
-/// Returns a URL as a source for the Content Security Policy: scheme, host and port of a web URL,
-/// otherwise only the scheme.
-///
-/// A registered URL cannot inject a directive: it has no spaces or quotes, and its path, which may
-/// contain `;` or `,`, is left out.
-fn origin(address: &str) -> String {
-    let Some((scheme, rest)) = address.split_once(':') else {
-        return String::new();
-    };
-    let authority = rest
-        .strip_prefix("//")
-        .and_then(|it| it.split(['/', '?', ';', ',']).next());
-    match authority.filter(|it| !it.is_empty() && scheme.starts_with("http")) {
-        Some(authority) => format!("{scheme}://{authority}"),
-        None => format!("{scheme}:"),
-    }
-}
-
 /// Creates a redirect with status 303, which browsers follow by GET.
 pub(super) fn redirect(address: &str) -> Response {
     let Ok(location) = HeaderValue::from_str(address) else {
@@ -173,7 +151,7 @@ pub(super) fn redirect(address: &str) -> Response {
 pub(super) fn failed(error: &ServiceError, frontend: &Arc<SharedFrontendServices>) -> Response {
     let page = WebConsolePage::new("This did not work")
         .error(problem::status(error), problem::text(error));
-    shown(page, frontend, "")
+    shown(page, frontend, OWN_FORMS)
 }
 
 /// Returns the HTTP response with the organisation's logo. Its content type follows from the file's first bytes.
@@ -287,22 +265,6 @@ impl std::fmt::Display for RgbColor {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn forms_may_go_to_the_host_of_the_app_only() {
-        for (address, expected) in [
-            ("", ""),
-            (
-                "https://git.example.org/callback?a=b",
-                "https://git.example.org",
-            ),
-            ("http://localhost:8085/auth", "http://localhost:8085"),
-            ("https://a.example;script-src *", "https://a.example"),
-            ("app.immich:///oauth-callback", "app.immich:"),
-        ] {
-            assert_eq!(origin(address), expected, "{address}");
-        }
-    }
 
     #[test]
     fn links_are_readable_in_every_color() {

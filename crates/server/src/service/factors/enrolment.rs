@@ -1,9 +1,9 @@
 //! Adding second factors to the account of the person who is logged in.
 
 use quorid_directory::{
-    DirectoryStateReader as _, NewSecondFactor, ObjectOrDirectoryChangeSummary, Operation,
-    REAL_NAME, SecondFactorCredential, SecondFactorKind, TokenId, TokenLabel, TokenSecretDigest,
-    check_factor_change, has_second_factor,
+    DirectoryStateReader as _, FeatureLevel, NewSecondFactor, ObjectOrDirectoryChangeSummary,
+    Operation, REAL_NAME, SecondFactorCredential, SecondFactorKind, TokenId, TokenLabel,
+    TokenSecretDigest, check_factor_change, has_second_factor,
 };
 use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
 use zeroize::Zeroizing;
@@ -94,6 +94,7 @@ impl DirectoryService {
         user: &WebConsoleUser,
         sealed: &str,
         code: &str,
+        receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let seed = self.open_seed(user, sealed)?;
         let step = seed.matching_step(code, self.clock.now().0);
@@ -107,6 +108,7 @@ impl DirectoryService {
             credential: SecondFactorCredential {
                 verifier: secret.wrap(TOTP_SEED, self.random_bytes(), seed.expose()),
                 next_step: step + 1,
+                is_unconfirmed: self.lacks_receipt(user, receipt)?,
                 ..SecondFactorCredential::default()
             },
         };
@@ -142,6 +144,7 @@ impl DirectoryService {
         user: &WebConsoleUser,
         label: TokenLabel,
         (challenge, response): (&str, &str),
+        receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let state = self.open_enrolment(SecondFactorStep::PasskeyEnrolment, user, challenge)?;
         let sso = self.issuer_for_factors()?;
@@ -155,10 +158,22 @@ impl DirectoryService {
                 verifier: passkey.stored,
                 sign_count: passkey.sign_count,
                 is_synced: passkey.is_synced,
+                is_unconfirmed: self.lacks_receipt(user, receipt)?,
                 ..SecondFactorCredential::default()
             },
         };
         self.add_factor(caller, user, Some(factor)).await
+    }
+
+    /// Whether a new factor must be marked as added without a password link.
+    fn lacks_receipt(
+        &self,
+        user: &WebConsoleUser,
+        receipt: &str,
+    ) -> Result<bool, SecondFactorError> {
+        let level = self.node.read()?.level()?;
+        Ok(level >= FeatureLevel::CONFIRMED_FACTORS
+            && !self.is_receipt_of(receipt, &user.account.id)?)
     }
 
     /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.

@@ -18,6 +18,9 @@ use super::{
 };
 use crate::service::{DirectoryService, ReadConsistency, RequestingClient, ServiceError};
 
+/// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
+const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
+
 /// Properties of the browser in which a person logs in.
 #[derive(Debug, Default)]
 pub struct BrowserStateAtLogin {
@@ -29,6 +32,10 @@ pub struct BrowserStateAtLogin {
     pub devices: Vec<PresentedToken>,
     /// Whether the browser gets a token that replaces the second factor at later logins.
     pub remembers_device: bool,
+    /// Whether the person wants to keep the session when the browser is closed.
+    pub stays: bool,
+    /// Proof that the browser has used a password link; empty if it has none.
+    pub receipt: String,
 }
 
 /// Result of a correct password at a login in a browser.
@@ -47,6 +54,8 @@ pub struct NewBrowserSession {
     pub account: ObjectId,
     /// Text of the session's token.
     pub token: Zeroizing<String>,
+    /// Lifetime of the session's cookie in ms; `None` if it ends with the browser.
+    pub stay_ms: Option<u64>,
     /// Text of the token of a remembered device, and its lifetime in ms.
     pub device: Option<(Zeroizing<String>, u64)>,
 }
@@ -123,8 +132,16 @@ impl DirectoryService {
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
+            stay_ms: self.stay_ms().filter(|_| browser.stays),
             device: None,
         }))
+    }
+
+    /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
+    #[must_use]
+    pub fn stay_ms(&self) -> Option<u64> {
+        let limits = self.session_time_limits().ok()?;
+        (limits.idle_ms.min(limits.lifetime_ms) >= STAY_MIN_MS).then_some(limits.lifetime_ms)
     }
 
     /// Finds a valid remembered device of the account among the tokens in a browser's cookies.
@@ -362,16 +379,20 @@ impl DirectoryService {
             self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
         });
         let (device, device_text) = device.unzip();
+        let level = self.node.read()?.level()?;
         let operation = Operation::LogIn(Box::new(SecondFactorLogin {
             account,
             proof,
             session,
             device,
+            confirms: level >= FeatureLevel::CONFIRMED_FACTORS
+                && self.is_receipt_of(&browser.receipt, &account)?,
         }));
         self.propose_any(caller, principal, None, operation).await?;
         Ok(NewBrowserSession {
             account,
             token,
+            stay_ms: self.stay_ms().filter(|_| browser.stays),
             device: device_text.map(|text| (text, remembered_ms)),
         })
     }

@@ -16,6 +16,8 @@ pub(super) enum SecondFactorStep {
     PasskeyLogin,
     PasskeyEnrolment,
     TotpEnrolment,
+    /// The password was set by a link.
+    LinkUsed,
 }
 
 impl SecondFactorStep {
@@ -25,13 +27,16 @@ impl SecondFactorStep {
             Self::PasskeyLogin => "passkey login",
             Self::PasskeyEnrolment => "passkey enrolment",
             Self::TotpEnrolment => "totp enrolment",
+            Self::LinkUsed => "used password link",
         }
     }
 
     fn lifetime_ms(self) -> u64 {
         match self {
             Self::PasswordVerified => 10 * 60 * 1_000,
-            Self::PasskeyLogin | Self::PasskeyEnrolment | Self::TotpEnrolment => 60 * 60 * 1_000,
+            Self::PasskeyLogin | Self::PasskeyEnrolment | Self::TotpEnrolment | Self::LinkUsed => {
+                60 * 60 * 1_000
+            }
         }
     }
 }
@@ -40,7 +45,7 @@ impl SecondFactorStep {
 pub(super) struct SecondFactorStepState {
     /// Id of the person; `None` at a login with a passkey alone, because the passkey will name the person.
     pub(super) account: Option<ObjectId>,
-    /// Version of the verified password. For other steps, the revision at which the page was made.
+    /// Version of the verified or new password. For other steps, the revision at which the page was made.
     pub(super) revision: Revision,
     /// Challenge for a passkey, or the seed of a new authenticator app.
     pub(super) data: Zeroizing<Vec<u8>>,

@@ -17,6 +17,10 @@ pub(super) struct SsoTestBrowser {
     pub(super) cookie: Option<String>,
     /// Cookie of a remembered device, as `name=value`.
     pub(super) device: Option<String>,
+    /// Cookie that proves the use of a password link, as `name=value`.
+    pub(super) receipt: Option<String>,
+    /// Cookie with the way back from a password link, as `name=value`.
+    back: Option<String>,
 }
 
 /// Place at which the simulated browser arrives after it has followed all redirects.
@@ -80,12 +84,21 @@ impl SsoTestBrowser {
             http,
             cookie: None,
             device: None,
+            receipt: None,
+            back: None,
         }
+    }
+
+    fn cookies(&self) -> String {
+        let cookies = [&self.cookie, &self.device, &self.receipt, &self.back]
+            .into_iter()
+            .flatten();
+        cookies.cloned().collect::<Vec<_>>().join("; ")
     }
 
     /// Opens a path at the identity server.
     pub(super) async fn open(&mut self, path: &str) -> TestBrowserRedirectEnd {
-        let cookie = self.cookie.clone().unwrap_or_default();
+        let cookie = self.cookies();
         let response = self
             .http
             .send("GET", path, &[("cookie", &cookie)], "")
@@ -138,8 +151,7 @@ impl SsoTestBrowser {
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect();
-        let cookies = [&self.cookie, &self.device].into_iter().flatten();
-        let cookie = cookies.cloned().collect::<Vec<_>>().join("; ");
+        let cookie = self.cookies();
         let headers = [
             ("cookie", cookie.as_str()),
             ("sec-fetch-site", "same-origin"),
@@ -157,6 +169,16 @@ impl SsoTestBrowser {
         self.press(&page, "Log in", &fields).await
     }
 
+    /// Opens a password link, and sets a new password there.
+    pub(super) async fn use_link(&mut self, path: &str) -> TestBrowserRedirectEnd {
+        let (_, page) = self.open(path).await.page();
+        let fields = [
+            ("new-password", "four more words"),
+            ("again", "four more words"),
+        ];
+        self.press(&page, "Set password and log in", &fields).await
+    }
+
     /// Follows HTTP redirects and automatically forwarding pages, until the browser reaches an app
     /// or a page that needs input.
     async fn follow(&mut self, mut response: Response<String>) -> TestBrowserRedirectEnd {
@@ -165,9 +187,11 @@ impl SsoTestBrowser {
             for cookie in response.headers().get_all(header::SET_COOKIE) {
                 let cookie = cookie.to_str().expect("text");
                 let pair = cookie.split(';').next().unwrap_or_default();
-                let kept = match pair.starts_with("__Host-quorid-device-") {
-                    true => &mut self.device,
-                    false => &mut self.cookie,
+                let kept = match pair.split(['-', '=']).nth(2) {
+                    Some("device") => &mut self.device,
+                    Some("receipt") => &mut self.receipt,
+                    Some("return") => &mut self.back,
+                    _ => &mut self.cookie,
                 };
                 *kept = Some(pair.to_owned()).filter(|pair| !pair.ends_with('='));
             }
@@ -188,7 +212,7 @@ impl SsoTestBrowser {
                     parameters: parameters.collect(),
                 };
             }
-            let cookie = self.cookie.clone().unwrap_or_default();
+            let cookie = self.cookies();
             response = self
                 .http
                 .send("GET", &next, &[("cookie", &cookie)], "")

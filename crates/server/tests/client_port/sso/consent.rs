@@ -90,10 +90,7 @@ async fn only_members_of_the_groups_that_name_an_app_may_open_it() {
     assert_eq!(browser.open(&silent).await.error(), "access_denied");
     let (status, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
     assert_eq!(status, 403);
-    assert!(
-        page.contains("ask your administrator for a group"),
-        "{page}"
-    );
+    assert!(page.contains("ask your administrator"), "{page}");
     browser.open(&testbed.cli.authorization(&[])).await.code();
 
     groups

@@ -7,6 +7,7 @@ mod notices;
 mod once;
 mod read_only_attribute;
 mod requirements;
+mod step_up;
 
 use quorid_factors::{TestAuthenticator, TotpSeed};
 use quorid_server::seams::Clock as _;

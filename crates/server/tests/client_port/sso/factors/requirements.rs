@@ -46,7 +46,7 @@ async fn require_of_ana(testbed: &SsoTestbed, attribute: &str) {
 }
 
 /// Redeems a code of the app `gitea`, and returns the claims `acr` and `amr` of its ID token.
-async fn login_claims(testbed: &SsoTestbed, code: &str) -> Value {
+pub(super) async fn login_claims(testbed: &SsoTestbed, code: &str) -> Value {
     let (_, tokens) = testbed.gitea.redeem(testbed.http(), code).await;
     let (_, keys) = document(&testbed.http().get("/oauth2/jwks").await);
     let (_, claims) = verified(&tokens["id_token"], &keys).expect("a published key");
@@ -54,7 +54,7 @@ async fn login_claims(testbed: &SsoTestbed, code: &str) -> Value {
 }
 
 /// Adds an authenticator app on the page that asks for a second factor, and returns the code for the app after it.
-async fn enrol_and_continue(
+pub(super) async fn enrol_and_continue(
     testbed: &SsoTestbed,
     browser: &mut SsoTestBrowser,
     page: &str,
@@ -68,15 +68,13 @@ async fn enrol_and_continue(
 
 #[tokio::test]
 async fn an_app_that_needs_a_second_factor_leads_through_the_enrolment() {
-    for by_attribute in [true, false] {
+    for acr_values in ["", "mfa"] {
         let testbed = SsoTestbed::start().await;
         let mut browser = testbed.browser_of_ana().await;
         let code = browser.open(&testbed.gitea.authorization(&[])).await.code();
         assert_eq!(login_claims(&testbed, &code).await, json!(["pwd", ["pwd"]]));
-        if by_attribute {
-            testbed.set("gitea", "needs_second_factor", "true").await;
-        }
-        let acr = ("acr_values", if by_attribute { "" } else { "mfa" });
+        testbed.set("gitea", "needs_second_factor", "true").await;
+        let acr = ("acr_values", acr_values);
 
         let silent = testbed.gitea.authorization(&[acr, ("prompt", "none")]);
         assert_eq!(browser.open(&silent).await.error(), "login_required");
@@ -203,6 +201,7 @@ async fn a_fresh_login_lasts_five_minutes_and_ignores_remembered_devices() {
 #[tokio::test]
 async fn a_step_up_needs_the_factor_itself_and_keeps_the_logins_to_other_apps() {
     let (testbed, app, _) = ana_with_totp(SsoTestbed::start().await).await;
+    testbed.set("gitea", "needs_second_factor", "true").await;
     let mut browser = testbed.browser();
     let page = second_page(&mut browser, LOGIN).await;
     let code = app.next_code(&testbed);

@@ -1,0 +1,213 @@
+//! Tests of the ways in which people get through the login page.
+
+use http::header;
+use quorid_api::proto::{ChangeSettingsRequest, SettingChange};
+use quorid_server::mail::MailTlsMode;
+
+use super::{browser::between, testbed::SsoTestbed};
+use crate::{console::mail, support::cluster};
+
+const ANA: [(&str, &str); 2] = [("name", "ana"), ("password", "sesame")];
+
+#[tokio::test]
+async fn a_current_mail_address_replaces_the_login_name() {
+    let testbed = SsoTestbed::start().await;
+    let gitea = testbed.gitea.authorization(&[]);
+    let log_in = async |name| testbed.browser().log_in(&gitea, name).await;
+    log_in("Ana@Example.org ").await.code();
+
+    testbed.set("ana", "mail", "r&d@example.org").await;
+    log_in("r&d@example.org").await.code();
+    assert_eq!(log_in("ana@example.org").await.page().0, 403);
+
+    testbed.set("ana", "disabled", "true").await;
+    assert_eq!(log_in("r&d@example.org").await.page().0, 403);
+}
+
+#[tokio::test]
+async fn addresses_share_the_guesses_of_their_account_and_unknown_ones_are_counted_too() {
+    let testbed = SsoTestbed::start().await;
+    let change = ChangeSettingsRequest {
+        changes: vec![setting("lockout_failures", 2)],
+        ..ChangeSettingsRequest::default()
+    };
+    cluster(&testbed.operator)
+        .change_settings(change)
+        .await
+        .expect("changed");
+    let mut browser = testbed.browser();
+    let (_, page) = browser.open("/console/login").await.page();
+    for (first, second) in [
+        ("ana", "ana@example.org"),
+        ("bo@example.org", "BO@example.org"),
+        ("r&d@example.org", "R&D@example.org"),
+    ] {
+        for (name, password, expected) in [
+            (first, "one", 403),
+            (second, "two", 403),
+            (second, "sesame", 429),
+        ] {
+            let fields = [("name", name), ("password", password)];
+            let (status, _) = browser.press(&page, "Log in", &fields).await.page();
+            assert_eq!(status, expected, "{name}: {password}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_reloaded_page_goes_on_unless_a_new_login_is_wanted() {
+    let testbed = SsoTestbed::start().await;
+    let mut browser = testbed.browser_of_ana().await;
+    testbed.pass_s(5);
+    let login_path = async |changes: &[(&str, &str)]| {
+        let response = testbed
+            .http()
+            .get(&testbed.gitea.authorization(changes))
+            .await;
+        response.headers()[header::LOCATION]
+            .to_str()
+            .expect("text")
+            .to_owned()
+    };
+    let plain = login_path(&[]).await;
+
+    browser.open(&plain).await.code();
+    for (path, shown) in [
+        (format!("{plain}&again="), "Login name or mail"),
+        (
+            login_path(&[("prompt", "login")]).await,
+            "Login name or mail",
+        ),
+        (login_path(&[("max_age", "1")]).await, "Login name or mail"),
+        (
+            "/login?next=/device%3Fuser_code=".to_owned(),
+            "Enter the code",
+        ),
+        (
+            "/console/login?next=/console/password".to_owned(),
+            "Current password",
+        ),
+        ("/console/login?next=//other.example".to_owned(), "Log out"),
+    ] {
+        let (_, page) = browser.open(&path).await.page();
+        assert!(page.contains(shown), "{path}: {page}");
+    }
+}
+
+#[tokio::test]
+async fn a_page_left_open_leads_to_the_app_while_its_redirect_uri_is_registered() {
+    let testbed = SsoTestbed::start().await;
+    let (_, page) = testbed
+        .browser()
+        .open(&testbed.gitea.authorization(&[]))
+        .await
+        .page();
+    testbed.pass_s(3 * 24 * 60 * 60);
+    let log_in = async || testbed.browser().press(&page, "Log in", &ANA).await;
+    log_in().await.code();
+
+    testbed
+        .set(
+            "gitea",
+            "app_address",
+            "https://git.example.org/?page=start",
+        )
+        .await;
+    assert_eq!(log_in().await.app()["page"], "start");
+
+    testbed
+        .set("gitea", "redirect_uri", "https://git.example.org/new")
+        .await;
+    assert_eq!(log_in().await.page().0, 400);
+}
+
+#[tokio::test]
+async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
+    let (server, mut mails) = mail::with_mail(MailTlsMode::Implicit).await;
+    let testbed = SsoTestbed::with(vec![server]).await;
+    let mut browser = testbed.browser();
+    let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
+    let query = between(&page, "href=\"/console/forgotten", "\"").expect("a link");
+    let (_, page) = browser
+        .open(&format!("/console/forgotten{query}"))
+        .await
+        .page();
+    let (_, page) = browser
+        .press(&page, "Send the link", &[("name", "ana")])
+        .await
+        .page();
+
+    let response = browser.send_form(&page, "Log in", &ANA).await;
+    assert_eq!(
+        response.status(),
+        200,
+        "browsers block a redirect to the app"
+    );
+    browser.clone().press(&page, "Log in", &ANA).await.code();
+    browser
+        .use_link(mail::link(&mail::next(&mut mails).await))
+        .await
+        .code();
+}
+
+#[tokio::test]
+async fn a_session_outlasts_the_browser_if_the_site_allows_it_and_the_person_asks() {
+    let testbed = SsoTestbed::start().await;
+    for (idle_h, field, expected) in [
+        (1, "stay", None),
+        (24, "other", None),
+        (24, "stay", Some("172800")),
+    ] {
+        let changes = vec![
+            setting("session_idle", idle_h * 3_600_000),
+            setting("session_lifetime", 172_800_000),
+        ];
+        let change = ChangeSettingsRequest {
+            changes,
+            ..ChangeSettingsRequest::default()
+        };
+        cluster(&testbed.operator)
+            .change_settings(change)
+            .await
+            .expect("changed");
+        let mut browser = testbed.browser();
+        let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
+        assert_eq!(page.contains("Stay logged in"), idle_h == 24);
+
+        let response = browser
+            .send_form(&page, "Log in", &[ANA[0], ANA[1], (field, "yes")])
+            .await;
+
+        let cookie = response.headers()[header::SET_COOKIE]
+            .to_str()
+            .expect("text");
+        assert_eq!(cookie.split("Max-Age=").nth(1), expected);
+    }
+}
+
+#[tokio::test]
+async fn only_the_form_for_the_app_may_leave_the_issuer() {
+    let testbed = SsoTestbed::start().await;
+    let cookie = testbed.browser_of_ana().await.cookie.expect("a session");
+    for (change, is_limited) in [
+        (("response_mode", "form_post"), false),
+        (("prompt", "consent"), true),
+    ] {
+        let path = testbed.gitea.authorization(&[change]);
+        let response = testbed
+            .http()
+            .send("GET", &path, &[("cookie", &cookie)], "")
+            .await;
+        let policy = response.headers()[header::CONTENT_SECURITY_POLICY]
+            .to_str()
+            .expect("text");
+        assert_eq!(policy.contains("form-action"), is_limited, "{policy}");
+    }
+}
+
+fn setting(name: &str, value: u64) -> SettingChange {
+    SettingChange {
+        name: name.to_owned(),
+        value: Some(value),
+    }
+}
