@@ -244,7 +244,7 @@ BAD = [
     ("bad.real.6", "Over\u202eride", "", "INVALID_REAL_NAME"),
     ("bad.real.7", "Private \ue000 Use", "", "INVALID_REAL_NAME"),
     ("bad.real.8", "R" * 129, "", "INVALID_REAL_NAME"),
-    ("bad.real.9", "\ufdfa" * 8, "", "INVALID_REAL_NAME"),
+    ("bad.real.9", "\u0958" * 65, "", "INVALID_REAL_NAME"),
     ("bad.real.10", "Line\u2028Separator", "", "INVALID_REAL_NAME"),
     ("bad.real.11", "S" * 10000, "", "INVALID_REAL_NAME"),
     ("bad.password.1", "Line Break", "line\nbreak", "INVALID_PASSWORD"),
