@@ -540,6 +540,12 @@ pub(crate) fn change<V: DirectoryStateReader>(
             token.purpose == TokenPurpose::PasswordLink
         })?);
     }
+    // Tokens of programs outlive a new password, but those of a stranger must not.
+    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true)) {
+        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+            token.purpose == TokenPurpose::Program
+        })?);
+    }
     let record = ObjectChangeRecord {
         members: members.changes,
         ..ObjectChangeRecord::between(Some(&before), &after)

@@ -6,7 +6,7 @@ mod secrecy;
 
 use serde_json::{Value, json};
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 /// Runs a `quorid` command with `--output json`, and returns the JSON object that it prints.
 fn json_of(directory: &CliTestCluster, arguments: &[&str]) -> Value {
@@ -102,4 +102,16 @@ async fn exports_leave_second_factors_out_and_imports_ignore_them() {
         assert_eq!(summary["updated"], 1, "{file}");
         assert_eq!(factors("ana"), json!(["totp"]), "{file}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_up_single_sign_on_warns_of_open_access() {
+    let cluster = testbed().servers(1).setting("access", "open");
+    let cluster = cluster.start().await.expect("a cluster");
+    let output = CliTestCluster { cluster }.run(&["sso", "init", "https://id.example.org"]);
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success() && warnings.contains("has open access"),
+        "{warnings}"
+    );
 }

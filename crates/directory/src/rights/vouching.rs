@@ -2,6 +2,7 @@
 //!
 //! The mark is a part of the account, because the history expires, and the stranger can change the password again.
 
+use crate::change_record::PasswordChangeInHistory;
 use crate::command::Principal;
 use crate::factor::has_second_factor;
 use crate::history::DirectoryHistoryReader;
@@ -10,6 +11,9 @@ use crate::model::ChangeAuthor;
 use crate::object::DirectoryObject;
 use crate::token::TokenPurpose;
 use crate::view::DirectoryStateReader;
+
+/// Number of an account's own changes of its password behind which a stranger is assumed.
+const OWN_PASSWORDS_MAX: usize = 100;
 
 /// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its password.
 pub(crate) fn vouched_after<V: DirectoryStateReader>(
@@ -45,7 +49,7 @@ pub(crate) fn vouched_after<V: DirectoryStateReader>(
 }
 
 /// Whether a stranger may hold this account. For one without a mark, which is all of them below feature level 13, its
-/// creator and the author of its password decide.
+/// creator decides, and the author of the last password that it has not set itself.
 pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     history: &H,
     account: &DirectoryObject,
@@ -53,11 +57,21 @@ pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     if let Some(is_vouched) = account.is_vouched {
         return Ok(!is_vouched);
     }
-    let password = account
-        .password_version
-        .map(|it| history.change(it))
-        .transpose()?
-        .flatten();
-    Ok(account.created.actor == ChangeAuthor::Unauthenticated
-        || password.is_some_and(|it| it.stamp.actor == ChangeAuthor::Unauthenticated))
+    if account.created.actor == ChangeAuthor::Unauthenticated {
+        return Ok(true);
+    }
+    let mut version = account.password_version;
+    for _ in 0..OWN_PASSWORDS_MAX {
+        let Some(record) = version.map(|it| history.change(it)).transpose()?.flatten() else {
+            return Ok(false);
+        };
+        if record.stamp.actor == ChangeAuthor::Account(account.id)
+            && let PasswordChangeInHistory::Set { before } = record.password
+        {
+            version = before;
+        } else {
+            return Ok(record.stamp.actor == ChangeAuthor::Unauthenticated);
+        }
+    }
+    Ok(true)
 }

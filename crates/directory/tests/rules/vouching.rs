@@ -1,17 +1,18 @@
 //! Tests of accounts that a stranger has created or taken.
 
 use quorid_directory::{
-    FeatureLevel, Operation, PasswordHashChange, Principal, is_held_by_stranger, may_open_app,
+    FeatureLevel, Operation, PasswordHashChange, Principal, TokenScope, is_held_by_stranger,
+    may_open_app,
 };
 
 use crate::{
     levels::log_at,
     support::{
         CommandExecutingTestDirectory, account_id, by_login, change, change_verifier, create,
-        create_token, create_with_password, delete, logged_in, operator, restore, set, verifier,
-        with_token,
+        create_token, create_with_password, delete, logged_in, new_token, operator, restore, set,
+        verifier, with_token,
     },
-    tokens::{ask_at, password_link},
+    tokens::{ask_at, ids, password_link},
 };
 
 const STRANGER: Principal = Principal::Unauthenticated;
@@ -62,6 +63,11 @@ fn a_link_vouches_unless_the_account_has_created_it() {
             vec![set("mail", "ana@example.org")],
         ))
         .expect("changed");
+        log.run_as(
+            &logged_in(1, 1),
+            create_token(by_login("ana"), new_token(8, TokenScope::Write)),
+        )
+        .expect("created");
         let link = create_token(by_login("ana"), password_link(9));
         ask_at(&mut log, 100, maker.clone(), link)
             .result
@@ -70,6 +76,7 @@ fn a_link_vouches_unless_the_account_has_created_it() {
         log.run_as(&with_token(9, 1), new_password("b"))
             .expect("set");
         assert_eq!(opens(&log), expected, "{maker:?}");
+        assert_eq!(ids(&log).is_empty(), expected, "the stranger's token ends");
     }
 }
 
@@ -82,7 +89,11 @@ fn below_level_13_nothing_is_marked_and_the_authors_show_the_stranger() {
     ] {
         let mut log = log_at(FeatureLevel(12));
         log.run_as(&creator, create(1, "ana")).expect("created");
-        let ana = log.run_as(&setter, new_password("a")).expect("set").object;
+        log.run_as(&setter, new_password("a")).expect("set");
+        let ana = log
+            .run_as(&logged_in(1, 2), new_password("b"))
+            .expect("set")
+            .object;
         assert_eq!(ana.is_vouched, None);
         assert_eq!(is_held_by_stranger(&log.directory, &ana), Ok(expected));
     }

@@ -21,7 +21,7 @@ use quorid_directory::{
     NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, Operation, PUBLIC_CLIENT,
     PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId, Revision, SIGNING_ALGORITHM,
     SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSelector, is_app, is_grant_valid, may_open_app, token_lifetime_ms,
+    TokenSelector, is_app, is_grant_valid, is_held_by_stranger, may_open_app, token_lifetime_ms,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
@@ -241,7 +241,21 @@ impl DirectoryService {
 
     /// Whether a person may log in to an app. Reads this server's own state, which may be stale.
     pub fn may_open(&self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
-        Ok(may_open_app(&self.node.read()?, &app.id, person)?)
+        let view = self.node.read()?;
+        let Some(account) = view.object(person)? else {
+            return Ok(false);
+        };
+        Ok(may_open_app(&view, &app.id, person)? && !self.distrusts(&view, &account)?)
+    }
+
+    /// Whether the directory is open and a stranger may hold the account. The rules know only the accounts that were
+    /// marked since feature level 13.
+    fn distrusts(
+        &self,
+        view: &DirectoryReadView,
+        account: &DirectoryObject,
+    ) -> Result<bool, Fault> {
+        Ok(self.access.anonymous_can_write() && is_held_by_stranger(view, account)?)
     }
 
     /// Whether the app has access to all of these scopes already, so that the person need not consent again.
@@ -575,7 +589,7 @@ impl DirectoryService {
         let (Some(grant), Some(person)) = (token.grant.clone(), person) else {
             return Ok(None);
         };
-        if !is_grant_valid(view, &token, self.clock.now())? {
+        if !is_grant_valid(view, &token, self.clock.now())? || self.distrusts(view, &person)? {
             return Ok(None);
         }
         let user = self.user_claims(view, &person)?;

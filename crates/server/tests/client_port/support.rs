@@ -346,7 +346,7 @@ impl AuditLogTestReader {
 }
 
 /// Starts the servers of one test cluster, and waits until all of them know the same leader.
-async fn start_servers<const N: usize>(
+pub(crate) async fn start_servers<const N: usize>(
     access: AnonymousAccessMode,
     change: impl Fn(&mut ServerSettings),
     supports: FeatureLevel,

@@ -5,6 +5,7 @@ mod bare_password;
 mod enrolment;
 mod notices;
 mod once;
+mod open_access;
 mod read_only_attribute;
 mod requirements;
 mod step_up;
