@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
