@@ -1,5 +1,6 @@
 //! Basic types: revisions, times, client addresses, password hashes and the authors of changes.
 
+use core::net::{IpAddr, SocketAddr};
 use std::{
     fmt,
     time::{Duration, UNIX_EPOCH},
@@ -75,6 +76,15 @@ impl ClientAddress {
             Some(position) => Err(InvalidClientAddress::Character { position }),
             None => Ok(Self(text.to_owned())),
         }
+    }
+
+    /// The address without its port and, for IPv6, without the 64 bits that a host chooses itself.
+    pub(crate) fn host(&self) -> Option<IpAddr> {
+        let address: SocketAddr = self.0.parse().ok()?;
+        Some(match address.ip().to_canonical() {
+            v4 @ IpAddr::V4(_) => v4,
+            IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
+        })
     }
 
     /// Placeholder for an unknown client address.

@@ -259,15 +259,27 @@ impl AccountToken {
             || self.purpose.is_login() && self.epoch != objects.login_epoch()?)
     }
 
+    /// Whether the lifetime or the login epoch of a session is over. One that is only idle can be continued by a login.
+    pub fn is_finished(&self, epoch: Revision, now: Time) -> bool {
+        self.epoch != epoch || self.expires.is_some_and(|end| end <= now)
+    }
+
     /// Whether the token is the login of a device that waits for a person's answer.
     pub fn is_pending_login(&self, now: Time) -> bool {
         self.purpose == TokenPurpose::DeviceLogin && self.used.is_none() && !self.is_expired(now)
     }
 
-    /// Time of the last stored use, or of the creation.
+    /// Time of the last stored use or rotation, or of the creation.
     pub(crate) fn last_use(&self) -> Time {
-        let created = self.created.time;
-        self.used.map_or(created, |used| used.max(created))
+        let rotated = self
+            .grant
+            .as_ref()
+            .filter(|it| it.state == GrantState::Rotated);
+        let times = [self.used, rotated.and_then(|it| it.changed)];
+        times
+            .into_iter()
+            .flatten()
+            .fold(self.created.time, Time::max)
     }
 
     /// Whether the token has expired. The token of a web console session also expires when it is unused for too long.

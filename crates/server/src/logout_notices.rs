@@ -4,8 +4,8 @@
 //! next leader continues after a failover, so an app may get a notice twice but a failover loses
 //! none.
 //!
-//! Each app has its own task and its own position among its notices. So neither an app that is down nor a notice that it
-//! always refuses holds up others.
+//! Each app has its own task and its own position among its notices. So an app that is down delays no other, and a
+//! notice that it always refuses delays its others by one pause.
 
 use std::{
     collections::BTreeMap,
@@ -203,8 +203,8 @@ impl LogoutNoticeSender {
         Vec<Key>,
         Option<(SignedLogoutNotice, LogoutNoticeDeliveryError)>,
     ) {
-        let sending = notices.iter().cloned().map(|notice| async {
-            let signed = service.signed_logout_notice(notice).ok()??;
+        let sending = notices.iter().map(|notice| async {
+            let signed = service.signed_logout_notice(notice.clone()).ok()??;
             let sent = timeout(ANSWER_TIMEOUT, self.send(&signed)).await;
             Some((
                 signed,
@@ -222,8 +222,11 @@ impl LogoutNoticeSender {
                     );
                     done.push(key(&it.notice));
                 }
-                // The app rejects the notice, for example for an unknown session.
-                Err(error @ LogoutNoticeDeliveryError::Refused(StatusCode::BAD_REQUEST)) => {
+                // The app rejects the notice, for example for an unknown session. One that has cached the former keys
+                // will accept it later.
+                Err(error @ LogoutNoticeDeliveryError::Refused(StatusCode::BAD_REQUEST))
+                    if !service.has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
+                {
                     warn_not_told(&it, &error, 1);
                     done.push(key(&it.notice));
                 }

@@ -3,6 +3,9 @@
 //! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as the record that the app
 //! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
 //! grant of it, in any state.
+//!
+//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the person may be at work in an
+//! app that never asks, and a notice would log them out there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +14,7 @@ use crate::event::StateChangeEvent;
 use crate::execute::{OperationExecution, RuleResult};
 use crate::id::ObjectId;
 use crate::members::DirectoryLimit;
-use crate::model::Time;
+use crate::model::{Revision, Time};
 use crate::sso::{logout_notices, may_open_app, takes_logout_notices};
 use crate::token::{AccountToken, TokenId, TokenPurpose};
 use crate::view::DirectoryStateReader;
@@ -46,26 +49,31 @@ pub(crate) struct Logins<'a, V> {
 
 impl<'a, V: DirectoryStateReader> Logins<'a, V> {
     pub(crate) fn of(view: &'a V, now: Time, account: &ObjectId) -> Result<Self, V::Error> {
-        let tokens = view.tokens_of(account)?.into_iter();
-        let tokens = tokens.filter(|it| it.purpose.is_login());
+        Ok(Self::new(view, now, *account, view.tokens_of(account)?))
+    }
+
+    pub(crate) fn new(
+        view: &'a V,
+        now: Time,
+        account: ObjectId,
+        tokens: Vec<AccountToken>,
+    ) -> Self {
+        let tokens = tokens.into_iter().filter(|it| it.purpose.is_login());
         let tokens: BTreeMap<_, _> = tokens.map(|it| (it.id, it)).collect();
-        Ok(Self {
+        Self {
             view,
             now,
-            account: *account,
+            account,
             before: tokens.clone(),
             tokens,
             announced: Vec::new(),
-        })
+        }
     }
 
     /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a refusal would let
     /// forgotten browsers lock the person out.
     pub(crate) fn add(&mut self, new: AccountToken) {
-        // The browser loses the cookie of its earlier session, and with it the means to log out of that session's apps.
-        if new.purpose == TokenPurpose::Session {
-            self.end_expired_sessions();
-        }
+        self.end_finished_sessions(new.epoch);
         let is_over = |it: &AccountToken| it.is_expired(self.now) || it.epoch != new.epoch;
         let has_no_session = |grant: &OauthAppGrant| {
             !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(is_over)
@@ -94,11 +102,7 @@ impl<'a, V: DirectoryStateReader> Logins<'a, V> {
             return Ok(());
         };
         match token.grant.as_ref().map(|it| it.app) {
-            None => {
-                self.end_session(id, GrantState::Revoked);
-                // People who log out everywhere do not see these sessions in their list.
-                self.end_expired_sessions();
-            }
+            None => self.end_session(id, GrantState::Revoked),
             Some(app) if takes_logout_notices(self.view, &app)? => {
                 self.announced.extend(self.tokens.remove(id));
             }
@@ -124,16 +128,19 @@ impl<'a, V: DirectoryStateReader> Logins<'a, V> {
         }
     }
 
-    fn end_expired_sessions(&mut self) {
-        for id in self.ids(|it| it.grant.is_none() && it.is_expired(self.now)) {
+    /// Removes the sessions whose lifetime or epoch is over, and the idle ones without apps.
+    fn end_finished_sessions(&mut self, epoch: Revision) {
+        let with_apps: BTreeSet<_> = self.grants().map(|(_, it)| it.session).collect();
+        let is_finished = |it: &AccountToken| {
+            it.is_finished(epoch, self.now)
+                || it.is_expired(self.now) && !with_apps.contains(&it.id)
+        };
+        for id in self.ids(|it| it.purpose == TokenPurpose::Session && is_finished(it)) {
             self.end_session(&id, GrantState::Expired);
         }
     }
 
     /// Ends what time, a change of groups or new keys have made invalid.
-    ///
-    /// A session that is only idle stays until the end of its lifetime. It opens nothing, but the person may be at work in
-    /// an app that never asks, and a notice would log them out there.
     fn end_stale(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
         let (view, now) = (self.view, self.now);
         let person = view.object(&self.account)?;
@@ -153,9 +160,7 @@ impl<'a, V: DirectoryStateReader> Logins<'a, V> {
         for id in self.ids(is_revoked) {
             self.revoke(&id)?;
         }
-        for id in self.ids(|it| it.grant.is_none() && it.expires.is_some_and(|end| end <= now)) {
-            self.end_session(&id, GrantState::Expired);
-        }
+        self.end_finished_sessions(epoch);
         self.into_events()
     }
 

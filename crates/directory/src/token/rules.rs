@@ -164,15 +164,18 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
             Revision(0)
         },
     };
-    let mut events = if new.purpose.is_login() && view.level()? >= FeatureLevel::GRANT_STATES {
-        let mut logins = Logins::of(view, now, &account.id)?;
+    let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
+    let tokens = view.tokens_of(&account.id)?.into_iter();
+    let (logins, others) = tokens.partition(|it| has_states && it.purpose.is_login());
+    let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
+    let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
+    if has_states && new.purpose.is_login() {
+        let mut logins = Logins::new(view, now, account.id, logins);
         logins.add(token);
-        logins.into_events()?
+        events.extend(logins.into_events()?);
     } else {
-        let replaced = replaced_tokens(view, stamp, account, new)?.into_iter();
-        let stored = StateChangeEvent::TokenStored(Box::new(token));
-        replaced.map(removed).chain([stored]).collect()
-    };
+        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+    }
     events.extend(new.grant.as_ref().and_then(|it| it.device).map(removed));
     if new.purpose == TokenPurpose::Session {
         events.extend(login_event(view, account.id, now)?);
@@ -180,18 +183,15 @@ pub(crate) fn new_token_events<V: DirectoryStateReader>(
     Ok(events)
 }
 
-/// The expired tokens of an account, and those that a new one replaces. From feature level 13, sessions and grants are
-/// left to [`Logins`].
-fn replaced_tokens<V: DirectoryStateReader>(
-    view: &V,
+/// The expired ones among an account's tokens, and those that a new one replaces. With `has_states`, sessions and grants
+/// are left to [`Logins`].
+fn replaced_tokens<E>(
     stamp: &ChangeMetadata,
-    account: &DirectoryObject,
+    tokens: Vec<AccountToken>,
     new: &NewTokenSpec,
-) -> Result<Vec<TokenId>, OperationExecutionError<V::Error>> {
+    has_states: bool,
+) -> Result<Vec<TokenId>, OperationExecutionError<E>> {
     let now = stamp.time;
-    let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
-    let mut tokens = view.tokens_of(&account.id)?;
-    tokens.retain(|token| !(has_states && token.purpose.is_login()));
     let (mut expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
     let without_session: Vec<_> = others
@@ -208,14 +208,11 @@ fn replaced_tokens<V: DirectoryStateReader>(
         // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
         // those of others.
         TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
-            let share = |login: &AccountToken| {
-                let clients = others.iter().map(|it| &it.created.client);
-                clients.filter(|it| **it == login.created.client).count()
-            };
-            let surplus = others
-                .iter()
-                .min_by_key(|it| (Reverse(share(it)), it.created.time));
-            ended.extend(surplus.map(|token| token.id));
+            let hosts: Vec<_> = others.iter().map(|it| it.created.client.host()).collect();
+            let share = |host: &Option<_>| hosts.iter().filter(|it| *it == host).count();
+            let logins = others.iter().zip(&hosts);
+            let surplus = logins.min_by_key(|(it, host)| (Reverse(share(host)), it.created.time));
+            ended.extend(surplus.map(|(token, _)| token.id));
         }
         // If the account has the maximum number of tokens, a new session or login to an app
         // replaces the oldest one. Refusing the login would let old sessions in other browsers lock

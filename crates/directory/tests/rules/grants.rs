@@ -268,7 +268,7 @@ impl World {
         }
         for (session, app) in std::mem::take(&mut self.told) {
             assert!(
-                !self.is_open(session) || !self.may_open(session, app),
+                self.is_over(session) || !self.may_open(session, app),
                 "{session} {app}"
             );
         }
@@ -288,7 +288,7 @@ impl World {
             used: began,
             is_revoked: false,
         });
-        self.assert_told(|at, _| self.sessions[at].person == person && self.has_timed_out(at));
+        self.assert_told(|at, _| self.sessions[at].person == person && self.is_over(at));
     }
 
     fn open(&mut self, session: usize, app: u8, offline: bool, device: Option<TokenId>) {
@@ -375,11 +375,10 @@ impl World {
             return;
         }
         if age == 0 {
-            let used = grant.used.max(now - now % DAY);
             self.grants[at] = Grant {
                 rotations: grant.rotations + 1,
                 issued: Some(now),
-                used,
+                used: now,
                 ..grant
             };
         } else if age == 1 && self.is_retry(&grant) {
@@ -423,10 +422,7 @@ impl World {
             "a lost group",
             self.told.iter().any(|(at, _)| self.is_open(*at)),
         );
-        self.assert_told(|at, app| {
-            let session = self.sessions[at];
-            session.is_revoked || session.began + 12 * HOUR <= self.now || !self.may_open(at, app)
-        });
+        self.assert_told(|at, app| self.is_over(at) || !self.may_open(at, app));
     }
 
     fn expect_revocation(&mut self, at: usize) {
@@ -453,13 +449,13 @@ impl World {
         assert_eq!(forgotten, None, "an app was not told");
     }
 
-    fn has_timed_out(&self, session: usize) -> bool {
-        let Session { began, used, .. } = self.sessions[session];
-        self.now >= (used + HOUR).min(began + 12 * HOUR)
+    fn is_over(&self, session: usize) -> bool {
+        let session = self.sessions[session];
+        session.is_revoked || session.began + 12 * HOUR <= self.now
     }
 
     fn is_open(&self, session: usize) -> bool {
-        !self.sessions[session].is_revoked && !self.has_timed_out(session)
+        !self.is_over(session) && self.now < self.sessions[session].used + HOUR
     }
 
     fn may_open(&self, session: usize, app: u8) -> bool {

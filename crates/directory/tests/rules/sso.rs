@@ -413,13 +413,13 @@ fn device_logins_of_one_address_do_not_cancel_those_of_another() {
             ..new_token(number, TokenScope::Read)
         };
         let address = if number == 100 {
-            "192.0.2.1"
+            "192.0.2.1:4000".to_owned()
         } else {
-            "192.0.2.2"
+            format!("[2001:db8::{number}]:{number}")
         };
         let (ms, begin) = (number.into(), create_token(by_login("gitea"), pending));
         let command = Command {
-            client: ClientAddress::parse(address).expect("an address"),
+            client: ClientAddress::parse(&address).expect("an address"),
             ..command(request_at(ms, 0), ms, begin)
         };
         log.execute(&command).result.expect("begun");

@@ -357,11 +357,10 @@ async fn respond_unauthenticated(
         }
         // The apps of a session that has timed out may still be open.
         (Some(WebConsoleRoute::LogOut), Some(_)) => {
-            if let Some((cookie, _)) = visit::session(&parts.headers) {
-                let service = &frontend.service;
-                service
-                    .log_out(&caller, cookie.id, |it| it.digest == cookie.digest)
-                    .await?;
+            if let Some((cookie, _)) = visit::session(&parts.headers)
+                && let Some(session) = frontend.service.cookie_session(&cookie)?
+            {
+                frontend.service.end_login(&caller, &session).await?;
             }
             Ok(WebConsoleResponse::LoggedOut)
         }

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use quorid_directory::{
     AccountToken, AttributeEditAction, AttributeNumber, AttributeValuesEdit,
     AttributeWriteAccessLevel, AuthorizationAction, DirectoryObject, DirectoryObjectReader as _,
-    DirectorySetting, DirectoryStateReader as _, LOGIN_NAME, LoginMethod, LoginRequirement,
-    ObjectId, PasswordChangeToAuthorize, PresentedToken, Principal, Rejection, Role, Time, TokenId,
-    TokenPurpose, TokenSelector, authorize, roles_of,
+    DirectorySetting, DirectoryStateReader as _, FeatureLevel, LOGIN_NAME, LoginMethod,
+    LoginRequirement, ObjectId, PasswordChangeToAuthorize, PresentedToken, Principal, Rejection,
+    Role, Time, TokenId, TokenPurpose, TokenSelector, authorize, roles_of,
 };
 
 use super::{DirectoryService, LoginCredentials, RequestingClient, ServiceError};
@@ -138,6 +138,45 @@ impl DirectoryService {
         Ok(Some((token, visitor)))
     }
 
+    /// Finds a session by this server's own state, also if it has timed out.
+    pub fn stored_session(&self, id: &TokenId) -> Result<Option<AccountToken>, ServiceError> {
+        let stored = self.node.read()?.token(id)?;
+        Ok(stored.filter(|it| it.purpose == TokenPurpose::Session))
+    }
+
+    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). That proves no login.
+    pub fn cookie_session(
+        &self,
+        cookie: &PresentedToken,
+    ) -> Result<Option<AccountToken>, ServiceError> {
+        Ok(self
+            .stored_session(&cookie.id)?
+            .filter(|it| it.digest == cookie.digest))
+    }
+
+    /// Returns the id of the browser's session if a new login of this account continues it. An idle session is continued
+    /// too, so that a later logout reaches its apps; the rules end its grants.
+    pub(super) fn continued_session(
+        &self,
+        account: &ObjectId,
+        cookie: &PresentedToken,
+    ) -> Result<Option<TokenId>, ServiceError> {
+        let Some(session) = self
+            .cookie_session(cookie)?
+            .filter(|it| it.account == *account)
+        else {
+            return Ok(None);
+        };
+        let (view, now) = (self.node.read()?, self.clock.now());
+        let needed = if session.is_expired(now) {
+            FeatureLevel::GRANT_STATES
+        } else {
+            FeatureLevel::CONTINUED_SESSIONS
+        };
+        let goes_on = view.level()? >= needed && !session.is_finished(view.login_epoch()?, now);
+        Ok(goes_on.then_some(session.id))
+    }
+
     /// Returns the web console sessions of the user, the latest first.
     pub async fn sessions(
         &self,
@@ -165,7 +204,11 @@ impl DirectoryService {
                 None
             }
         };
-        let mut sessions = self.sessions(caller).await?;
+        let principal = self.authenticate(caller).await?;
+        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        // Sessions that have timed out are ended too, because their apps may still be open.
+        let mut sessions = self.node.read()?.tokens_of(&account)?;
+        sessions.retain(|it| it.purpose == TokenPurpose::Session);
         sessions.sort_by_key(|it| Some(it.id) == own);
         for session in sessions {
             self.end_session(caller, session.id).await?;

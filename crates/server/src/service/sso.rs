@@ -413,24 +413,9 @@ impl DirectoryService {
         self.end_by(caller, token, operation).await
     }
 
-    /// Ends a session, also one that has timed out, and tells its apps. `is_proved` compares the stored session with the
-    /// cookie or the ID token of the request.
-    pub async fn log_out(
-        &self,
-        caller: &RequestingClient,
-        session: TokenId,
-        is_proved: impl Fn(&AccountToken) -> bool,
-    ) -> Result<(), ServiceError> {
-        self.read_barrier(caller).await?;
-        let stored = self.node.read()?.token(&session)?;
-        match stored.filter(|it| it.purpose == TokenPurpose::Session && is_proved(it)) {
-            Some(session) => self.end_login(caller, &session).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Revokes a session or a grant, and tells the apps.
-    async fn end_login(
+    /// Revokes a session or a grant, also after its time-out, and tells the apps. The client must have proved that it
+    /// holds the token.
+    pub async fn end_login(
         &self,
         caller: &RequestingClient,
         token: &AccountToken,

@@ -78,7 +78,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserRespon
         Err(page) => return Ok(page),
     };
     let visitor = match accepted_visitor(request, &pending, &app).await? {
-        Ok(visitor) if visitor.has_sent_form(request) => visitor,
+        Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
         Ok(_) | Err(_) => return Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
     };
     let response = match request.parameter("answer").as_str() {

@@ -143,7 +143,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
     }
     let name = &device.app.registration.name;
     let answer = request.parameter("answer");
-    if request.is_post && !answer.is_empty() && visitor.has_sent_form(request) {
+    if request.is_post && !answer.is_empty() && login::has_sent_form(request, &visitor.form_token) {
         let allow = answer == "allow";
         let decided = (&code, &device);
         service

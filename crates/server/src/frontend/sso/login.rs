@@ -34,14 +34,13 @@ impl LoggedInBrowserUser {
     pub(super) fn is_operator(&self) -> bool {
         self.user.roles.contains(&Role::Operator)
     }
+}
 
-    /// CSRF check: whether the submitted form has this session's token and comes from the same
-    /// origin.
-    pub(super) fn has_sent_form(&self, request: &SsoHttpRequest) -> bool {
-        let sent = request.parameter("seal");
-        let fits: bool = sent.as_bytes().ct_eq(self.form_token.as_bytes()).into();
-        fits && visit::is_same_origin(&request.headers, &request.uri)
-    }
+/// CSRF check: whether the submitted form has the session's token and comes from the same origin.
+pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool {
+    let sent = request.parameter("seal");
+    let fits: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
+    fits && visit::is_same_origin(&request.headers, &request.uri)
 }
 
 /// Finds the person who is logged in at this browser.

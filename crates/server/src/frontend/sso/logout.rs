@@ -3,11 +3,7 @@
 use quorid_directory::TokenId;
 use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
 
-use super::{
-    SsoHttpRequest,
-    login::{self, LoggedInBrowserUser},
-    pages::SsoBrowserResponse,
-};
+use super::{SsoHttpRequest, login, pages::SsoBrowserResponse};
 use crate::{
     frontend::console::{
         page::{PageForm, PageSection, WebConsolePage},
@@ -53,46 +49,44 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
             "{LOGOUT_PATH}?{parameters}"
         )));
     }
-    let hinted = hint.and_then(|it| Some((it.session_id?.parse::<TokenId>().ok()?, it.account_id)));
-    if let Some(visitor) = login::visitor(request).await?
-        && hinted
-            .as_ref()
-            .is_none_or(|(session, _)| *session != visitor.user.session)
-        && !visitor.has_sent_form(request)
-    {
-        let page = question(request, &visitor, app.as_ref());
-        return Ok(SsoBrowserResponse::Page(page));
+    // The ID tokens of an app that was disabled or deleted prove nothing.
+    let hint = hint.filter(|_| app.is_some());
+    let hinted: Option<TokenId> = hint.and_then(|it| it.session_id?.parse().ok());
+    let cookie = visit::session(&request.headers);
+    if cookie.is_none() && hinted.is_none() {
+        return Ok(gone("This browser is not logged in", next, app.as_ref()));
     }
     let (service, caller) = (request.service(), &request.caller);
-    let cookie = visit::session(&request.headers);
-    if let Some((cookie, _)) = cookie {
-        service
-            .log_out(caller, cookie.id, |it| it.digest == cookie.digest)
-            .await?;
+    service.read_barrier(caller).await?;
+    if let Some((cookie, text)) = cookie
+        && let Some(session) = service.cookie_session(&cookie)?
+    {
+        let form_token = visit::form_token(text);
+        if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
+            let lead = match (&app, service.visitor_by_own_state(&cookie)?) {
+                (Some(app), _) => {
+                    format!("{} asks to log you out everywhere.", app.registration.name)
+                }
+                (None, Some(user)) => {
+                    format!("You are logged in as {}.", user.account.login_name())
+                }
+                (None, None) => "You may still be logged in to apps.".to_owned(),
+            };
+            return Ok(SsoBrowserResponse::Page(question(
+                request, lead, form_token,
+            )));
+        }
+        service.end_login(caller, &session).await?;
     }
-    if let Some((session, account)) = &hinted {
-        service
-            .log_out(caller, *session, |it| it.account.to_string() == *account)
-            .await?;
+    if let Some(id) = hinted
+        && let Some(session) = service.stored_session(&id)?
+    {
+        service.end_login(caller, &session).await?;
     }
-    let title = if cookie.is_some() || hinted.is_some() {
-        "You are logged out"
-    } else {
-        "This browser is not logged in"
-    };
-    Ok(gone(title, next, app.as_ref()))
+    Ok(gone("You are logged out", next, app.as_ref()))
 }
 
-fn question(
-    request: &SsoHttpRequest,
-    visitor: &LoggedInBrowserUser,
-    app: Option<&SsoApp>,
-) -> WebConsolePage {
-    let name = visitor.user.account.login_name();
-    let lead = match app {
-        Some(app) => format!("{} asks to log you out everywhere.", app.registration.name),
-        None => format!("You are logged in as {name}."),
-    };
+fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> WebConsolePage {
     let kept = [
         "id_token_hint",
         "client_id",
@@ -103,10 +97,7 @@ fn question(
     let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
     let form = PageForm {
         to: "/oauth2/logout".to_owned(),
-        hidden: [("seal", visitor.form_token.clone())]
-            .into_iter()
-            .chain(kept)
-            .collect(),
+        hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
         submit: "Log out",
         ..PageForm::default()
     };

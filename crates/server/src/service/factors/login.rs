@@ -403,16 +403,10 @@ impl DirectoryService {
         browser: &BrowserStateAtLogin,
     ) -> Result<(NewTokenSpec, Zeroizing<String>), ServiceError> {
         let lifetime_ms = self.session_time_limits()?.lifetime_ms;
-        let view = self.node.read()?;
-        let earlier = match &browser.session {
-            Some(given) if view.level()? >= FeatureLevel::CONTINUED_SESSIONS => {
-                self.good_token(&view, None, given, TokenPurpose::Session)?
-            }
-            Some(_) | None => None,
+        let id = match &browser.session {
+            Some(cookie) => self.continued_session(account, cookie)?,
+            None => None,
         };
-        let id = earlier
-            .filter(|(_, owner)| owner.id == *account)
-            .map(|(token, _)| token.id);
         Ok(self.new_browser_token(id, TokenPurpose::Session, browser, lifetime_ms))
     }
 

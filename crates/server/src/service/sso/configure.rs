@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    DirectoryStateReader as _, FeatureLevel, LoginPageAppearance, Operation, Revision,
-    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
+    DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel, LoginPageAppearance,
+    Operation, Revision, SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
 };
 use quorid_oidc::{ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, generate_key};
 use quorid_storage::{Fault, IntoStorageFault as _};
@@ -249,6 +249,16 @@ impl DirectoryService {
             },
             revision: view.revision()?,
         })
+    }
+
+    /// Whether an operator has replaced the keys within this time, in ms.
+    pub fn has_keys_younger_than(&self, age_ms: u64) -> bool {
+        let replaced = || {
+            let view = self.node.read().ok()?;
+            view.login_epoch().ok().filter(|it| *it > Revision(0))?;
+            Some(view.sso_configuration().ok()??.keys.first()?.published)
+        };
+        replaced().is_some_and(|time| self.clock.now() < time.after(age_ms))
     }
 
     /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.

@@ -136,6 +136,11 @@ impl DirectoryService {
         let Some(token) = token.filter(|it| it.is_pending_login(now)) else {
             return Ok(None);
         };
+        // Servers of version 0.2 do not use up a login that they approve.
+        let (approved, _) = derived_grant(sso, code.as_str().as_bytes());
+        if view.token(&approved)?.is_some() {
+            return Ok(None);
+        }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
             app: super::registered(&app),
@@ -201,15 +206,18 @@ impl DirectoryService {
         code: &DeviceLoginUserCode,
         digest: Option<TokenSecretDigest>,
     ) -> Result<DeviceLoginPollStatus, ServiceError> {
-        let (now, has_states) = (self.clock.now(), self.has_grant_states()?);
+        let now = self.clock.now();
         // Read before the grant: an approval in between removes the pending login.
         let pending = self.node.read()?.token(&pending_id(sso, code))?;
-        let (grant, secret) = match digest.filter(|_| has_states) {
-            Some(digest) => derived_grant(sso, digest.as_bytes()),
-            None => derived_grant(sso, code.as_str().as_bytes()),
-        };
-        if let Some(active) = self.grant(&grant)?.filter(|it| it.grant.app == app.id) {
-            let is_redeemed = if has_states {
+        let random = digest.map(|it| derived_grant(sso, it.as_bytes()));
+        for (grant, secret) in random
+            .into_iter()
+            .chain([derived_grant(sso, code.as_str().as_bytes())])
+        {
+            let Some(active) = self.grant(&grant)?.filter(|it| it.grant.app == app.id) else {
+                continue;
+            };
+            let is_redeemed = if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
                 let proposed =
                     self.propose_any(caller, Principal::Unauthenticated, None, operation);

@@ -11,7 +11,7 @@ use quorid_directory::{
 };
 use quorid_storage::Fault;
 use tokio::time::sleep;
-use tracing::debug;
+use tracing::{debug, info};
 
 use crate::{
     service::{DirectoryService, ServiceError},
@@ -52,7 +52,12 @@ impl DirectoryService {
             return Ok(());
         }
         let stale = sweep.step(&self.node.read()?, self.clock.now())?;
-        let end = |account| self.propose_own(Operation::EndStaleLogins { account });
+        let end = |account| async move {
+            self.propose_own(Operation::EndStaleLogins { account })
+                .await?;
+            info!(event = "logins_ended", %account, "ended logins of account {account} that have timed out or lost their access");
+            Ok(())
+        };
         try_join_all(stale.into_iter().map(end)).await.map(drop)
     }
 }

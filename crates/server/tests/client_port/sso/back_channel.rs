@@ -14,7 +14,10 @@ use tokio::{
     time::timeout,
 };
 
-use super::testbed::{ISSUER, SsoTestbed, document, encoded, verified};
+use super::{
+    browser::SsoTestBrowser,
+    testbed::{ISSUER, SsoTestbed, document, encoded, verified},
+};
 use crate::rights::{group, join};
 
 /// Listens on a local port for back-channel logout notices, and registers the port as an app's
@@ -126,6 +129,11 @@ fn pending(testbed: &SsoTestbed) -> usize {
     service.logout_notices(None, 100).expect("read").len()
 }
 
+async fn confirm_logout(browser: &mut SsoTestBrowser) {
+    let (_, page) = browser.open("/oauth2/logout").await.page();
+    browser.press(&page, "Log out", &[]).await.page();
+}
+
 /// Answers notices until one names the session of these tokens.
 async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
     while sid(&receive(listener, "200 OK").await) != sid(&tokens["id_token"]) {}
@@ -135,15 +143,27 @@ async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
 async fn an_app_is_told_of_a_session_that_has_timed_out() {
     let testbed = SsoTestbed::start().await;
     let gitea = listen(&testbed, "gitea").await;
-    for then in ["lifetime", "login", "logout", "console", "disable"] {
+    for then in ["login", "lifetime", "logout", "console", "disable"] {
         let mut browser = testbed.browser_of_ana().await;
         let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
         let (_, page) = browser.open("/console/apps").await.page();
         testbed.pass_s(3_700);
         match then {
             "lifetime" => testbed.pass_s(11 * 3_600),
-            "login" => drop(testbed.browser_of_ana().await),
-            "logout" => drop(browser.open("/oauth2/logout").await),
+            "login" => {
+                testbed.browser_of_ana().await;
+                browser
+                    .log_in(&testbed.cli.authorization(&[]), "ana")
+                    .await
+                    .code();
+                assert_eq!(pending(&testbed), 0, "she may be at work in the app");
+                let renewed = testbed
+                    .gitea
+                    .refresh(testbed.http(), &tokens["refresh_token"]);
+                assert_eq!(renewed.await.0, 400);
+                confirm_logout(&mut browser).await;
+            }
+            "logout" => confirm_logout(&mut browser).await,
             "console" => drop(browser.press(&page, "Log out", &[]).await),
             _ => testbed.set("ana", "disabled", "true").await,
         }
@@ -254,6 +274,8 @@ async fn new_keys_end_all_sessions_and_refresh_tokens_and_apps_are_told() {
     let later = testbed
         .tokens(app, &mut testbed.browser_of_ana().await, &[])
         .await;
+    // The app still has the former keys in its cache.
+    receive(&gitea, "400 Bad Request").await;
     wait_for_notice(&gitea, &online).await;
     assert_eq!(app.refresh(http, &later["refresh_token"]).await.0, 200);
 }
@@ -274,8 +296,7 @@ async fn an_app_that_revokes_its_token_is_told_only_when_the_session_ends() {
         401
     );
     assert_eq!(pending(&testbed), 0);
-    let (_, page) = browser.open("/oauth2/logout").await.page();
-    browser.press(&page, "Log out", &[]).await.page();
+    confirm_logout(&mut browser).await;
     wait_for_notice(&gitea, &tokens).await;
 }
 

@@ -175,6 +175,14 @@ async fn a_logout_without_the_cookie_ends_only_the_session_that_its_id_token_nam
         assert_eq!(page.contains("You are logged out"), !goes_on, "{page}");
         check_session(&testbed, &mut named, &tokens, goes_on).await;
     }
+    let of_disabled = testbed.tokens(&testbed.cli, &mut other, &[]).await;
+    testbed.set("cli", "disabled", "true").await;
+    let hint = of_disabled["id_token"].as_str().expect("an ID token");
+    testbed
+        .browser()
+        .open(&format!("/oauth2/logout?id_token_hint={hint}"))
+        .await
+        .page();
     check_session(&testbed, &mut other, &others, true).await;
 }
 
