@@ -238,7 +238,8 @@ pub enum Rejection {
         "{}",
         match needed {
             Some(scope) => format!("this needs a token with the scope `{scope}`; the scope of this one is not enough"),
-            None => "no token allows this; log in with the password of the account instead".to_owned(),
+            None => "no token allows this; log in with the password of the account instead, or, if it has a second factor, use \
+                     the web console or an operator's certificate".to_owned(),
         }
     )]
     OutOfScope {

@@ -44,8 +44,9 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::TokenNotFound => "quorid token list",
         Reason::WrongToken => "quorid token create, for a new token",
         Reason::SecondFactorNeeded => {
-            "the same with a token of the account as its password (from the web console or `quorid token create`), \
-             or with --cert and --key of an operator; people change their own second factors in the web console"
+            "the same with a token of the account as its password (from the web console, or an operator's \
+             `quorid token create`), or with --cert and --key of an operator; people change their own second \
+             factors in the web console"
         }
         Reason::OutOfScope if detail("scope").is_some() => {
             "quorid token create --scope write, for a token that allows changes"

@@ -187,7 +187,7 @@ async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Serv
     if !has_factor {
         return Ok(page);
     }
-    if !listed.is_required && !has_confirmed_factor(&listed.factors) {
+    if !has_confirmed_factor(&listed.factors) {
         page = page.section(how_to_confirm(&visit.frontend, &visit.visitor, OVERVIEW));
     }
     let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();

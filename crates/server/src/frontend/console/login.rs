@@ -313,7 +313,7 @@ impl<'a> LoginForms<'a> {
         session: NewBrowserSession,
     ) -> LoginFormOutcome {
         let service = &self.frontend.service;
-        if let Some(earlier) = browser.session.clone()
+        if let Some(earlier) = browser.session
             && let Ok(Some((visitor, user))) = service.visitor(caller, earlier).await
         {
             let _ = service.end_session(&visitor, user.session).await;

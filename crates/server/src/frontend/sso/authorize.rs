@@ -189,7 +189,8 @@ fn unmet_requirement(
     Ok(unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)))
 }
 
-/// Leads to the enrolment if a new factor would count at this app. Otherwise tells the person how to get one that does.
+/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
+/// one that counts.
 fn second_factor_needed(
     request: &SsoHttpRequest,
     pending: &OauthRequestAwaitingLogin,
@@ -198,7 +199,8 @@ fn second_factor_needed(
 ) -> Result<SsoBrowserResponse, ServiceError> {
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
-    let may_enrol = service.factors_count(app, &account.id)?
+    let may_enrol = visitor.user.must_add_factor
+        || service.factors_count(app, &account.id)?
         || !has_second_factor(account)
             && service.is_receipt_of(visit::receipt(&request.headers), &account.id)?;
     if may_enrol || !request.frontend.console {

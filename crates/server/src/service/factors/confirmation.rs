@@ -13,17 +13,16 @@ use super::sealed::{SecondFactorStep, SecondFactorStepState};
 use crate::service::{DirectoryService, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl DirectoryService {
-    /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor has
-    /// chosen to let people add it with their password, so unconfirmed ones count there.
+    /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor for
+    /// the app has chosen to let people add it with their password, so unconfirmed ones count there. The requirement of
+    /// a group must not weaken the step-ups of all apps.
     pub fn factors_count(&self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.node.read()?;
         let Some(app) = view.object(&app.id)? else {
             return Ok(false);
         };
-        Ok(
-            LoginRequirement::SecondFactor.applies_at_app(&view, person, &app)?
-                || has_confirmed_factor(&view.tokens_of(person)?),
-        )
+        Ok(LoginRequirement::SecondFactor.is_set_by(&app)
+            || has_confirmed_factor(&view.tokens_of(person)?))
     }
 
     /// Returns the receipt for a link that has set the password at `revision`. There is none for a link that the account

@@ -103,6 +103,12 @@ async fn a_member_of_a_group_that_needs_a_second_factor_adds_one_before_anything
         assert_page(browser.open(path).await, 200, needed);
     }
     enrol_and_continue(&testbed, &mut browser, &page).await;
+    let step_up = testbed.gitea.authorization(&[("acr_values", "mfa")]);
+    assert_page(
+        browser.open(&step_up).await,
+        403,
+        "needs a confirmed second factor",
+    );
 
     let (_, page) = browser.open("/console/password").await.page();
     let fields = [("password", "sesame"), ("new-password", "four more words")];
