@@ -32,7 +32,10 @@ use crate::{
         ShutdownPhase,
     },
     seams::ServerWorkExecutor,
-    service::{DirectoryService, Fault, ForwardOrRefusePolicy, RequestingClient, ServiceError},
+    service::{
+        DirectoryService, Fault, ForwardOrRefusePolicy, RequestingClient, ServiceError,
+        SsoAvailability,
+    },
     tls::{CertificateExpiryMonitor, TlsCertificateHolderRole},
     traces::RequestTracer,
 };
@@ -47,6 +50,8 @@ pub struct SharedFrontendServices {
     pub console: bool,
     /// Host and port of the web console, for links in mails and API responses.
     pub console_address: String,
+    /// Whether `console_address` is only the default, this server's address for clients.
+    pub has_default_console_address: bool,
     /// Settings of the endpoints for single sign-on.
     pub sso: SsoSettings,
     /// Service layer, which authenticates clients, reads the directory and proposes commands.
@@ -102,6 +107,17 @@ impl SharedFrontendServices {
         // The link omits the default HTTPS port, as browsers do.
         let address = format!("{}/", self.console_address).replacen(":443/", "/", 1);
         format!("https://{address}console/{path}/{code}")
+    }
+
+    /// URL for a new password that a person gets by mail. By default it is at the issuer, because the
+    /// cookies that lead back to an app and confirm a factor belong to that host.
+    fn mailed_link(&self, code: &str) -> String {
+        match self.service.sso() {
+            Ok(SsoAvailability::Ready(sso)) if self.has_default_console_address => sso
+                .issuer
+                .url(&format!("/console/{}/{code}", console::NEW_PASSWORD)),
+            Ok(_) | Err(_) => self.password_link(code, false),
+        }
     }
 
     fn phase(&self) -> ShutdownPhase {

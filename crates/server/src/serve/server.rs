@@ -219,6 +219,7 @@ impl RunningQuoridServer {
             shared: config.shared(),
             console: config.console,
             console_address: config.console_address.clone(),
+            has_default_console_address: config.console_address == config.own.client_address,
             sso: config.sso,
             service,
             mail,

@@ -124,7 +124,7 @@ fn text(frontend: &SharedFrontendServices, link: &PasswordResetLinkMail) -> Stri
          The link works once, until {}. If you have not asked for it, do nothing:\n\
          your password stays as it is.\n",
         link.login_name,
-        frontend.password_link(&link.code, false),
+        frontend.mailed_link(&link.code),
         time(link.expires),
     )
 }

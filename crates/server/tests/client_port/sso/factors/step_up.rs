@@ -105,10 +105,9 @@ async fn a_mailed_link_leads_through_the_enrolment_to_the_app() {
     browser
         .press(&page, "Send the link", &[("name", "ana")])
         .await;
-    let (_, page) = browser
-        .use_link(mail::link(&mail::next(&mut mails).await))
-        .await
-        .page();
+    let mailed = mail::next(&mut mails).await;
+    assert!(mailed.contains(&format!("{ISSUER}/console/")), "{mailed}");
+    let (_, page) = browser.use_link(mail::link(&mailed)).await.page();
     let code = enrol_and_continue(&testbed, &mut browser, &page).await;
 
     assert_eq!(
