@@ -4,12 +4,16 @@
 //! closing its connection, and the changes of a large import wait on disk.
 
 use std::{
+    collections::HashMap,
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use quorid_directory::Revision;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 use tracing::{info, warn};
 
 use super::{MailClient, PAUSES};
@@ -21,6 +25,9 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const PACE: Duration = Duration::from_millis(100);
 /// Maximum number of mails that are being sent or wait for their next attempt.
 const SENDING_MAX: usize = 8;
+/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and delay other people's.
+const REPEATS_MAX: u32 = 3;
+const WINDOW: Duration = Duration::from_secs(600);
 
 /// Mails the notices for all changes after the revision `seen`, until the server stops.
 pub(crate) async fn run(
@@ -29,6 +36,7 @@ pub(crate) async fn run(
     mut seen: Revision,
 ) {
     let mut sending = JoinSet::new();
+    let (mut counts, mut since) = (HashMap::new(), Instant::now());
     while let Some(found) = service.upgrade().map(|it| it.owner_notices(seen)) {
         let (notices, next) = found.unwrap_or_else(|why| {
             warn!(event = "mail_failed", %why, "cannot find the changes to mail: {why}");
@@ -36,6 +44,16 @@ pub(crate) async fn run(
         });
         seen = next;
         for notice in notices {
+            if since.elapsed() >= WINDOW {
+                (counts, since) = (HashMap::new(), Instant::now());
+            }
+            let count = counts
+                .entry((notice.address.clone(), notice.change))
+                .or_insert(0);
+            if *count == REPEATS_MAX {
+                continue;
+            }
+            *count += 1;
             if sending.len() == SENDING_MAX {
                 sending.join_next().await;
             }

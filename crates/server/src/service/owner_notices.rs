@@ -11,7 +11,7 @@ use super::{DirectoryService, LOOKED_AT_MAX, ServerUnavailable};
 use crate::state::DirectoryReadView;
 
 /// Change of something that opens an account.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum CredentialChange {
     PasswordSet,
     PasswordRemoved,

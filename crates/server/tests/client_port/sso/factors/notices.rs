@@ -61,3 +61,20 @@ async fn each_change_of_a_factor_a_password_or_an_address_is_mailed_once() {
         ["ana", "busy"].map(|to| format!("{to}@example.org Your mail address was changed"))
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_changes_do_not_flood_a_mailbox() {
+    let (server, mut mails) = mail::with_notices().await;
+    let testbed = SsoTestbed::with(vec![server]).await;
+    for to in ["lima", "ana", "lima", "ana", "lima", "last"] {
+        testbed
+            .set("ana", "mail", &format!("{to}@example.org"))
+            .await;
+    }
+    let mut told = Vec::new();
+    for _ in 0..7 {
+        told.push(next(&mut mails).await);
+    }
+    let count = |to| told.iter().filter(|it| it.starts_with(to)).count();
+    assert_eq!(["ana", "lima", "last"].map(count), [3, 3, 1]);
+}
