@@ -6,12 +6,14 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use crate::id::ObjectId;
 use crate::members::all_groups_of;
 use crate::model::{Revision, Time};
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::reference::referenced_account;
-use crate::schema::{AttributeNumber, Schema};
+use crate::schema::{AttributeNumber, REAL_NAME, Schema};
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
 use crate::view::DirectoryObjectReader;
@@ -177,9 +179,10 @@ impl WildcardTextPattern {
 impl SearchFilter {
     /// A condition that matches objects which have this value of the attribute.
     pub fn equal(attribute: AttributeNumber, value: AttributeValue) -> Self {
+        let text = value.to_string();
         Self::Equal {
             attribute,
-            folded: lower(&value.to_string()).collect(),
+            folded: lower(&plain_form(attribute, &text).unwrap_or(text)).collect(),
             value,
         }
     }
@@ -410,9 +413,16 @@ fn groups<O: DirectoryObjectReader>(
 
 fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str) -> bool) -> bool {
     object.values(attribute).iter().any(|value| match value {
-        AttributeValue::Text(text) => fits(text),
+        AttributeValue::Text(text) => {
+            fits(text) || plain_form(attribute, text).is_some_and(|it| fits(&it))
+        }
         AttributeValue::Number(number) => fits(&number.to_string()),
     })
+}
+
+/// A real name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored real names in that form.
+fn plain_form(attribute: AttributeNumber, text: &str) -> Option<String> {
+    (attribute == REAL_NAME && !text.is_ascii()).then(|| text.nfkc().collect())
 }
 
 fn is_before(value: &AttributeValue, other: &AttributeValue) -> bool {

@@ -184,3 +184,20 @@ fn a_filter_with_a_unique_value_uses_the_unique_index() {
         assert_eq!(key(text), None, "{text}");
     }
 }
+
+#[test]
+fn a_real_name_is_found_by_its_compatibility_forms() {
+    let mut log = CommandExecutingTestDirectory::new();
+    for (id, name, real_name) in [(1, "ana", "Mª"), (2, "ben", "Ma"), (3, "cleo", "Mo")] {
+        log.run(create(id, name)).expect("created");
+        log.run(change(by_login(name), vec![set("real_name", real_name)]))
+            .expect("changed");
+    }
+    for text in ["real_name=Mª", "real_name=Ma", "real_name=ma*"] {
+        assert_eq!(
+            found(&parse(text).expect("a filter"), &log.directory),
+            "ana ben",
+            "{text}"
+        );
+    }
+}
