@@ -257,6 +257,8 @@ async fn a_hash_under_the_name_password_never_becomes_the_password() {
         ("$apr1$saltsalt$0123456789abcdefghijkl", None),
         ("!$1$saltsalt$0123456789abcdefghijkl", None),
         ("md5$salt$0123456789abcdef0123456789abcdef", None),
+        ("3|$argon2id$v=19$saltsalt$0123456789abcdefghijkl", None),
+        ("SCRAM-SHA-256$4096:c2FsdA==$c3RvcmVk:c2VydmVy", None),
         ("sha$ha$just a password", Some("sha$ha$just a password")),
     ];
     for (format, template) in formats {

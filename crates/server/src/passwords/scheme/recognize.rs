@@ -10,9 +10,18 @@ const DIGEST_CHARS_MIN: usize = 22;
 pub fn is_hash(text: &str) -> bool {
     // `/etc/shadow` has `!` before the hash of a locked account.
     let text = text.trim().trim_start_matches('!');
+    // Nextcloud and Drupal put a version before the hash.
+    let mut versions = ["1|", "2|", "3|", "U"].into_iter();
+    let unversioned = versions
+        .find_map(|it| text.strip_prefix(it))
+        .unwrap_or(text);
+    // PostgreSQL and MediaWiki.
+    let is_named = ["SCRAM-SHA-256$", ":pbkdf2:"]
+        .iter()
+        .any(|it| text.starts_with(it));
     // A generated password may begin like `{A}`.
     let has_braces = has_hash_scheme(text) && text.find('}') > Some(3);
-    has_braces || has_crypt_form(text) || given_hash(text).is_ok()
+    has_braces || is_named || has_crypt_form(unversioned) || given_hash(text).is_ok()
 }
 
 /// Whether a text has the form `$scheme$...$digest`, or `scheme$...$digest` as in Django.
