@@ -158,7 +158,8 @@ async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult 
         out.warn(
             "this directory has open access: strangers can create accounts and take those without a password, and \
              everybody can take a free login name. Accounts of strangers open no app until a manager sets their \
-             password. Prefer `access = \"closed\"` on all servers",
+             password. Prefer `access = \"closed\"` on all servers, but check the accounts first: closed servers trust \
+             those that strangers made below feature level 13",
         );
     }
     out.note(&format!(

@@ -363,8 +363,13 @@ fn not_open(
     visitor: &LoggedInBrowserUser,
 ) -> SsoBrowserResponse {
     let name = &app.registration.name;
+    let reason = if visitor.user.account.is_vouched == Some(false) {
+        ", because it was created or got its password without a login"
+    } else {
+        ""
+    };
     let text = format!(
-        "Your account {} has no access to {name}. If you need it, ask your administrator.",
+        "Your account {} has no access to {name}{reason}. If you need it, ask your administrator.",
         visitor.user.account.login_name()
     );
     let error = OauthError::new(
