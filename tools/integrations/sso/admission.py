@@ -106,7 +106,7 @@ class Table:
         self.cluster.run("disable", "leaver")
         self.check(guards, self.stranger, self.member, self.outsider, self.forging_stranger)
         self.check(printed, self.forging_member)
-        self.check(proxies, self.scripts, self.sizes)
+        self.check(proxies, self.hop_headers, self.scripts, self.sizes)
         self.check(sorted(guards, key=lambda it: it.stays_in_s), self.disabled)
         self.cluster.stop()
         # A Caddy in front tries for five seconds.
@@ -153,6 +153,16 @@ class Table:
             browser.page = browser.fetch(browser.page.url, headers=forged(guard, "https://other.invalid/"))
             assert "forged" not in browser.page.text, browser.page
             check_person(guard, name)
+
+    def hop_headers(self, guard: Guard) -> None:
+        """A member neither removes the headers about her, nor opens a tunnel in which she could send her own."""
+        ana = self.admit(guard, "ana")
+        for headers in ({"Connection": "Remote-User, Remote-Groups"}, {"Connection": "Upgrade", "Upgrade": "h2c"}):
+            page = ana.fetch(f"{guard.url}/page", headers=headers)
+            if page.status < 400:
+                request = read_json(page)
+                assert (request.get("Remote-User"), request.get("Remote-Groups")) == ("ana", "engineers"), request
+                assert isinstance(guard, Traefik) or request.get("Upgrade") != "h2c", request
 
     def scripts(self, guard: Guard) -> None:
         stranger, ana, url = self.browser(guard, ""), self.admit(guard, "ana"), f"{guard.url}/api"

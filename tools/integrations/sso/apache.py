@@ -26,6 +26,10 @@ LoadModule authz_user_module modules/mod_authz_user.so
 LoadModule include_module modules/mod_include.so
 LoadModule auth_openidc_module modules/mod_auth_openidc.so
 
+<Files ".ht*">
+    Require all denied
+</Files>
+
 {settings}
 
 OIDCInfoHook access_token
@@ -68,6 +72,7 @@ class Apache(App):
 
     def person(self) -> dict[str, Any]:
         known = read_json(self.browser.page)
+        assert self.browser.fetch(f"{self.url}/.htpasswd").status == 403, "the site's own rule is lost"
         return {**known, "groups": known["groups"].split(",")}
 
     def log_out(self) -> bool:

@@ -84,7 +84,7 @@ def main() -> None:
         os.chmod(folder, 0o755)
         if failures := admission.test(program, apps, Path(folder)):
             sys.exit("\n".join(failures))
-        report("the table is complete")
+        report(f"the table holds for {sum(it in apps for it in admission.GUARDS)} of {len(admission.GUARDS)} proxies")
         if "--table" in arguments:
             return
         with Processes(Path(folder)) as processes, Cluster(program, processes, "--timing", "busy") as cluster:

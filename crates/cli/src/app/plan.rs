@@ -13,7 +13,7 @@ use quorid_api::{
 use super::{
     presets::SsoAppPreset,
     record::{
-        APP_ADDRESS, AllowedGroupsByApp, ID_TOKEN_LIFETIME, LOGOUT_URI, OPENS_APP, PUBLIC_CLIENT,
+        APP_ADDRESS, APP_NAME, AllowedGroupsByApp, LOGOUT_URI, OPENS_APP, PUBLIC_CLIENT,
         REDIRECT_URI, account_name, values,
     },
     secret,
@@ -96,17 +96,16 @@ impl SsoAppChangePlan {
                 .hint("--preset and --url, for the programs that `quorid app add --help` lists"));
         }
         for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
-            // An app that is in use may rely on the lifetime that its tokens have.
-            if attribute == ID_TOKEN_LIFETIME && is_stored(REDIRECT_URI) {
-                continue;
-            }
             let at = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
             // A value that the preset has set moves with the app's address.
             let is_default = present.iter().any(|account| {
                 let mut urls = values(account, APP_ADDRESS).iter();
                 urls.any(|url| values(account, attribute) == [at(url)])
             });
-            if (is_default || !is_stored(attribute)) && spec.values(attribute).is_empty() {
+            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets only a name.
+            let is_missing =
+                !is_stored(attribute) && (attribute == APP_NAME || !is_stored(REDIRECT_URI));
+            if (is_default || is_missing) && spec.values(attribute).is_empty() {
                 spec.attributes.push((attribute, vec![at(&spec.url)]));
             }
         }
@@ -309,7 +308,7 @@ fn edits(
 
 #[cfg(test)]
 mod tests {
-    use super::{super::record::APP_NAME, *};
+    use super::*;
 
     fn attribute(name: &str, values: &[&str]) -> Attribute {
         Attribute {

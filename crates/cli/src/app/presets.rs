@@ -79,12 +79,14 @@ OIDCSessionMaxDuration 28800
 OIDCCryptoPassphrase \"exec:/usr/bin/openssl rand -hex 32\"
 <Location {path}/>
     AuthType openid-connect
+    AuthMerging And
     Require valid-user
 </Location>",
         logout_notice: "{url}/login?logout=backchannel",
         disabled: "is logged out by a logout notice within seconds, or else after up to 8h",
         by_name: "`OIDCRemoteUserClaim preferred_username`",
-        note: "Keep stricter `Require` lines that the site has. Several Apache servers need the same OIDCCryptoPassphrase.",
+        note: "The site's own `Require` lines hold too. For sessions that outlast a reload, and for several Apache \
+            servers, use one fixed OIDCCryptoPassphrase.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -121,6 +123,7 @@ oidc.config: |
         place: "In the Caddyfile, which needs no client secret",
         settings: include_str!("presets/Caddyfile"),
         disabled: AT_ONCE,
+        note: "Put your own `handle` blocks below these lines.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -210,7 +213,8 @@ Client secret:  {client_secret}
 Scope:          openid email profile",
         logout_notice: "{url}/api/oauth/backchannel-logout",
         disabled: BY_NOTICE,
-        note: "Versions of Immich without back-channel logout keep the session too.",
+        note: "Versions of Immich without back-channel logout keep the session too. Log in as its administrator first: \
+            Immich links an existing account to the first person with its mail address.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -245,8 +249,9 @@ MINIO_IDENTITY_OPENID_CLIENT_ID={client_id}
 MINIO_IDENTITY_OPENID_CLIENT_SECRET={client_secret}
 MINIO_IDENTITY_OPENID_SCOPES=openid,profile,email,groups
 MINIO_IDENTITY_OPENID_CLAIM_NAME=groups
-MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid",
-        disabled: "stays in for up to {id_token_lifetime}, and keeps access keys until you delete them in MinIO",
+MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid
+MINIO_STS_DURATION=8h",
+        disabled: "stays in for up to 8h after the ID token ({id_token_lifetime}) expires, and keeps access keys until you delete them in MinIO",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -266,6 +271,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         logout_notice: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
         disabled: BY_NOTICE,
         by_name: "`--unique-uid=0 --mapping-uid=preferred_username`",
+        note: "Keep a local administrator: each login replaces the groups of the person in Nextcloud.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -343,7 +349,7 @@ impl SsoAppPreset {
         PRESETS.iter().find(|preset| preset.name == name)
     }
 
-    /// Attributes with the templates of the values that an app gets if it has none, and none is requested.
+    /// Attributes with the templates of the values that a new app gets unless others are requested.
     pub(crate) fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
             (APP_NAME, self.title),

@@ -131,6 +131,9 @@ fn notes(preset: &SsoAppPreset, app: &Account) -> Vec<String> {
             app.login_name, preset.logout_notice
         ));
     }
+    if !preset.logout_notice.is_empty() {
+        notes.push("With logout notices, a login to the program ends with the setting session_lifetime, also on phones.".to_owned());
+    }
     if !preset.by_name.is_empty() {
         notes.push(format!(
             "If the program already runs with {}, keep that: otherwise people lose their accounts and rights in it.",

@@ -355,6 +355,10 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     ] {
         assert!(shown.contains(part), "{part} in {shown}");
     }
+    directory.succeed(&["modify", "files", "--clear", "logout_notice_address"]);
+    add("files", "nextcloud", "https://cloud.example.org");
+    let shown = directory.succeed(&["app", "show", "files"]);
+    assert!(shown.contains("gets no logout notices yet"), "{shown}");
 
     let added = add("wiki", "nginx", "https://Example.org/Wiki");
     assert_eq!(
