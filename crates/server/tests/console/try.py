@@ -542,6 +542,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     ana.press("Add")
     open_app(ben, app, "has no access to")
     cluster.run("group", "add", "writers", "ben")
+    open_app(ben, app, "Hello ben")
     ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
     ana.press("Save")
     ana.shows("Saved.")
