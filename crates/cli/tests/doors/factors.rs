@@ -115,3 +115,35 @@ async fn setting_up_single_sign_on_warns_of_open_access() {
         "{warnings}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_mail_is_logged_with_account_and_reason() {
+    // A socket that does not listen keeps its port, and refuses connections.
+    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let address = socket.local_addr().expect("an address").to_string();
+    let cluster = testbed()
+        .servers(1)
+        .setting("mail.server", address)
+        .setting("mail.from", "id@example.org");
+    let directory = CliTestCluster {
+        cluster: cluster.start().await.expect("a cluster"),
+    };
+    directory.set_up_sso();
+    directory.add_person_with_totp("ana").await;
+    directory.succeed(&["modify", "ana", "--set", "mail=ana@example.org"]);
+    directory.succeed(&["factor", "reset", "ana"]);
+
+    let log = std::fs::read_to_string(directory.file("s1.log")).expect("a log");
+    let mut events = log
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let failed = events
+        .find(|it| it["event"] == "mail_failed")
+        .expect("logged");
+    let message = failed["message"].as_str().expect("a message");
+    assert!(
+        message.contains("\"ana\"") && message.contains("refused"),
+        "{message}"
+    );
+}
