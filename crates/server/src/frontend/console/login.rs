@@ -314,9 +314,9 @@ impl<'a> LoginForms<'a> {
     ) -> LoginFormOutcome {
         let service = &self.frontend.service;
         if let Some(earlier) = browser.session
-            && let Ok(Some((visitor, user))) = service.visitor(caller, earlier).await
+            && let Ok(Some(earlier)) = service.cookie_session(&earlier)
         {
-            let _ = service.end_session(&visitor, user.session).await;
+            let _ = service.end_login(caller, &earlier).await;
         }
         LoginFormOutcome::LoggedIn(session)
     }

@@ -143,7 +143,8 @@ async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
 async fn an_app_is_told_of_a_session_that_has_timed_out() {
     let testbed = SsoTestbed::start().await;
     let gitea = listen(&testbed, "gitea").await;
-    for then in ["login", "lifetime", "logout", "console", "disable"] {
+    testbed.create_person("ben").await;
+    for then in ["login", "ben", "lifetime", "logout", "console", "disable"] {
         let mut browser = testbed.browser_of_ana().await;
         let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
         let (_, page) = browser.open("/console/apps").await.page();
@@ -163,6 +164,7 @@ async fn an_app_is_told_of_a_session_that_has_timed_out() {
                 assert_eq!(renewed.await.0, 400);
                 confirm_logout(&mut browser).await;
             }
+            "ben" => drop(browser.log_in(&testbed.cli.authorization(&[]), "ben").await),
             "logout" => confirm_logout(&mut browser).await,
             "console" => drop(browser.press(&page, "Log out", &[]).await),
             _ => testbed.set("ana", "disabled", "true").await,
