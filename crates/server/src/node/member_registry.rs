@@ -52,8 +52,8 @@ pub(super) struct DurableTermAndLogIndexes {
     pub(super) last_index: u64,
     /// Index of the last log entry that the server knows to be committed.
     pub(super) committed: u64,
-    /// Term of that entry.
-    pub(super) committed_term: u64,
+    /// Term of the last entry in the server's log or state.
+    pub(super) entry_term: u64,
 }
 
 /// List of the cluster's members, with the log entries and votes that each is known to have
@@ -196,9 +196,14 @@ impl ClusterMemberRegistry {
         };
         for member in roll.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
+            // A report from before a term in which the member has answered this server would be taken for that term's.
+            let known = MinimumExpectedDiskProgress {
+                term: self.known_of(&facts, member.server_id).term,
+                ..facts.heard_of(member.server_id)
+            };
             if member.server_id == self.id() {
                 self.compare_own(&acknowledged);
-            } else if !is_behind(&acknowledged, &facts.heard_of(member.server_id)) {
+            } else if !is_behind(&acknowledged, &known) {
                 // An older copy answers greetings too. Its start must not count, or the original would be refused.
                 self.note_acknowledged(&mut facts, member.server_id, acknowledged);
             }
@@ -509,7 +514,7 @@ impl ClusterMemberRegistry {
             earlier_marks: self.earlier_marks,
             term: kept.term,
             index: kept.committed,
-            committed_term: kept.committed_term,
+            committed_term: kept.entry_term,
         }
     }
 }

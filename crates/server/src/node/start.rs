@@ -309,11 +309,14 @@ fn kept(
     Box::new(move || {
         let (log, applied) = (log.state(), store.durable().applied);
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
+        let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
+        let term = given.kept_term().max(term);
         DurableTermAndLogIndexes {
-            term: given.kept_term().max(term),
+            term,
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
-            committed_term: applied.map_or(0, |at| at.term),
+            // The last entry may be committed although this server has not learned it, or has forgotten it in a crash.
+            entry_term: term_of(log.last).min(term).max(term_of(applied)),
         }
     })
 }

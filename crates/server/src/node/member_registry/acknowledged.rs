@@ -42,8 +42,8 @@ pub(super) fn missing_data(
     }
 }
 
-/// Whether a server has an entry that was committed in a later term than any in which `earlier` has seen it. The server
-/// then has everything that the cluster has from those terms, so it does not matter any more what it lost.
+/// Whether a server has an entry of a later term than any in which `earlier` has seen it. The server then has everything
+/// that the entry's leader has from those terms (Raft, section 5.3), so it does not matter any more what it lost.
 pub(super) fn supersedes(
     said: &MinimumExpectedDiskProgress,
     earlier: &MinimumExpectedDiskProgress,
@@ -51,12 +51,12 @@ pub(super) fn supersedes(
     said.committed_term > earlier.term
 }
 
-/// Whether a report has a lower term or index than is known.
+/// Whether a report has a lower term than is known, or a lower index and no entry of a later term.
 pub(super) fn is_behind(
     said: &MinimumExpectedDiskProgress,
     known: &MinimumExpectedDiskProgress,
 ) -> bool {
-    said.term < known.term || said.index < known.index
+    said.term < known.term || said.index < known.index && !supersedes(said, known)
 }
 
 /// Whether `said` has another random number than `known` for the same count of starts.

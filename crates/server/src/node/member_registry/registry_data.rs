@@ -101,8 +101,11 @@ impl ClusterMemberRegistryData {
         let before = *known;
         if supersedes(&said, known) {
             *known = said;
-        } else if !supersedes(known, &said) && !has_other_start(&said, known) {
-            // An older copy of the member's data directory must not replace the evidence against it.
+        } else if !supersedes(known, &said)
+            && !has_other_start(&said, known)
+            && !has_other_start(known, &said)
+        {
+            // An older copy of the member's data directory must not replace the evidence against it, or add its term to it.
             if said.starts > known.starts {
                 (known.starts, known.mark) = (said.starts, said.mark);
                 known.earlier_marks = said.earlier_marks;

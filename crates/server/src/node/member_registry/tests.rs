@@ -28,7 +28,7 @@ fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRe
         starts: marks.len() as u64,
         kept: Box::new(move || DurableTermAndLogIndexes {
             term,
-            committed_term: term,
+            entry_term: term,
             last_index: index,
             committed: index,
         }),
@@ -108,4 +108,33 @@ fn a_copy_that_has_entries_of_a_later_term_stays_a_member() {
         assert_eq!(late_witness.admit(&copy.introduction(1), "s2"), Ok(()));
     }
     assert_eq!(copy.admit(&late_witness.introduction(2), "s1"), Ok(()));
+}
+
+#[test]
+fn a_leader_does_not_take_reports_of_an_earlier_term_for_its_own() {
+    let leader = started(1, &[1], (2, 30));
+    leader.note_vote(2, 2);
+    let original = started(2, &[13, 12, 11], (1, 50));
+    let mut report = original.message().expect("members");
+    report.members.retain(|member| member.server_id == 2);
+    leader.update_from_peer(report);
+    let copy = started(2, &[22, 11], (2, 30));
+    assert_eq!(copy.admit(&leader.introduction(2), "s1"), Ok(()));
+}
+
+#[test]
+fn a_vote_of_a_copy_does_not_count_as_one_of_its_original() {
+    let witness = server(1, 1, 50);
+    let original = started(2, &[13, 12, 11], (1, 20));
+    assert_eq!(witness.admit(&original.introduction(1), "s2"), Ok(()));
+    let copy = started(2, &[22, 11], (2, 30));
+    // The report is from between the copy's vote and its first entry of that term.
+    let mut report = copy.message().expect("members");
+    report.members[1]
+        .acknowledged
+        .as_mut()
+        .expect("its own")
+        .committed_term = 1;
+    witness.update_from_peer(report);
+    assert_eq!(copy.admit(&witness.introduction(2), "s1"), Ok(()));
 }

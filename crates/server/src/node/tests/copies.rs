@@ -6,7 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_storage::DataDirectoryError;
+use futures_util::FutureExt as _;
+use quorid_storage::{DataDirectoryError, ServerIdentityFileContent};
 use tokio::time::timeout;
 
 use super::harness::{DEADLINE, TestCluster, free_address, wait};
@@ -98,6 +99,70 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         cluster.start(&[follower]).await;
         let revision = cluster.write(40..60).await;
         cluster.all_at(revision).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_older_copy_with_an_entry_of_a_later_term_stays_when_the_only_copy_returns() {
+    for crashes in [false, true] {
+        let (mut cluster, restored) = three().await;
+        let (only, absent) = ((restored + 2) % 3, (restored + 1) % 3);
+        let (id, older) = (restored as u64 + 1, cluster.folder.path().join("older"));
+        cluster.kill_and_wait(restored).await;
+        copy(&directory(&cluster, restored), &older);
+        cluster.start(&[restored]).await;
+        cluster.kill(absent);
+        let lost = cluster.write(20..40).await;
+        wait("the only copy to store what both have", || {
+            let text = fs::read(directory(&cluster, only).join("identity.json")).ok()?;
+            let identity: ServerIdentityFileContent = serde_json::from_slice(&text).ok()?;
+            let known = identity.members.get(restored)?.acknowledged.index;
+            let own = cluster.roll(only).introduction(id).own?.index;
+            (known.min(own) >= lost.0).then_some(())
+        })
+        .await;
+        let term = cluster.running[&only].node.state().term;
+        cluster.kill_and_wait(only).await;
+        cluster.kill(restored);
+        replace_directory(&cluster, restored, &older).await;
+
+        cluster.checkpoint_interval = 10 * DEADLINE;
+        cluster.start(&[restored, absent]).await;
+        loop {
+            let (_, leader) = cluster.leader().await;
+            if leader.state().term > term {
+                break;
+            }
+            drop(leader.transfer_leadership(None).await);
+        }
+        cluster.write(40..41).await;
+        if crashes {
+            cluster.kill(absent);
+            cluster.kill(restored);
+            cluster.start(&[restored]).await;
+        }
+
+        cluster.start(&[only]).await;
+        let greeting = cluster.roll(only).introduction(id);
+        let admitted = cluster
+            .roll(restored)
+            .admit(&greeting, &cluster.servers[only].name);
+        assert_eq!(admitted, Ok(()));
+        if crashes {
+            cluster.start(&[absent]).await;
+        }
+        let fault = timeout(DEADLINE, cluster.running[&only].node.fatal()).await;
+        let fault = fault.expect("it ends").to_string();
+        assert!(fault.contains("the only copy"), "{fault}");
+        cluster.kill(only);
+        cluster.write(41..42).await;
+        assert!(
+            cluster
+                .roll(restored)
+                .wait_membership_end()
+                .now_or_never()
+                .is_none()
+        );
     }
 }
 

@@ -65,6 +65,8 @@ pub(super) struct TestCluster {
     supports: BTreeMap<usize, FeatureLevel>,
     /// Number of log entries before the last checkpoint that a server keeps.
     pub(super) keep: u64,
+    /// Interval of checkpoints, which a server uses from its next start on.
+    pub(super) checkpoint_interval: Duration,
     /// Storage options for the directory's state on each server.
     pub(super) store: StateStoreOptions,
     /// Heartbeat interval and election time-outs, which a server uses from its next start on.
@@ -200,6 +202,7 @@ impl TestCluster {
             running: BTreeMap::new(),
             supports: BTreeMap::new(),
             keep: 100_000,
+            checkpoint_interval: Duration::from_millis(200),
             store: StateStoreOptions::default(),
             timing: RaftTimingPreset::Busy.timing(),
             networks,
@@ -223,7 +226,7 @@ impl TestCluster {
             data_dir: self.folder.path().join(&self.servers[number].name),
             disk_reserve_bytes: 0,
             timing: self.timing,
-            checkpoint_interval: Duration::from_millis(200),
+            checkpoint_interval: self.checkpoint_interval,
             compare_interval: Duration::from_millis(500),
             snapshot_after_entries: self.keep,
             log_keep_entries: self.keep,
