@@ -6,7 +6,7 @@ use tokio::time::{self, Instant};
 use tonic::Streaming;
 
 use crate::{
-    Client, Endpoint, Error, FailedTry, Read, Unavailable,
+    Client, Endpoint, Error, FailedTry, Read, Reason, Unavailable,
     failure::CallTryFailure,
     proto::{BackupPart, BackupRequest, BackupSecret},
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
@@ -30,7 +30,7 @@ impl Client {
     }
 
     /// Streams the directory like [`backup`](Self::backup), with the cluster secret in the head if single sign-on is in
-    /// use. The caller must encrypt such a backup.
+    /// use. The caller must encrypt such a backup. Fails with [`Reason::SecretMissing`] if no server has the secret.
     pub async fn backup_with_secret(&self, read: Read) -> Result<Backup, Error> {
         self.request_backup(read, true).await
     }
@@ -53,6 +53,7 @@ impl Client {
         let given = self.known_servers();
         let addresses = members.chain(given.iter().map(String::as_str));
         let (begun, mut trail) = (Instant::now(), FailedCallTries::default());
+        let mut lacking = None;
         for endpoint in addresses.filter_map(|address| address.parse::<Endpoint>().ok()) {
             let server = self.inner.caller.finder.server_at(&endpoint);
             let plan = CallRoutingAndRetryPolicy {
@@ -73,12 +74,16 @@ impl Client {
                     });
                 }
                 Err(Error::Unavailable(_) | Error::Tls(_)) => {}
+                // This server may be cut off from one that has the secret.
+                Err(Error::Rejected(refused)) if refused.reason == Reason::SecretMissing => {
+                    lacking = Some(Error::Rejected(refused));
+                }
                 Err(refused @ (Error::Rejected(_) | Error::InvalidServer(_))) => {
                     return Err(refused);
                 }
             }
         }
-        Err(trail.error(begun, &self.inner.caller.finder))
+        Err(lacking.unwrap_or_else(|| trail.error(begun, &self.inner.caller.finder)))
     }
 }
 

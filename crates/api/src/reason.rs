@@ -192,6 +192,8 @@ reasons! {
     ServerExists = "SERVER_EXISTS",
     /// The server cannot be added or removed at present. The error message explains why.
     ServerNotReady = "SERVER_NOT_READY",
+    /// A backup was requested with the cluster secret, and no server that responds has it.
+    SecretMissing = "SECRET_MISSING",
     /// A server does not support the requested feature level, or does not respond.
     LevelNotSupported = "LEVEL_NOT_SUPPORTED",
     /// The disk of the server failed, or the server has a bug.

@@ -1,6 +1,7 @@
 //! `quorid backup`: writes the whole directory to one file, and verifies such files.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io,
     path::{Path, PathBuf},
@@ -9,10 +10,14 @@ use std::{
 
 use clap::{Args, Subcommand};
 use indicatif::{HumanBytes, ProgressBar};
-use quorid_api::proto::backup_part::Part;
-use quorid_server::backup::{
-    BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
-    check,
+use quorid_api::{Code, Reason, Rejected, proto::backup_part::Part};
+use quorid_server::{
+    backup::{
+        BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter,
+        VerifiedBackupSummary, check,
+    },
+    node::BackupError,
+    state::DirectoryStateStore,
 };
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
@@ -87,6 +92,9 @@ pub(crate) struct CreateBackupArgs {
     /// Encrypt the backup for this age public key; may be given several times
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
+    /// Leave the cluster secret out of an encrypted backup, which otherwise fails if no server has it
+    #[arg(long)]
+    without_secret: bool,
     /// Replace the backup file if it exists
     #[arg(long)]
     replace: bool,
@@ -132,19 +140,33 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &CliClientAndOutput) ->
     let read = args.read.read(context)?;
     let failed = |error| not_written(file.as_deref(), error);
     let to = CliOutputDestination::open(file.as_deref(), args.replace).await?;
-    let mut backup = match args.recipients.is_empty() {
-        true => context.client.backup(read).await?,
-        false => context.client.backup_with_secret(read).await?,
+    let wants_secret = !args.recipients.is_empty() && !args.without_secret;
+    let mut backup = if wants_secret {
+        context.client.backup_with_secret(read).await?
+    } else {
+        context.client.backup(read).await?
     };
     let (mut writer, keys) = BackupWriter::new(to, &args.recipients).map_err(failed)?;
     let progress = ProgressBar::new_spinner();
-    let (mut rows, mut ended) = (0, false);
+    let (mut rows, mut ended, mut lacks_secret) = (0, false, false);
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(failed)?;
         match part.part {
+            Some(Part::Head(head)) => lacks_secret = wants_secret && head.cluster_secret.is_none(),
+            // A server of version 0.2.0 does not refuse by itself.
+            Some(Part::Rows(more))
+                if lacks_secret && DirectoryStateStore::names_secret(more.table) =>
+            {
+                return Err(CommandFailure::from(Rejected {
+                    code: Code::FailedPrecondition,
+                    reason: Reason::SecretMissing,
+                    message: BackupError::SecretMissing.to_string(),
+                    metadata: BTreeMap::new(),
+                }));
+            }
             Some(Part::Rows(more)) => rows += more.keys.len(),
             Some(Part::Tail(_)) => ended = true,
-            Some(Part::Head(_)) | None => {}
+            None => {}
         }
         progress.set_message(format!("{rows} rows"));
         progress.tick();
@@ -202,14 +224,24 @@ pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandRe
     };
     let checked = checked
         .map_err(|error| CommandFailure::input(format!("`{path}`: {error}")).hints(error.hint()))?;
-    let text = format!("{}\nall is whole", to_text(&checked));
+    let whole = if checked.is_encrypted && checked.lacks_secret {
+        "the rest"
+    } else {
+        "all"
+    };
+    let text = format!("{}\n{whole} is whole", to_text(&checked));
     out.result(&to_json(&checked), text)
 }
 
 fn to_text(backup: &VerifiedBackupSummary) -> String {
     let head = &backup.head;
+    let secret = if backup.is_encrypted && backup.lacks_secret {
+        "\nMISSING   the cluster secret: this backup alone restores no signing keys and no authenticator apps"
+    } else {
+        ""
+    };
     format!(
-        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}",
+        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{secret}",
         escape(&head.cluster_id),
         escape(&head.server),
         time_of_ms(head.time_ms),
@@ -234,5 +266,6 @@ fn to_json(backup: &VerifiedBackupSummary) -> Value {
         "bytes": backup.bytes,
         "digest": backup.digest,
         "has_cluster_secret": backup.cluster_secret().is_some(),
+        "lacks_cluster_secret": backup.lacks_secret,
     })
 }

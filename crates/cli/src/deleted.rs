@@ -29,12 +29,13 @@ Examples:
   quorid restore 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10
 
   quorid restore monday.backup --server-config s1.toml
+  quorid restore monday.backup --server-config s1.toml --end-sessions
   quorid restore monday.backup --data-dir /var/lib/quorid --name s1 \\
       --client-address 10.0.0.1:7400 --peer-address 10.0.0.1:7401
 
   quorid restore /var/lib/quorid --server-config s1.toml
 
-The last three examples create the data directory for the first server of a new cluster, from a backup or from a data
+The last four examples create the data directory for the first server of a new cluster, from a backup or from a data
 directory of format version 1. Servers of the old cluster can join the new one only with an empty data directory.";
 
 pub(crate) const PURGE_EXAMPLES: &str = "\

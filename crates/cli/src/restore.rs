@@ -4,10 +4,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorid_directory::FeatureLevel;
 use quorid_server::{
     config::{ServeArgs, ServerSettings, ValidatedServerConfig},
     named_server::ServerNameAndAddresses,
     restore::{AccountWithNonCanonicalLoginName, BackupRestoreSummary, restore},
+    seams::{Clock as _, SystemClock},
+    secrets::ADVICE,
 };
 use serde_json::json;
 
@@ -37,6 +40,9 @@ pub(crate) struct RestoreTargetServerOptions {
     /// Address at which other servers reach the restored server
     #[arg(long, value_name = "HOST:PORT", requires = "data_dir")]
     peer_address: Option<String>,
+    /// End all sessions, logins to apps, remembered devices and password links of the backup
+    #[arg(long)]
+    end_sessions: bool,
     #[command(flatten)]
     keys: BackupDecryptionOptions,
 }
@@ -44,7 +50,7 @@ pub(crate) struct RestoreTargetServerOptions {
 impl RestoreTargetServerOptions {
     /// Whether the options ask for the restoration of a backup, and not of a deleted account or group.
     pub(crate) fn are_given(&self) -> bool {
-        self.server_config.is_some() || self.data_dir.is_some()
+        self.server_config.is_some() || self.data_dir.is_some() || self.end_sessions
     }
 
     fn server(&self) -> CommandResult<(PathBuf, ServerNameAndAddresses)> {
@@ -83,28 +89,24 @@ pub(crate) fn run(
     out: CliOutputWriter,
 ) -> CommandResult {
     let (keys, (directory, server)) = (options.keys.keys()?, options.server()?);
-    let restored = restore(file.as_ref(), &keys, &directory, server)
+    let now = options.end_sessions.then(|| SystemClock.now());
+    let restored = restore(file.as_ref(), &keys, &directory, server, now)
         .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
+    advise(&restored, options.end_sessions, out);
     let BackupRestoreSummary {
         content,
         identity,
         revision,
         replaced,
         unreachable,
-        has_sso,
+        lacks_secret,
+        ..
     } = restored;
     for AccountWithNonCanonicalLoginName { id, login_name } in unreachable {
         out.warn(&format!(
             "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
              to rename it: quorid modify {id} NEW_LOGIN_NAME"
         ));
-    }
-    out.note("passwords, tokens, sessions and recovery codes are those of the copy, also if they were ended or used since");
-    if has_sso {
-        out.note(
-            "once the server runs, `quorid sso rekey` ends all sessions and logins to apps; after a backup that is not \
-             encrypted, nobody can open an app or use a second factor until then",
-        );
     }
     if out.is_json() {
         return out.json(&json!({
@@ -118,6 +120,8 @@ pub(crate) fn run(
             "groups": content.groups,
             "digest": content.digest,
             "replaced": replaced,
+            "sessions_ended": options.end_sessions,
+            "lacks_cluster_secret": lacks_secret,
         }));
     }
     let directory = directory.display().to_string();
@@ -142,4 +146,38 @@ pub(crate) fn run(
         "ready     {}: start the server, and add others with `quorid cluster add`",
         escape(&directory),
     ))
+}
+
+/// Says what works again after the restore, what does not, and what to do about each.
+fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputWriter) {
+    const LOGINS: &str =
+        "sessions, access and refresh tokens, remembered devices and password links";
+    out.note(
+        "what was ended or used since the backup works again: old passwords, API tokens, client secrets, second \
+         factors, recovery codes, disabled and deleted accounts, group memberships, revoked certificates and replaced \
+         signing keys; repeat those changes from the audit log",
+    );
+    if ended_sessions {
+        out.note(&format!("all {LOGINS} have ended"));
+    } else {
+        out.note(&format!(
+            "so do {LOGINS}; to end all of these, move the data directory aside and restore again with --end-sessions; \
+             once the server has been in use, do so with a new encrypted backup"
+        ));
+    }
+    if restored.lacks_secret {
+        out.warn(&format!(
+            "the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"
+        ));
+    } else if restored.has_sso && !ended_sessions {
+        let first = if restored.level < FeatureLevel::GRANT_STATES {
+            "after `quorid cluster raise-level`, "
+        } else {
+            ""
+        };
+        out.note(&format!(
+            "on a running server, {first}`quorid sso rekey` ends all sessions and tokens of apps; it replaces the signing \
+             keys, and leaves devices and links"
+        ));
+    }
 }

@@ -3,8 +3,9 @@
 use std::{fs, path::Path, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use quorid_api::{ChangeSsoRequest, SsoConfiguration, proto::SsoSigningKey};
+use quorid_api::{ChangeSsoRequest, Error, SsoConfiguration, proto::SsoSigningKey};
 use quorid_directory::FeatureLevel;
+use quorid_server::secrets::ADVICE;
 use serde::Serialize;
 
 use super::{
@@ -126,6 +127,16 @@ async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> 
 }
 
 async fn rekey(confirmation: ConfirmationOption, context: &CliClientAndOutput) -> CommandResult {
+    match context.client.sso().await {
+        Ok(sso) if !sso.issuer.is_empty() && !sso.ready => {
+            context
+                .out
+                .warn(&format!("the leader lacks the cluster secret; {ADVICE}"));
+        }
+        // The servers refuse the change too, with a reason that fits it.
+        Ok(_) | Err(Error::Rejected(_)) => {}
+        Err(error) => return Err(error.into()),
+    }
     confirmation
         .require("everybody must log in to their apps again", context)
         .await?;
@@ -201,7 +212,7 @@ fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
     for key in &sso.keys {
         rows.push("signing key", &describe(&SigningKeyJson::of(key)));
     }
-    let waiting = "no: the leader waits for the keys; if no server has them, `quorid sso rekey` makes new ones";
+    let waiting = &format!("no: the leader lacks the cluster secret; {ADVICE}");
     rows.push("ready", if sso.ready { "yes" } else { waiting });
     context.out.line(rows.to_text())
 }

@@ -140,7 +140,7 @@ pub use syntax::{
 };
 pub use token::{
     AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenCreationOrRevocation, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest, end_sessions,
 };
 pub use value::AttributeValue;
 pub use view::{DirectoryObjectReader, DirectoryStateReader, HistoryRecordSummary};

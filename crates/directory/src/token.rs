@@ -19,9 +19,9 @@ use crate::model::{ChangeMetadata, Revision, Time};
 use crate::syntax::{AttributeSyntax, InvalidAttributeValue};
 use crate::view::DirectoryObjectReader;
 
+pub use rules::end_sessions;
 pub(crate) use rules::{
-    continues_session, end_sessions, end_tokens, find_tokens, new_token_events, revocation_events,
-    revokes_itself,
+    continues_session, end_tokens, find_tokens, new_token_events, revocation_events, revokes_itself,
 };
 pub use text::{PresentedToken, TokenSecret};
 

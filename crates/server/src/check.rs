@@ -1,5 +1,7 @@
 //! The command `quorid check`: verifies the data directory of a stopped server.
 
+mod secrets;
+
 use std::{path::Path, sync::Arc};
 
 use quorid_storage::{
@@ -42,6 +44,8 @@ pub struct OnDiskStateSummary {
     pub groups: u64,
     /// SHA-256 of all replicated data in the state, in hexadecimal.
     pub digest: String,
+    /// Fingerprint of the cluster secret; none if single sign-on is not set up.
+    pub secret: Option<[u8; 16]>,
 }
 
 /// A problem in a data directory: damage, or files that contradict each other.
@@ -98,6 +102,12 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError
                 },
             }),
     );
+    let summary = state.as_ref().map(|(summary, _)| summary);
+    problems.extend(secrets::check(
+        path,
+        &*directory,
+        summary.and_then(|it| it.secret),
+    ));
     Ok(DataDirectoryCheckReport {
         identity,
         log,
@@ -122,6 +132,7 @@ fn read_state(
         accounts,
         groups,
         digest,
+        secret: *state.current_secret().borrow(),
     };
     Ok((content, position))
 }

@@ -32,6 +32,7 @@ pub mod restore;
 pub mod revoked;
 pub mod salvage;
 pub mod seams;
+pub mod secrets;
 pub mod serve;
 pub mod service;
 pub mod source;

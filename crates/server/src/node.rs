@@ -97,7 +97,7 @@ use self::{
     types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
 };
 pub use self::{
-    backup::{BackupMetadata, StateBackupReader},
+    backup::{BackupError, BackupMetadata, StateBackupReader},
     cluster::{ClusterMember, ObservedLeaderAndMembers, RaftRole},
     config::{ClusterNodeConfig, RaftHeartbeatAndElectionTiming},
     disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},

@@ -2,6 +2,7 @@
 //! from a data directory of format version 1.
 
 mod format_one;
+mod sessions;
 
 use std::{
     fs::File,
@@ -10,10 +11,11 @@ use std::{
     sync::Arc,
 };
 
-use quorid_directory::DirectoryStateReader as _;
+use quorid_directory::{FeatureLevel, Time};
 use quorid_storage::{
     DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
     RaftLogStorageOptions, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
+    secret_candidates,
 };
 use rustix::fs::fstatvfs;
 
@@ -22,6 +24,7 @@ use crate::{
     named_server::ServerNameAndAddresses,
     node::begin_new_cluster,
     seams::SystemRandomByteSource,
+    secrets,
     state::DirectoryStateStore,
 };
 pub use format_one::AccountWithNonCanonicalLoginName;
@@ -46,6 +49,10 @@ pub struct BackupRestoreSummary {
     pub unreachable: Vec<AccountWithNonCanonicalLoginName>,
     /// Whether single sign-on is set up in the restored directory.
     pub has_sso: bool,
+    /// Whether single sign-on needs a cluster secret that neither the backup nor the data directory had.
+    pub lacks_secret: bool,
+    /// Feature level of the restored directory.
+    pub level: FeatureLevel,
 }
 
 /// Summary of the restored directory at the revision of the backup.
@@ -137,18 +144,21 @@ impl BackupRestoreError {
 ///
 /// Verifies the whole backup first. The old content of the data directory is replaced only when the new content is
 /// complete, so an interrupted restore leaves nothing that a server could start with.
+///
+/// With `end_sessions`, the present time, all sessions in the backup end.
 pub fn restore(
     from: &Path,
     keys: &BackupDecryptionKeys,
     directory: &Path,
     server: ServerNameAndAddresses,
+    end_sessions: Option<Time>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     server
         .check()
         .map_err(|error| BackupRestoreError::Server(error.to_string()))?;
     match from.is_dir() {
         true => format_one::restore(from, directory, server),
-        false => restore_backup(from, keys, directory, server),
+        false => restore_backup(from, keys, directory, server, end_sessions),
     }
 }
 
@@ -157,6 +167,7 @@ fn restore_backup(
     keys: &BackupDecryptionKeys,
     directory: &Path,
     server: ServerNameAndAddresses,
+    end_sessions: Option<Time>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     let path = file.display().to_string();
     let unusable = |error| BackupRestoreError::Backup {
@@ -176,7 +187,7 @@ fn restore_backup(
         let added = replacement.add_cluster_secret(secret);
         added.or_fault("writing the cluster secret")?;
     }
-    make(replacement, server, |state| {
+    make(directory, replacement, server, |state| {
         let mut loader = state.loader()?;
         io::Seek::rewind(&mut &opened).or_fault("reading the backup again")?;
         let mut reader = BackupReader::open(&opened, keys).map_err(unusable)?;
@@ -186,6 +197,9 @@ fn restore_backup(
         // The loaded rows are compared with the row count and checksum from the earlier
         // verification of the backup, because the file may have been changed since.
         state.install(loader.finish(backup.totals)?)?;
+        if let Some(now) = end_sessions {
+            sessions::end_all(state, now)?;
+        }
         Ok(RestoredDirectorySummary {
             revision: backup.head.revision,
             accounts: backup.head.accounts,
@@ -198,6 +212,7 @@ fn restore_backup(
 /// Replaces the content of a data directory by that of a new cluster. `fill` copies the restored rows into the new
 /// cluster's state.
 fn make(
+    directory: &Path,
     replacement: DataDirectoryReplacement,
     server: ServerNameAndAddresses,
     fill: impl FnOnce(&DirectoryStateStore) -> Result<RestoredDirectorySummary, BackupRestoreError>,
@@ -215,7 +230,7 @@ fn make(
         .or_fault("making the log")?;
     let identity = begin_new_cluster(&*disk, &*log, &state, server, &SystemRandomByteSource)?;
     let revision = state.read()?.revision()?.0;
-    let has_sso = state.read()?.sso_configuration()?.is_some();
+    let (secret, level) = (*state.current_secret().borrow(), state.level()?);
     drop((log, state, disk, made));
     let replaced = replacement
         .put_in_place()
@@ -226,7 +241,10 @@ fn make(
         revision,
         replaced,
         unreachable: Vec::new(),
-        has_sso,
+        has_sso: secret.is_some(),
+        lacks_secret: secret
+            .is_some_and(|it| secrets::find(secret_candidates(directory), it).is_none()),
+        level,
     })
 }
 

@@ -241,6 +241,12 @@ impl DirectoryStateStore {
         current_secret(snapshot.rows())
     }
 
+    /// Whether the rows of the table with this number name a cluster secret.
+    #[must_use]
+    pub fn names_secret(table: u32) -> bool {
+        table == sso::TABLE.number
+    }
+
     /// Starts a check of a snapshot. The check reads all rows of the snapshot and stores nothing.
     #[must_use]
     pub fn check_snapshot() -> SnapshotVerifier {

@@ -1,6 +1,10 @@
 //! File format of the cluster secrets in the data directory: a header line, the secrets, and a checksum.
 
-use std::io;
+use std::{
+    fs::{self, File},
+    io::{self, Read as _},
+    path::Path,
+};
 
 /// Name of the file with the cluster secrets in the data directory.
 pub(super) const CLUSTER_SECRETS: &str = "cluster-secrets";
@@ -11,6 +15,8 @@ pub const CLUSTER_SECRETS_MAX: usize = 4;
 const HEADER: &[u8] = b"quorid cluster secrets 1\n";
 const SECRET_BYTES: usize = 32;
 const CHECKSUM_BYTES: usize = 4;
+/// Length of the beginning of a damaged file that is searched for secrets.
+const SEARCHED_BYTES: u64 = 1024;
 
 /// Encodes the cluster secrets as the content of their file.
 ///
@@ -62,6 +68,56 @@ pub(super) fn with_newest(
         .collect()
 }
 
+/// Renames the file to `cluster-secrets.damaged-N`, with the first free number. The caller syncs the directory.
+pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
+    let path = |number: u64| directory.join(format!("{CLUSTER_SECRETS}.damaged-{number}"));
+    let mut number = 1;
+    while path(number).try_exists()? {
+        number += 1;
+    }
+    fs::rename(directory.join(CLUSTER_SECRETS), path(number))
+}
+
+/// Values that may be cluster secrets, from all readable files of a data directory whose names begin with
+/// `cluster-secrets`. Checksums are ignored: the caller recognises a secret by its fingerprint.
+#[must_use]
+pub fn secret_candidates(directory: &Path) -> Vec<[u8; SECRET_BYTES]> {
+    let mut all = Vec::new();
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(CLUSTER_SECRETS)
+            && path.is_file()
+        {
+            let mut content = Vec::new();
+            // What was read before an error is searched too.
+            let _ = File::open(path)
+                .and_then(|file| file.take(SEARCHED_BYTES).read_to_end(&mut content));
+            all.extend(candidates(&content));
+        }
+    }
+    all
+}
+
+/// The 32 bytes at every offset, and each stored secret with each of its bits flipped.
+fn candidates(content: &[u8]) -> impl Iterator<Item = [u8; SECRET_BYTES]> {
+    let (stored, _) = content
+        .get(HEADER.len()..)
+        .unwrap_or_default()
+        .as_chunks::<SECRET_BYTES>();
+    let flipped = stored.iter().take(CLUSTER_SECRETS_MAX).flat_map(|secret| {
+        (0..8 * SECRET_BYTES).map(move |bit| {
+            let mut secret = *secret;
+            secret[bit / 8] ^= 1 << (bit % 8);
+            secret
+        })
+    });
+    let shifted = (0..content.len()).filter_map(move |at| content[at..].first_chunk().copied());
+    shifted.chain(flipped)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -84,6 +140,19 @@ mod tests {
                 let error = decode(damaged).expect_err("damaged");
                 assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{at}");
             }
+        }
+    }
+
+    #[test]
+    fn no_flipped_bit_loses_a_secret_of_a_full_file() {
+        let secrets = [0x0f, 0xf0, 0x33, 0xcc].map(|byte| [byte; SECRET_BYTES]);
+        let whole = encode(&secrets);
+        for bit in 0..8 * whole.len() {
+            let mut damaged = whole.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert!(decode(&damaged).is_err(), "{bit}");
+            let found: Vec<_> = candidates(&damaged).collect();
+            assert!(secrets.iter().all(|it| found.contains(it)), "{bit}");
         }
     }
 

@@ -121,7 +121,7 @@ pub struct MinimumExpectedDiskProgress {
     pub term: u64,
     /// Log index of a committed entry that the server is known to have stored.
     pub index: u64,
-    /// Raft term of a committed entry that the server is known to have stored; 0 if unknown.
+    /// Raft term of an entry, at `index` or later, that the server is known to have stored; 0 if unknown.
     #[serde(default)]
     pub committed_term: u64,
 }
@@ -271,6 +271,10 @@ pub trait ServerStorageBackend: Send + Sync + 'static {
     /// [`CLUSTER_SECRETS_MAX`](super::CLUSTER_SECRETS_MAX) new ones, the newest first. They are on
     /// disk when this returns.
     fn save_cluster_secrets(&self, secrets: &[[u8; 32]]) -> io::Result<()>;
+    /// The [values that may be cluster secrets](super::secret_candidates) in damaged or copied files.
+    fn secret_candidates(&self) -> Vec<[u8; 32]> {
+        Vec::new()
+    }
     /// Total size of the state's files in bytes.
     fn state_bytes(&self) -> u64;
     /// Free disk space that the server can use, in bytes.
@@ -467,8 +471,13 @@ pub(super) fn read_cluster_secrets(directory: &Path) -> io::Result<Vec<[u8; 32]>
     .map_err(|error| with_cause(&path, &error))
 }
 
-/// Replaces the cluster secrets in a data directory. They are on disk when this returns.
+/// Replaces the cluster secrets in a data directory. They are on disk when this returns. A file that cannot be read is
+/// kept under another name.
 pub(super) fn write_cluster_secrets(directory: &Path, secrets: &[[u8; 32]]) -> io::Result<()> {
+    if read_cluster_secrets(directory).is_err() {
+        cluster_secrets::set_aside(directory)?;
+        sync(directory)?;
+    }
     write_file(
         directory,
         CLUSTER_SECRETS,
@@ -554,6 +563,10 @@ impl ServerStorageBackend for DataDirectory {
 
     fn save_cluster_secrets(&self, secrets: &[[u8; 32]]) -> io::Result<()> {
         write_cluster_secrets(&self.path, secrets)
+    }
+
+    fn secret_candidates(&self) -> Vec<[u8; 32]> {
+        cluster_secrets::secret_candidates(&self.path)
     }
 
     fn state_bytes(&self) -> u64 {

@@ -36,7 +36,7 @@ mod wal;
 mod write_behind;
 
 pub use batch::TableWriteBatch;
-pub use cluster_secrets::CLUSTER_SECRETS_MAX;
+pub use cluster_secrets::{CLUSTER_SECRETS_MAX, secret_candidates};
 pub use disk::{
     DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, IdentityFileClusterMember,
     MinimumExpectedDiskProgress, ServerIdentityFileContent, ServerStorageBackend, StartMarks,

@@ -98,8 +98,7 @@ impl DataDirectoryReplacement {
     /// Adds a cluster secret to those in the data directory. The secrets are not replaced with the
     /// rest of the directory's content, because a new cluster with the old state still needs them.
     pub fn add_cluster_secret(&self, secret: [u8; 32]) -> io::Result<()> {
-        // A damaged file of cluster secrets is overwritten, because the server could not use it
-        // either.
+        // Writing sets a damaged file aside.
         let stored = disk::read_cluster_secrets(&self.path).unwrap_or_default();
         disk::write_cluster_secrets(&self.path, &with_newest(secret, &stored))
     }

@@ -1,6 +1,7 @@
 //! Hints for failed commands, in terms of the commands and options of this program.
 
 use quorid_api::{Endpoint, Obstacle, Reason, Rejected, TlsError, tls::Remedy};
+use quorid_server::secrets::ADVICE;
 
 const REACH: &str = "check that the servers run and that --servers names their client addresses";
 const STATUS: &str = "quorid cluster status shows which servers answer";
@@ -41,6 +42,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             "the same with --cert and --key of an operator, or with --user LOGIN of an account \
              that has the required role"
         }
+        Reason::SecretMissing => &format!("--without-secret, to save all else now; then {ADVICE}"),
         Reason::TokenNotFound => "quorid token list",
         Reason::WrongToken => "quorid token create, for a new token",
         Reason::SecondFactorNeeded => {

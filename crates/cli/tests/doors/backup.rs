@@ -159,7 +159,8 @@ async fn an_unencrypted_backup_restores_apps_and_needs_new_keys_for_them() {
     assert!(restored.status.success(), "{notes}");
     for said in [
         "ended or used since",
-        "`quorid sso rekey` ends all sessions",
+        "--end-sessions",
+        "lacks the cluster secret",
     ] {
         assert!(notes.contains(said), "{notes}");
     }

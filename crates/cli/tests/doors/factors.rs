@@ -1,6 +1,7 @@
 //! Tests of second factors with real servers: `quorid factor`, files of accounts, and backups.
 
 mod browser;
+mod cluster_secret;
 mod requirements;
 mod secrecy;
 

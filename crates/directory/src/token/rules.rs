@@ -314,7 +314,7 @@ pub(crate) fn revokes_itself(
 }
 
 /// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
-pub(crate) fn end_sessions<V: DirectoryStateReader>(
+pub fn end_sessions<V: DirectoryStateReader>(
     view: &V,
     now: Time,
     account: &ObjectId,

@@ -116,6 +116,7 @@ pub struct BackupReader<'r> {
     from: BufReader<Decoder<'static, BufReader<Box<dyn Read + 'r>>>>,
     /// First part of the backup, with its format version, origin and revision.
     pub head: BackupHead,
+    is_encrypted: bool,
     /// Number and checksum of all rows in the backup; none until the end of the backup was read.
     totals: Option<SnapshotRowCountAndChecksum>,
 }
@@ -172,6 +173,7 @@ impl<'r> BackupReader<'r> {
         Ok(Self {
             from,
             head,
+            is_encrypted: begin == AGE,
             totals: None,
         })
     }
@@ -254,6 +256,10 @@ pub struct VerifiedBackupSummary {
     /// SHA-256 of the replicated state in the backup, in hexadecimal. A server at the same revision
     /// has the same digest.
     pub digest: String,
+    /// Whether the file is encrypted.
+    pub is_encrypted: bool,
+    /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster secret.
+    pub lacks_secret: bool,
 }
 
 impl VerifiedBackupSummary {
@@ -282,7 +288,9 @@ pub fn check(
         ));
     }
     let mut check = DirectoryStateStore::check_snapshot();
+    let mut needs_secret = false;
     while let Some(chunk) = reader.next_chunk()? {
+        needs_secret |= DirectoryStateStore::names_secret(chunk.table);
         check.add(&chunk)?;
     }
     let totals = reader.totals();
@@ -293,6 +301,8 @@ pub fn check(
         ));
     }
     Ok(VerifiedBackupSummary {
+        is_encrypted: reader.is_encrypted,
+        lacks_secret: needs_secret && reader.head.cluster_secret.is_none(),
         head: reader.head,
         totals,
         bytes: found.bytes,

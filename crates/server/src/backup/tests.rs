@@ -183,7 +183,7 @@ fn only_an_encrypted_backup_contains_the_cluster_secret() {
             .path()
             .join("restored")
             .join(recipients.len().to_string());
-        restore(&path, &keys, &data, server()).expect("restored");
+        restore(&path, &keys, &data, server(), None).expect("restored");
         let secrets = || {
             let directory = DataDirectory::open(&data).expect("a data directory");
             directory.cluster_secrets().expect("read")

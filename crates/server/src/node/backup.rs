@@ -52,9 +52,26 @@ pub struct BackupMetadata {
     pub groups: u64,
 }
 
+/// Reason why a backup did not begin.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// The backup must have the cluster secret, and this server cannot get it.
+    #[error(
+        "the backup would lack the cluster secret, which single sign-on and authenticator apps need"
+    )]
+    SecretMissing,
+    /// The disk failed.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
 impl RunningRaftNode {
     /// Begins a backup of the directory's current state. Only an encrypted backup may contain the cluster secret.
-    pub fn backup(&self, time: Time, with_secret: bool) -> Result<StateBackupReader, Fault> {
+    pub async fn backup(
+        &self,
+        time: Time,
+        with_secret: bool,
+    ) -> Result<StateBackupReader, BackupError> {
         let reader = self.inner.store.snapshot()?;
         let (accounts, groups) = DirectoryStateStore::counts_of(&reader)?;
         let about = BackupMetadata {
@@ -67,10 +84,18 @@ impl RunningRaftNode {
             groups,
         };
         let current = DirectoryStateStore::current_secret_of(&reader)?;
-        let current = current.filter(|_| with_secret);
+        // The current secret is enough: the state has the earlier ones, encrypted with it.
+        let secret = match current.filter(|_| with_secret) {
+            Some(current) => Some(
+                self.obtain_secret(current)
+                    .await?
+                    .ok_or(BackupError::SecretMissing)?,
+            ),
+            None => None,
+        };
         Ok(StateBackupReader {
             about,
-            secret: current.and_then(|current| self.secret(current)),
+            secret,
             reader: Some(reader),
             threads: Arc::clone(&self.inner.threads),
             progress: Arc::default(),

@@ -8,7 +8,7 @@ use quorid_storage::{CLUSTER_SECRETS_MAX, Fault, IntoStorageFault as _, ServerSt
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::seams::ServerWorkExecutor;
+use crate::{seams::ServerWorkExecutor, secrets::find};
 
 /// The cluster secrets of this server, in memory and on disk.
 pub(super) struct ClusterSecretStore {
@@ -24,14 +24,14 @@ pub(super) struct ClusterSecretStore {
     fault: watch::Sender<Option<Fault>>,
 }
 
-/// Reads the cluster secrets from the server's disk. A damaged file counts as empty, because other servers have the
-/// secrets too.
+/// Reads the cluster secrets from the server's disk. A damaged file counts as empty; see
+/// [`ClusterSecretStore::salvage`].
 pub(super) fn read(disk: &dyn ServerStorageBackend) -> Vec<Arc<ClusterSecret>> {
     let secrets = disk.cluster_secrets().unwrap_or_else(|error| {
         warn!(
             event = "secrets_unreadable",
             %error,
-            "cannot read the cluster secrets of this server, so it fetches the current one from another server: {error}"
+            "cannot read the cluster secrets of this server, so it looks for the current one in that file and at other servers: {error}"
         );
         Vec::new()
     });
@@ -86,6 +86,26 @@ impl ClusterSecretStore {
         self.threads.run_in_pool(work).await?
     }
 
+    /// Stores the secret with this fingerprint if a damaged or copied file in the data directory has it.
+    pub(super) async fn salvage(self: &Arc<Self>, fingerprint: [u8; 16]) -> Result<(), Fault> {
+        let store = Arc::clone(self);
+        let search = move || {
+            let _one = store.changing.lock();
+            if store.get(fingerprint).is_some() {
+                return None;
+            }
+            find(store.disk.secret_candidates(), fingerprint)
+        };
+        if let Some(secret) = self.threads.run_in_pool(search).await? {
+            self.add(secret).await?;
+            warn!(
+                event = "secret_salvaged",
+                "found the cluster secret in a damaged or copied file, and wrote cluster-secrets anew"
+            );
+        }
+        Ok(())
+    }
+
     fn write(&self, secret: ClusterSecret) -> Result<(), Fault> {
         let _one = self.changing.lock();
         if self.get(secret.fingerprint()).is_some() {
@@ -95,11 +115,17 @@ impl ClusterSecretStore {
         let mut secrets = stored.clone();
         drop(stored);
         secrets.insert(0, Arc::new(secret));
+        // An operator may have put a file back since the start.
+        for found in self.disk.cluster_secrets().unwrap_or_default() {
+            if !secrets.iter().any(|it| *it.expose() == found) {
+                secrets.push(Arc::new(ClusterSecret::new(found)));
+            }
+        }
         // If too many cluster secrets are stored, the oldest one is dropped, but never the current
         // one.
         let current = *self.current.borrow();
         let is_unused = |secret: &Arc<ClusterSecret>| Some(secret.fingerprint()) != current;
-        if secrets.len() > CLUSTER_SECRETS_MAX
+        while secrets.len() > CLUSTER_SECRETS_MAX
             && let Some(oldest) = secrets.iter().rposition(is_unused)
         {
             secrets.remove(oldest);

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use quorid_oidc::ClusterSecret;
+use quorid_storage::Fault;
 use tokio::time::timeout;
 use tonic::Status;
 use tracing::{info, warn};
@@ -17,6 +18,7 @@ use super::{
     types::{RaftEngine, RaftMembership, current_members},
     wire::proto,
 };
+use crate::secrets::ADVICE;
 
 /// Time-out for another server's answer with a cluster secret. The server is asked again in the next round.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -31,6 +33,20 @@ impl RunningRaftNode {
     #[must_use]
     pub fn secret(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
         self.inner.secrets.get(fingerprint)
+    }
+
+    /// Like [`secret`](Self::secret), but also searches damaged files and asks the other members.
+    pub async fn obtain_secret(
+        &self,
+        fingerprint: [u8; 16],
+    ) -> Result<Option<Arc<ClusterSecret>>, Fault> {
+        obtain(
+            self.raft(),
+            &self.inner.peers,
+            &self.inner.secrets,
+            fingerprint,
+        )
+        .await
     }
 
     /// Stores a new cluster secret on the disks of this server and of a majority of the voters. The other members get it
@@ -102,7 +118,7 @@ fn secret_from(bytes: &[u8]) -> Option<ClusterSecret> {
     bytes.try_into().ok().map(ClusterSecret::new)
 }
 
-/// Fetches the current cluster secret from another member whenever this server lacks it.
+/// Obtains the current cluster secret whenever this server lacks it.
 pub(super) async fn fetch_current(
     raft: RaftEngine,
     peers: PeerClientFactory,
@@ -119,23 +135,18 @@ pub(super) async fn fetch_current(
             }
             continue;
         };
-        if let Some((from, secret)) = ask_others(&raft, &peers, missing).await {
+        match obtain(&raft, &peers, &secrets, missing).await {
+            Ok(Some(_)) => continue,
+            Ok(None) => {}
             // Storing the secret fails only with a disk error, which stops the server.
-            if secrets.add(secret).await.is_err() {
-                return;
-            }
-            info!(
-                event = "secret_fetched",
-                from, "fetched the cluster secret from {from}"
-            );
-            continue;
+            Err(_) => return,
         }
         rounds += 1;
         if rounds == WARNING_ROUND {
             warn!(
                 event = "secret_missing",
                 "this server lacks the cluster secret, and no member that answers has it, so single sign-on does not \
-                 work here; start a server that has it"
+                 work here; try: {ADVICE}"
             );
         }
         match timeout(ROUND, current.changed()).await {
@@ -144,6 +155,26 @@ pub(super) async fn fetch_current(
             Err(_) => {}
         }
     }
+}
+
+/// Returns a cluster secret from memory, or else stores it from a damaged file or from another member.
+async fn obtain(
+    raft: &RaftEngine,
+    peers: &PeerClientFactory,
+    secrets: &Arc<ClusterSecretStore>,
+    fingerprint: [u8; 16],
+) -> Result<Option<Arc<ClusterSecret>>, Fault> {
+    secrets.salvage(fingerprint).await?;
+    if secrets.get(fingerprint).is_none()
+        && let Some((from, secret)) = ask_others(raft, peers, fingerprint).await
+    {
+        secrets.add(secret).await?;
+        info!(
+            event = "secret_fetched",
+            from, "fetched the cluster secret from {from}"
+        );
+    }
+    Ok(secrets.get(fingerprint))
 }
 
 /// Asks the other members for a cluster secret, one after the other. Returns it with the name of the server that had it.

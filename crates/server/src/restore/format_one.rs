@@ -116,7 +116,7 @@ pub(super) fn restore(
         check_no_server(directory, &replacement)?;
     }
     check_room(directory, found.bytes)?;
-    let restored = make(replacement, server, |state| {
+    let restored = make(directory, replacement, server, |state| {
         state.write(|changes| copy(old.rows(), old.applied(), changes))?;
         let view = state.read()?;
         view.check()?;

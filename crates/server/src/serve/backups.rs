@@ -20,8 +20,9 @@ use crate::{
     backup::{BackupFileError, BackupWriter, VerifiedBackupSummary, check, parts},
     config::ScheduledBackupSettings,
     metrics::Metrics,
-    node::RunningRaftNode,
+    node::{BackupError, RunningRaftNode},
     seams::{Clock, ServerWorkExecutor},
+    secrets::ADVICE,
 };
 
 /// Pause before a failed scheduled backup is repeated, unless the next one is due earlier.
@@ -52,6 +53,8 @@ enum ScheduledBackupFailure {
     Io(#[from] io::Error),
     #[error("the written backup file is not valid: {0}")]
     Unsound(#[from] BackupFileError),
+    #[error("{}; try: {}", BackupError::SecretMissing, ADVICE)]
+    SecretMissing,
     #[error(transparent)]
     Fault(#[from] Fault),
 }
@@ -136,7 +139,11 @@ impl ScheduledBackupTask {
             error,
         })?;
         let is_encrypted = !self.settings.recipients.is_empty();
-        let backup = self.node.backup(now, is_encrypted)?;
+        let backup = self.node.backup(now, is_encrypted).await;
+        let backup = backup.map_err(|error| match error {
+            BackupError::SecretMissing => ScheduledBackupFailure::SecretMissing,
+            BackupError::Fault(fault) => fault.into(),
+        })?;
         let path = folder.join(format!(
             "{}{}-{}{ENDING}",
             self.beginning(),

@@ -515,6 +515,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         | ServiceError::ChangesGone { .. }
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. }
+        | ServiceError::SecretMissing
         | ServiceError::NoChange { .. } => AuditedRequestOutcome::Rejected,
     }
 }

@@ -152,7 +152,7 @@ impl DirectoryService {
             .authorize(caller, AuthorizationAction::Operate, what)
             .await?;
         self.node.wait_applied(min_revision).await?;
-        let begin = async { Ok(self.node.backup(self.clock.now(), with_secret)?) };
+        let begin = async { Ok(self.node.backup(self.clock.now(), with_secret).await?) };
         let line = self.cluster_line(caller, &principal, "backup", "");
         let tell = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0

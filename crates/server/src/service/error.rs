@@ -7,7 +7,7 @@ use quorid_storage::Fault;
 
 use crate::{
     access::AccessDenied,
-    node::{ClusterMembershipChangeError, ServerUnavailable, VotersShortOfDiskSpace},
+    node::{BackupError, ClusterMembershipChangeError, ServerUnavailable, VotersShortOfDiskSpace},
     passwords::PasswordHashingError,
 };
 
@@ -80,9 +80,21 @@ pub enum ServiceError {
         /// Revision whose change the client requested.
         revision: Revision,
     },
+    /// A backup must have the cluster secret, and no server that answers has it.
+    #[error("{}", BackupError::SecretMissing)]
+    SecretMissing,
     /// A disk failed, or the server has a bug.
     #[error("this server has a fault: {0}; its log says more")]
     Fault(#[from] Fault),
+}
+
+impl From<BackupError> for ServiceError {
+    fn from(error: BackupError) -> Self {
+        match error {
+            BackupError::SecretMissing => Self::SecretMissing,
+            BackupError::Fault(fault) => Self::Fault(fault),
+        }
+    }
 }
 
 impl ServiceError {

@@ -153,9 +153,15 @@ impl TestServer {
     /// Restarts the server of [`Self::start_at_level`] with support for all feature levels. It has no ports for LDAP and
     /// reverse proxies then.
     pub(crate) async fn upgraded(self) -> Self {
+        self.restarted(|_| {}).await
+    }
+
+    /// Like [`Self::upgraded`], and calls `meanwhile` while the server is stopped.
+    pub(crate) async fn restarted(self, meanwhile: impl FnOnce(&ServerNameAndAddresses)) -> Self {
         let state = Arc::clone(&self.server.cluster().borrow());
         let members = [state.leader_member().expect("a leader").server.clone()];
         self.server.stop().await.expect("stopped");
+        meanwhile(&members[0]);
         let (own, network) = (&members[0], Arc::new(PreboundPortsTestNetwork::default()));
         network.hold_at(&own.peer_address).await;
         network.hold_at(&own.client_address).await;

@@ -143,7 +143,7 @@ async fn no_seed_or_recovery_code_is_in_the_log_the_state_a_snapshot_or_a_backup
 }
 
 /// Replaces the only server of a test cluster by one that is restored from a backup.
-async fn restore(directory: &mut CliTestCluster, backup: &[&str]) {
+pub(super) async fn restore(directory: &mut CliTestCluster, backup: &[&str]) {
     directory.cluster.stop(0).await.expect("stopped");
     fs::remove_dir_all(directory.file("s1")).expect("removed");
     let config = directory.file("s1.toml").to_string_lossy().into_owned();

@@ -67,6 +67,7 @@ pub(in crate::frontend) fn text(error: &ServiceError) -> String {
         | ServiceError::ChangesGone { .. }
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. }
+        | ServiceError::SecretMissing
         | ServiceError::NoChange { .. } => "",
     };
     format!("{what} {next}").trim_end().to_owned()
@@ -91,7 +92,9 @@ pub(in crate::frontend) fn status(error: &ServiceError) -> StatusCode {
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. } => StatusCode::SERVICE_UNAVAILABLE,
         ServiceError::Membership(_) => StatusCode::CONFLICT,
-        ServiceError::ChangesGone { .. } | ServiceError::NoChange { .. } => StatusCode::NOT_FOUND,
+        ServiceError::ChangesGone { .. }
+        | ServiceError::SecretMissing
+        | ServiceError::NoChange { .. } => StatusCode::NOT_FOUND,
         ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {
             StatusCode::INTERNAL_SERVER_ERROR
         }

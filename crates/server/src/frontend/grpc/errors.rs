@@ -181,6 +181,7 @@ impl From<ServiceError> for Status {
                 info(Code::ResourceExhausted, Reason::InsufficientStorage)
                     .with("servers", shortage.servers())
             }
+            ServiceError::SecretMissing => info(Code::FailedPrecondition, Reason::SecretMissing),
             ServiceError::NoChange { revision } => {
                 info(Code::NotFound, Reason::ChangeNotFound).with("revision", revision)
             }

@@ -108,6 +108,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::InsufficientStorage { .. } => LdapResultCode::AdminLimitExceeded,
             ServiceError::Membership(_)
             | ServiceError::ChangesGone { .. }
+            | ServiceError::SecretMissing
             | ServiceError::NoChange { .. } => LdapResultCode::UnwillingToPerform,
             ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {
                 LdapResultCode::Other
@@ -163,6 +164,7 @@ fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::Membership(_)
         | ServiceError::ChangesGone { .. }
+        | ServiceError::SecretMissing
         | ServiceError::NoChange { .. }
         | ServiceError::Fault(_) => return None,
     })

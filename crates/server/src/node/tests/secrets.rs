@@ -4,11 +4,11 @@ use std::fs;
 
 use quorid_directory::{
     CommonName, LoginPageAppearance, ObjectOrDirectoryChangeSummary, Operation, Principal,
-    Revision, SsoConfiguration,
+    Revision, SsoConfiguration, Time,
 };
 use quorid_oidc::ClusterSecret;
 
-use super::harness::{TestCluster, create, wait};
+use super::harness::{TestCluster, applies, create, wait};
 use crate::node::{RunningRaftNode, ServerUnavailable};
 
 fn secret(byte: u8) -> ClusterSecret {
@@ -69,9 +69,17 @@ async fn a_secret_is_shared_with_a_majority_and_the_other_servers_fetch_it() {
     cluster.kill_and_wait(2).await;
     let file = cluster.folder.path().join("s3/cluster-secrets");
     let whole = fs::read(&file).expect("a file");
-    fs::write(&file, &whole[1..]).expect("damaged");
+    let damaged = &whole[..40];
+    fs::write(&file, damaged).expect("damaged");
     cluster.start(&[2]).await;
-    wait_for(&cluster.running[&2].node, &first).await;
+    let third = &cluster.running[&2].node;
+    applies(third, node.applied()).await;
+    let backup = third.backup(Time(0), true).await.expect("begun");
+    assert_eq!(backup.secret.expect("fetched").expose(), first.expose());
+    assert_eq!(
+        fs::read(file.with_extension("damaged-1")).expect("kept"),
+        damaged
+    );
     assert_eq!(fs::read(&file).expect("a file"), whole);
 }
 

@@ -156,6 +156,10 @@ impl DirectoryService {
             }
         };
         change.appearance.apply(&mut appearance);
+        if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
+            // Without the present secret, the seeds of authenticator apps are lost.
+            self.node.obtain_secret(stored.secret).await?;
+        }
         let kept = stored.filter(|_| !change.renews_keys);
         if let Some(kept) = kept {
             return Ok(SsoConfiguration {

@@ -135,7 +135,7 @@ async fn confirm_logout(browser: &mut SsoTestBrowser) {
 }
 
 /// Answers notices until one names the session of these tokens.
-async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
+pub(super) async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
     while sid(&receive(listener, "200 OK").await) != sid(&tokens["id_token"]) {}
 }
 

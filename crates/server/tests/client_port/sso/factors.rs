@@ -8,6 +8,7 @@ mod once;
 mod open_access;
 mod read_only_attribute;
 mod requirements;
+mod restore;
 mod step_up;
 
 use quorid_factors::{TestAuthenticator, TotpSeed};

@@ -16,20 +16,20 @@ use super::{
 };
 use crate::support::revision;
 
-const PAGE: &str = "https://wiki.example.org/page?a=b";
-const CALLBACK: &str = "https://wiki.example.org/.quorid/callback";
+pub(super) const PAGE: &str = "https://wiki.example.org/page?a=b";
+pub(super) const CALLBACK: &str = "https://wiki.example.org/.quorid/callback";
 
 /// Browser at an application's host.
 #[derive(Clone)]
-struct Visitor {
-    browser: SsoTestBrowser,
+pub(super) struct Visitor {
+    pub(super) browser: SsoTestBrowser,
     /// App that the proxy names.
     app: &'static str,
     cookies: BTreeMap<String, String>,
 }
 
 impl Visitor {
-    fn new(browser: SsoTestBrowser) -> Self {
+    pub(super) fn new(browser: SsoTestBrowser) -> Self {
         Self {
             browser,
             app: "gitea",
@@ -66,7 +66,7 @@ impl Visitor {
         response
     }
 
-    async fn passes(&mut self, url: &str) -> bool {
+    pub(super) async fn passes(&mut self, url: &str) -> bool {
         self.ask(url, &[]).await.status().is_success()
     }
 
@@ -94,7 +94,7 @@ impl Visitor {
     }
 
     /// Returns the address at which the login ends.
-    async fn log_in(&mut self, url: &str) -> String {
+    pub(super) async fn log_in(&mut self, url: &str) -> String {
         let callback = self.callback(url).await;
         let end = self.next(&callback).await;
         assert!(self.passes(url).await);

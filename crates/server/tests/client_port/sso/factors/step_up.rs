@@ -31,7 +31,7 @@ fn link_request(login_name: &str) -> CreatePasswordLinkRequest {
 }
 
 /// Returns the path of a password link that an operator has made.
-async fn link(testbed: &SsoTestbed, login_name: &str) -> String {
+pub(super) async fn link(testbed: &SsoTestbed, login_name: &str) -> String {
     let mut tokens = TokensClient::new(testbed.operator.clone());
     let link = tokens.create_password_link(link_request(login_name)).await;
     mail::link(&link.expect("created").into_inner().url).to_owned()

@@ -1,0 +1,68 @@
+//! Checks the file of the cluster secrets.
+
+use std::{io::ErrorKind, path::Path};
+
+use quorid_storage::{ServerStorageBackend, remedy, secret_candidates};
+
+use super::DataDirectoryProblem;
+use crate::secrets::{ADVICE, find};
+
+const START: &str =
+    "start the server: it finds the secret, writes the file anew and keeps a damaged one";
+const RENAME: &str =
+    "rename the file to cluster-secrets.old: the server still searches it if it needs a secret";
+
+/// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state names.
+pub(super) fn check(
+    path: &Path,
+    disk: &dyn ServerStorageBackend,
+    named: Option<[u8; 16]>,
+) -> Option<DataDirectoryProblem> {
+    let problem = |what, remedy| Some(DataDirectoryProblem { what, remedy });
+    let what = match disk.cluster_secrets() {
+        Ok(stored) => {
+            if find(stored, named?).is_some() {
+                return None;
+            }
+            "the file cluster-secrets is missing, or lacks the secret that single sign-on and authenticator apps need".to_owned()
+        }
+        Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
+        Err(error) => return problem(error.to_string(), remedy(&error)),
+    };
+    match named {
+        Some(named) if find(secret_candidates(path), named).is_some() => problem(what, START),
+        Some(_) => problem(what, ADVICE),
+        None => problem(what, RENAME),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use quorid_oidc::ClusterSecret;
+    use quorid_storage::DataDirectory;
+
+    use super::*;
+
+    #[test]
+    fn every_flipped_bit_is_reported_and_a_start_is_advised_only_if_it_helps() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let disk = DataDirectory::open(folder.path()).expect("opened");
+        let advice = |named| check(folder.path(), &disk, named).map(|it| it.remedy);
+        let [own, other] = [7, 9].map(|byte| Some(ClusterSecret::new([byte; 32]).fingerprint()));
+        assert_eq!([None, own].map(advice), [None, Some(ADVICE)]);
+        disk.save_cluster_secrets(&[[7; 32]]).expect("written");
+        assert_eq!([None, own, other].map(advice), [None, None, Some(ADVICE)]);
+
+        let file = folder.path().join("cluster-secrets");
+        let whole = fs::read(&file).expect("read");
+        for bit in 0..8 * whole.len() {
+            let mut damaged = whole.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            fs::write(&file, damaged).expect("written");
+            assert_eq!(advice(own), Some(START), "{bit}");
+        }
+        assert_eq!([None, other].map(advice), [Some(RENAME), Some(ADVICE)]);
+    }
+}

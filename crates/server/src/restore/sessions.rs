@@ -1,0 +1,38 @@
+//! Ends all sessions in a restored state.
+//!
+//! No command is needed, at any feature level: the new cluster has one server, and others get its state as a snapshot.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{Time, end_sessions};
+use quorid_storage::Fault;
+
+use crate::state::DirectoryStateStore;
+
+/// Number of tokens whose accounts share a transaction.
+const PAGE_TOKENS: usize = 1024;
+
+/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores logout notices.
+pub(super) fn end_all(state: &DirectoryStateStore, now: Time) -> Result<(), Fault> {
+    let applied = state.read()?.position()?.applied.unwrap_or_default();
+    let mut cursor = None;
+    loop {
+        let (tokens, next) = state
+            .read()?
+            .tokens(cursor, PAGE_TOKENS, PAGE_TOKENS, |_| true)?;
+        let accounts: BTreeSet<_> = tokens.iter().map(|token| token.account).collect();
+        state.write(|batch| {
+            for account in &accounts {
+                for event in end_sessions(&*batch, now, account)? {
+                    batch.record(&event)?;
+                }
+            }
+            batch.applied(applied);
+            Ok(())
+        })?;
+        if next.is_none() {
+            return Ok(());
+        }
+        cursor = next;
+    }
+}
