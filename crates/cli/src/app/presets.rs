@@ -34,7 +34,7 @@ pub(crate) struct SsoAppPreset {
     pub(crate) disabled: &'static str,
     /// Settings by which an installation may know people by login name, unlike `settings`. It must keep them.
     pub(crate) by_name: &'static str,
-    /// What else the operator must know.
+    /// Further advice for the operator.
     pub(crate) note: &'static str,
 }
 

@@ -61,7 +61,7 @@ fn is_private(url: &str) -> bool {
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Snippet {
     settings: String,
-    /// What the operator must know before pasting them.
+    /// Advice to read before pasting the settings.
     notes: Vec<String>,
     /// Where in the program they belong.
     #[serde(skip)]
