@@ -130,7 +130,7 @@ reasons! {
     InvalidFilter = "INVALID_FILTER",
     /// The password is missing, too long or contains a control character.
     InvalidPassword = "INVALID_PASSWORD",
-    /// The new password is too short, is easy to guess, or contains the login name.
+    /// The new password is too short or easy to guess.
     WeakPassword = "WEAK_PASSWORD",
     /// The password hash is malformed, too costly to verify, or of an unknown scheme.
     InvalidPasswordHash = "INVALID_PASSWORD_HASH",

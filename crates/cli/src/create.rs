@@ -98,6 +98,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &CliClientAndOutput) -
             ..NewAccount::default()
         })
         .await?;
+    account.warnings.iter().for_each(|it| context.out.warn(it));
     let record = AccountCliOutput::from(account);
     if context.out.is_json() || args.dry_run {
         record.show(context)

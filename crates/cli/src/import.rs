@@ -280,7 +280,12 @@ async fn report_lines(
             ImportLineOutcome::Stopped(failure) => return Err(failure),
         };
         let login_name = object.name.clone();
-        if let Some(warning) = line.warning() {
+        for warning in object
+            .warnings
+            .iter()
+            .map(String::as_str)
+            .chain(line.warning())
+        {
             report.warn(position, &login_name, warning);
         }
         for message in line.left_out {

@@ -88,6 +88,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -
     };
     let account =
         with_current_password(current_password, &args.old_login_name, context, send).await?;
+    account.warnings.iter().for_each(|it| context.out.warn(it));
     warnings.print(context.out);
     AccountCliOutput::from(account).show(context)
 }

@@ -324,6 +324,7 @@ pub(crate) mod tests {
             referenced: Vec::new(),
             actors: Vec::new(),
             last_login_day: None,
+            warnings: Vec::new(),
         }
     }
 

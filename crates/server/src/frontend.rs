@@ -141,6 +141,7 @@ fn caller_without_certificate(
     Ok(RequestingClient {
         operator: None,
         certificate: None,
+        in_browser: true,
         ..caller(remote)?
     })
 }
@@ -166,5 +167,6 @@ fn caller(remote: &RemotePartyInfoAndLimits) -> Result<RequestingClient, Service
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,
+        in_browser: false,
     })
 }

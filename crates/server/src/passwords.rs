@@ -178,21 +178,35 @@ impl PasswordHashThreadPool {
         self.dummy_hash.clone()
     }
 
-    /// Returns an error if a new password is too easy to guess. `login_names` are the names that its account has before
-    /// and after the change.
+    /// Returns an error if a new password is too easy to guess. The names are those that its account has before and
+    /// after the change.
+    ///
+    /// A name in the password is an error only in a browser or with `nist`. Otherwise it is returned as a warning,
+    /// because a script cannot choose another password.
     pub fn check_strength(
         &self,
         password: &ClearTextPassword,
         login_names: &[&str],
-    ) -> Result<(), PasswordHashingError> {
+        real_names: &[&str],
+        in_browser: bool,
+    ) -> Result<Option<WeakPasswordReason>, PasswordHashingError> {
         password.strength(self.length_min)?;
-        for login_name in login_names {
-            password.check_without_login_name(login_name)?;
-            if self.nist {
+        let logins = login_names
+            .iter()
+            .map(|it| password.check_without_login_name(it));
+        let reals = real_names.iter().map(|it| password.check_not_real_name(it));
+        let weakness = logins.chain(reals).find_map(Result::err);
+        if let Some(weakness) = weakness
+            && (in_browser || self.nist)
+        {
+            return Err(weakness.into());
+        }
+        if self.nist {
+            for login_name in login_names {
                 password.check_not_predictable(login_name)?;
             }
         }
-        Ok(())
+        Ok(weakness)
     }
 
     /// Minimum length of a new password, in characters.

@@ -50,7 +50,7 @@ use quorid_directory::{
     DirectoryStateReader as _, LOGIN_NAME, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary,
     ObjectSelector, Operation, OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug,
     Principal, REAL_NAME, Rejection, RequestId, RequestIdRevisionOrTime, Revision,
-    StoredPasswordHash, is_planted,
+    StoredPasswordHash, WeakPasswordReason, is_planted,
 };
 
 use quorid_storage::IntoStorageFault as _;
@@ -120,7 +120,7 @@ use crate::{
     access::{AccessDenied, AnonymousAccessMode},
     audit::AuditLineQueue,
     node::RunningRaftNode,
-    passwords::{PasswordHashPriority, PasswordHashThreadPool, PasswordHashingError},
+    passwords::{PasswordHashPriority, PasswordHashThreadPool},
     seams::{Clock, RandomByteSource},
     state::DirectoryReadView,
     traces::part,
@@ -236,6 +236,7 @@ impl DirectoryService {
         // Hashing is expensive, so a request that cannot succeed is refused before it.
         self.check_before_proposal(caller, new.request).await?;
         self.check_growth(caller, new.request, &operation).await?;
+        let mut weakness = None;
         if let (
             Some(password),
             Operation::Create {
@@ -243,18 +244,17 @@ impl DirectoryService {
             },
         ) = (new.password, &mut operation)
         {
-            *verifier = Some(self.hash_new(caller, password, None, edits).await?);
+            let (hash, weak) = self.hash_new(caller, password, None, edits).await?;
+            (*verifier, weakness) = (Some(hash), weak);
         }
-        match is_group {
-            true => {
-                self.propose_with_members(caller, principal, new.request, operation)
-                    .await
-            }
-            false => {
-                self.propose(caller, principal, new.request, operation)
-                    .await
-            }
-        }
+        let created = if is_group {
+            self.propose_with_members(caller, principal, new.request, operation)
+                .await?
+        } else {
+            self.propose(caller, principal, new.request, operation)
+                .await?
+        };
+        Ok(created.map(|shown| ClientViewOfObject { weakness, ..shown }))
     }
 
     /// Changes the attributes, the password or the members of an object.
@@ -288,6 +288,7 @@ impl DirectoryService {
         if matches!(change.password, RequestedPasswordChange::SetVerifier(_)) {
             self.may_give_hashes(caller, &proven.principal)?;
         }
+        let mut weakness = None;
         // The password is hashed only after the client's right to change the account was checked,
         // because hashing is expensive.
         let verifier = match &change.password {
@@ -299,7 +300,9 @@ impl DirectoryService {
             RequestedPasswordChange::Set(password) => {
                 let present = self.present_account(caller, &change.target).await?;
                 let hash = self.hash_new(caller, password.clone(), present.as_ref(), &change.edits);
-                PasswordHashChange::Set(hash.await?)
+                let (hash, weak) = hash.await?;
+                weakness = weak;
+                PasswordHashChange::Set(hash)
             }
         };
         self.propose_account_change(caller, &claim, proven.principal, || Operation::Change {
@@ -310,6 +313,7 @@ impl DirectoryService {
             members: None,
         })
         .await
+        .map(|changed| changed.map(|shown| ClientViewOfObject { weakness, ..shown }))
     }
 
     /// Deletes an account or a group. Returns its last version.
@@ -543,7 +547,7 @@ impl DirectoryService {
         password: ClearTextPassword,
         present: Option<&DirectoryObject>,
         edits: &[AttributeValuesEdit],
-    ) -> Result<StoredPasswordHash, ServiceError> {
+    ) -> Result<(StoredPasswordHash, Option<WeakPasswordReason>), ServiceError> {
         let names = |attribute| -> Vec<&str> {
             let edits = edits.iter().filter(|edit| edit.attribute == attribute);
             let new = edits.flat_map(|edit| edit.action.values());
@@ -552,18 +556,15 @@ impl DirectoryService {
                 .filter_map(AttributeValue::as_text)
                 .collect()
         };
-        self.passwords
-            .check_strength(&password, &names(LOGIN_NAME))?;
-        for real_name in names(REAL_NAME) {
-            password
-                .check_not_real_name(real_name)
-                .map_err(PasswordHashingError::Weak)?;
-        }
+        let (logins, reals) = (names(LOGIN_NAME), names(REAL_NAME));
+        let weakness =
+            self.passwords
+                .check_strength(&password, &logins, &reals, caller.in_browser)?;
         if caller.dry_run {
-            return Ok(self.passwords.placeholder());
+            return Ok((self.passwords.placeholder(), weakness));
         }
         let asker = PasswordHashPriority::at(&caller.address);
-        Ok(self.passwords.hash(password, asker).await?)
+        Ok((self.passwords.hash(password, asker).await?, weakness))
     }
 
     /// Proposes a command that changes an object, after [`check_before_proposal`](Self::check_before_proposal).

@@ -116,7 +116,7 @@ class InvalidArgument(Rejected):
 
 
 class WeakPassword(InvalidArgument):
-    """The new password is too short, is easy to guess, or contains the login name."""
+    """The new password is too short or easy to guess."""
 
     hint = "a longer password without the login name"
 

@@ -322,6 +322,7 @@ impl GroupImporter<'_> {
             },
             name: shown(line),
             fields,
+            warnings: Vec::new(),
             attributes: Vec::new(),
             content: content_hash(line),
         };

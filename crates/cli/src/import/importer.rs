@@ -47,6 +47,8 @@ pub(super) struct ObjectImportResult {
     pub(super) attributes: Vec<Attribute>,
     /// Hash of the import line, by which a dry run recognizes repeated lines.
     pub(super) content: u64,
+    /// Warnings of the server.
+    pub(super) warnings: Vec<String>,
 }
 
 /// Effect of an import on an account or a group.
@@ -144,6 +146,7 @@ impl AccountImporter {
             fields,
             attributes: Vec::new(),
             content,
+            warnings: account.warnings,
         };
         if effect != ObjectImportEffect::Unchanged {
             object.attributes = account.attributes;

@@ -669,24 +669,35 @@ async fn weak_passwords_are_refused_and_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn imports_and_dry_runs_refuse_a_password_with_the_login_name() {
+async fn commands_imports_and_dry_runs_warn_of_a_password_with_the_login_name() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "olga", "Olga"]);
-    let weak = directory.write_file("weak", "Olga and Vera");
+    directory.succeed(&["create", "ines", "Ines"]);
+    let weak = directory.write_file("weak", "Ines and Rita");
     let people =
         "login_name,real_name,password\nolga,Olga,Olga and Vera\nvera,Vera,Olga and Vera\n";
     let people = directory.write_file("people.csv", people);
     for dry_run in [&["--dry-run"][..], &[]] {
-        for words in [
-            &["create", "vera", "Vera", "--password-file", &weak][..],
-            &["modify", "olga", "--new-password-file", &weak],
+        for (words, count) in [
+            (&["create", "rita", "Rita", "--password-file", &weak][..], 1),
+            (&["create", "ben", "Ben", "--password-file", &weak], 0),
+            (&["modify", "ines", "--new-password-file", &weak], 1),
+            (&["import", &people, "--update"], 2),
         ] {
-            let refused = directory.refuse(&[words, dry_run].concat());
-            assert_eq!(refused, (Some(1), "WEAK_PASSWORD".to_owned()));
+            let output = directory.run(&[words, dry_run].concat());
+            let text = String::from_utf8_lossy(&output.stderr);
+            assert!(output.status.success(), "{words:?}: {text}");
+            assert_eq!(
+                text.matches("contains the login name").count(),
+                count,
+                "{words:?}: {text}"
+            );
         }
-        let imported = directory.run(&[&["import", &people, "--update"], dry_run].concat());
-        let text = String::from_utf8([imported.stdout, imported.stderr].concat()).expect("text");
-        assert_eq!(text.matches("WEAK_PASSWORD").count(), 2, "{text}");
     }
-    assert_eq!(directory.lookup("olga")["has_password"], false);
+    assert!(
+        directory
+            .run_as("olga", "Olga and Vera", &["lookup", "olga"])
+            .status
+            .success()
+    );
 }

@@ -36,9 +36,6 @@ fn defects(row: &[String]) -> Vec<&'static str> {
         _ if row[2].is_empty() => {}
         Err(_) => defects.push("INVALID_PASSWORD"),
         Ok(password) if password.strength(8).is_err() => defects.push("WEAK_PASSWORD"),
-        Ok(password) if password.check_without_login_name(&row[0]).is_err() => {
-            defects.push("WEAK_PASSWORD")
-        }
         Ok(_) => {}
     }
     defects

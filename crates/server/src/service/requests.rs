@@ -5,7 +5,7 @@ use quorid_directory::{
     ClearTextPassword, ClientAddress, CommonName, DirectoryObject, DirectoryObjectReader as _,
     GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector,
     PasswordChangeToAuthorize, PresentedToken, Principal, RequestId, Revision, Schema,
-    StoredPasswordHash, Time, TokenPurpose,
+    StoredPasswordHash, Time, TokenPurpose, WeakPasswordReason,
 };
 use quorid_storage::Fault;
 
@@ -40,6 +40,8 @@ pub struct RequestingClient {
     /// Whether the interface asks for a second factor where one is needed, as pages in a browser do. Other interfaces
     /// refuse the password of a person who needs one.
     pub checks_second_factor: bool,
+    /// Whether the request is for a web page. Stricter rules for new passwords apply there.
+    pub in_browser: bool,
 }
 
 impl RequestingClient {
@@ -316,6 +318,8 @@ pub struct ClientViewOfObject {
     /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
     /// accounts.
     pub actors: [Option<String>; 2],
+    /// Weakness of the password that this request has set. The front end passes it on as a warning.
+    pub weakness: Option<WeakPasswordReason>,
 }
 
 /// Account to which an attribute of an object refers, for example the manager of a person.

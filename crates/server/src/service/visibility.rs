@@ -135,6 +135,7 @@ impl Visibility {
             schema: self.schema.clone(),
             referenced: Vec::new(),
             actors: [None, None],
+            weakness: None,
         }
     }
 

@@ -32,7 +32,7 @@ pub(crate) struct ScimTestClient<'s> {
 #[derive(Debug)]
 pub(crate) struct ScimTestResponse {
     pub(crate) status: u16,
-    headers: HashMap<String, String>,
+    pub(crate) headers: HashMap<String, String>,
     pub(crate) body: Json,
 }
 

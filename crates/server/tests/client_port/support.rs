@@ -608,5 +608,6 @@ pub(crate) fn operator_caller() -> RequestingClient {
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,
+        in_browser: false,
     }
 }

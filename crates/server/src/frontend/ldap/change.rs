@@ -27,8 +27,8 @@ use super::{
     tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
 };
 use crate::service::{
-    ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest, RequestedPasswordChange,
-    ServiceError,
+    ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
+    RequestedPasswordChange, ServiceError,
 };
 
 /// Number of attempts at a modification if other changes of the entry intervene. Each failed attempt means that another
@@ -63,14 +63,11 @@ impl LdapServerSession {
             Some(RequestedPasswordChange::Keep | RequestedPasswordChange::Remove) | None => {}
         }
         let group = self.primary_group(asked.primary_group).await?;
-        let added = service.create(&self.caller()?, new).await?.value.object;
-        self.join(group, &added).await?;
-        let mut result = success();
-        if !asked.left_out.is_empty() {
-            result.message = format!("values were left out: {}", asked.left_out.join("; "));
-        }
+        let added = service.create(&self.caller()?, new).await?.value;
+        self.join(group, &added.object).await?;
+        let result = success_with_warnings(&added, &asked.left_out);
         let before = LdapPreReadAndPostReadState::new_entry(beside);
-        Ok((result, self.response_controls(before, &added).await))
+        Ok((result, self.response_controls(before, &added.object).await))
     }
 
     /// Returns the organizational unit, the name and the attributes of the entry in an add request. The value that the
@@ -178,7 +175,7 @@ impl LdapServerSession {
         &mut self,
         asked: LdapModifyRequest,
         beside: LdapRequestControls,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
+    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
         let (unit, named) = self.object(&asked.dn)?;
         let changes = asked.changes.into_iter().map(|it| {
             let action = it.operation.try_into()?;
@@ -202,8 +199,9 @@ impl LdapServerSession {
                 }) if before.version.is_none() && tries < TRIES => tries += 1,
                 changed => {
                     let changed = changed?;
-                    self.join(group, &changed).await?;
-                    return Ok(self.response_controls(before, &changed).await);
+                    self.join(group, &changed.object).await?;
+                    let controls = self.response_controls(before, &changed.object).await;
+                    return Ok((success_with_warnings(&changed, &[]), controls));
                 }
             }
         }
@@ -272,7 +270,7 @@ impl LdapServerSession {
             ..ObjectChangeRequest::new(named, vec![edit])
         };
         let changed = self.change_object(change).await?;
-        Ok(self.response_controls(before, &changed).await)
+        Ok(self.response_controls(before, &changed.object).await)
     }
 
     pub(super) async fn delete(
@@ -297,7 +295,7 @@ impl LdapServerSession {
     pub(super) async fn change_password(
         &mut self,
         asked: &LdapExtendedRequest,
-    ) -> Result<(), LdapRequestFailure> {
+    ) -> Result<LdapResult, LdapRequestFailure> {
         let without_password = || {
             let why = "this server does not generate passwords: send the new one";
             LdapError::new(LdapResultCode::UnwillingToPerform, why)
@@ -327,19 +325,19 @@ impl LdapServerSession {
             current_password: asked.old_password.as_deref().map(password).transpose()?,
             ..LdapEntryChanges::default()
         };
-        self.change_object(change.into_request(named)).await?;
-        Ok(())
+        let changed = self.change_object(change.into_request(named)).await?;
+        Ok(success_with_warnings(&changed, &[]))
     }
 
     async fn change_object(
         &mut self,
         change: ObjectChangeRequest,
-    ) -> Result<DirectoryObject, ServiceError> {
+    ) -> Result<ClientViewOfObject, ServiceError> {
         let sets_password = matches!(change.password, RequestedPasswordChange::Set(_));
         let service = &self.ldap.frontend.service;
-        let changed = service.modify(&self.caller()?, change).await?.value.object;
+        let changed = service.modify(&self.caller()?, change).await?.value;
         if sets_password {
-            self.update_own_password(&changed);
+            self.update_own_password(&changed.object);
         }
         Ok(changed)
     }
@@ -366,5 +364,18 @@ impl LdapServerSession {
             }
         }
         Ok((unit, named))
+    }
+}
+
+/// Result of a successful change. Its diagnostic message names a weak password and the values that were left out.
+fn success_with_warnings(changed: &ClientViewOfObject, left_out: &[String]) -> LdapResult {
+    let mut warnings = Vec::new();
+    if !left_out.is_empty() {
+        warnings.push(format!("values were left out: {}", left_out.join("; ")));
+    }
+    warnings.extend(changed.weakness.map(|it| format!("warning: {it}")));
+    LdapResult {
+        message: warnings.join("; "),
+        ..success()
     }
 }

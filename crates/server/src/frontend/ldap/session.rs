@@ -334,8 +334,8 @@ impl LdapServerSession {
                 done(LdapOp::AddResponse(result), controls)
             }
             LdapOp::ModifyRequest(asked) => {
-                let controls = self.modify(asked, beside).await?;
-                done(LdapOp::ModifyResponse(success()), controls)
+                let (result, controls) = self.modify(asked, beside).await?;
+                done(LdapOp::ModifyResponse(result), controls)
             }
             LdapOp::ModifyDNRequest(asked) => {
                 let controls = self.rename(asked, beside).await?;
@@ -354,9 +354,9 @@ impl LdapServerSession {
         &mut self,
         asked: LdapExtendedRequest,
     ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), LdapRequestFailure> {
-        let response = |name: Option<&str>, value| {
+        let response = |res, name: Option<&str>, value| {
             LdapOp::ExtendedResponse(LdapExtendedResponse {
-                res: success(),
+                res,
                 name: name.map(str::to_owned),
                 value,
             })
@@ -367,22 +367,22 @@ impl LdapServerSession {
                 Err(LdapError::new(LdapResultCode::OperationsError, why).into())
             }
             START_TLS => Ok((
-                response(Some(START_TLS), None),
+                response(success(), Some(START_TLS), None),
                 Vec::new(),
                 LdapConnectionNextStep::StartTls,
             )),
             OID_WHOAMI => {
                 let name = self.own_name().await?;
                 Ok((
-                    response(None, Some(name.into())),
+                    response(success(), None, Some(name.into())),
                     Vec::new(),
                     LdapConnectionNextStep::Next,
                 ))
             }
             OID_PASSWORD_MODIFY => {
-                self.change_password(&asked).await?;
+                let result = self.change_password(&asked).await?;
                 Ok((
-                    response(None, None),
+                    response(result, None, None),
                     Vec::new(),
                     LdapConnectionNextStep::Next,
                 ))

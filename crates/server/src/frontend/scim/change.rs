@@ -6,6 +6,7 @@ use axum::response::Response;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorid_directory::{
     AttributeValuesEdit, DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision,
+    WeakPasswordReason,
 };
 use serde_json::{Map, Value as Json};
 use tracing::warn;
@@ -21,7 +22,7 @@ use super::{
     resource::{names_version, type_of},
 };
 use crate::service::{
-    AccessCheckedDirectoryReader, ObjectChangeRequest, ObjectCreationRequest,
+    AccessCheckedDirectoryReader, ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest,
     ObjectDeletionRequest, ReadConsistency, RequestedPasswordChange,
 };
 
@@ -142,9 +143,9 @@ impl ScimRequest {
                 self.reading(newest).await?
             }
         };
-        let made = &made.value.object;
+        let (made, weakness) = (&made.value.object, made.value.weakness);
         let response = self.shown(StatusCode::CREATED, of, &reading, made).await?;
-        Ok(with_warnings(response, made, &changes.left_out))
+        Ok(with_warnings(response, made, &changes.left_out, weakness))
     }
 
     /// Changes a SCIM user or group for a PUT or PATCH request.
@@ -177,15 +178,15 @@ impl ScimRequest {
                 return Err(ScimError::invalid_value(why.clone()));
             }
             let changed = self.apply_changes(&reading, of, &object, changes).await;
-            let (object, reading) = match changed {
-                Ok(None) => (object, reading),
+            let (object, weakness, reading) = match changed {
+                Ok(None) => (object, None, reading),
                 Ok(Some((changed, revision))) if of == ScimResourceType::Group => {
                     let newest = ReadConsistency::AtLeast(revision);
-                    (changed, self.reading(newest).await?)
+                    (changed.object, None, self.reading(newest).await?)
                 }
                 // The changed user is not read again: clients who just changed their own password would be refused with
                 // the old one.
-                Ok(Some((changed, _))) => (changed, reading),
+                Ok(Some((changed, _))) => (changed.object, changed.weakness, reading),
                 // Another change of the resource intervened, so the edits are computed again from the current state. If
                 // the request has an `If-Match` header, the client has to decide whether to repeat it.
                 Err(refusal)
@@ -206,7 +207,7 @@ impl ScimRequest {
                 true => super::empty(),
                 false => self.shown(StatusCode::OK, of, &reading, &object).await?,
             };
-            return Ok(with_warnings(response, &object, &left_out));
+            return Ok(with_warnings(response, &object, &left_out, weakness));
         }
     }
 
@@ -217,7 +218,7 @@ impl ScimRequest {
         of: ScimResourceType,
         object: &DirectoryObject,
         changes: ScimDraftChanges,
-    ) -> Result<Option<(DirectoryObject, Revision)>, ScimError> {
+    ) -> Result<Option<(ClientViewOfObject, Revision)>, ScimError> {
         let members = members(reading, object, &changes.members).await?;
         let keeps_attributes =
             changes.edits.is_empty() && matches!(changes.password, RequestedPasswordChange::Keep);
@@ -237,7 +238,7 @@ impl ScimRequest {
         };
         let service = &self.frontend.service;
         let changed = service.modify(&self.caller, change).await?;
-        Ok(Some((changed.value.object, changed.revision)))
+        Ok(Some((changed.value, changed.revision)))
     }
 
     /// Deletes a SCIM resource. The deleted object can be restored for the retention time of the directory.
@@ -261,19 +262,24 @@ impl ScimRequest {
     }
 }
 
-/// Names the values that were left out, in `Warning` headers. Identity providers do not show these, so the log has them
-/// too.
+/// Names a weak password and the values that were left out, in `Warning` headers. Identity providers do not show these,
+/// so the log has the values too. It must not help its readers to guess a password.
 fn with_warnings(
     mut response: Response,
     object: &DirectoryObject,
     left_out: &[String],
+    weakness: Option<WeakPasswordReason>,
 ) -> Response {
+    let mut warnings = Vec::from_iter(weakness.map(|it| it.to_string()));
     for why in left_out.iter().take(WARNINGS_MAX) {
         warn!(
             "SCIM: {} {} is stored without a value of {why}",
             object.kind, object.id
         );
-        let text = format!("299 - \"left out: {}\"", why.replace(['"', '\\'], "'"));
+        warnings.push(format!("left out: {why}"));
+    }
+    for warning in warnings {
+        let text = format!("299 - \"{}\"", warning.replace(['"', '\\'], "'"));
         if let Ok(value) = HeaderValue::try_from(text) {
             response.headers_mut().append(header::WARNING, value);
         }

@@ -92,6 +92,7 @@ impl<'a> SimulatedLoginClient<'a> {
                 state_is_current: false,
                 dry_run: false,
                 checks_second_factor: false,
+                in_browser: false,
             },
         }
     }

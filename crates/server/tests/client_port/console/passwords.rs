@@ -1,6 +1,9 @@
 //! Tests of the rules for new passwords in all interfaces of a server, and of the forms that set a password.
 
-use ldap3_proto::proto::{LdapModifyType, LdapResultCode};
+use ldap3_proto::proto::{
+    LdapAddRequest, LdapModify, LdapModifyRequest, LdapModifyType, LdapOp,
+    LdapPasswordModifyRequest, LdapResultCode,
+};
 use quorid_api::proto::{
     Account, CreateAccountRequest, UpdateAccountRequest, groups_client::GroupsClient,
 };
@@ -10,11 +13,13 @@ use tonic::Status;
 
 use super::{OWN, create_ana, header, hidden, links, log_in, status};
 use crate::{
-    ldap::client::LdapTestClient,
+    ldap::client::{LdapTestClient, attribute},
     rights::{group, join},
     scim::ScimTestClient,
     support::{TestServer, accounts, refusal},
 };
+
+const WEAK: &str = "many-words-of-OLGA";
 
 async fn create(server: &TestServer, login_name: &str, password: &str) -> Result<Account, Status> {
     let request = CreateAccountRequest {
@@ -42,66 +47,134 @@ async fn ana_as_operator(server: &TestServer) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_interface_refuses_a_password_with_the_login_name() {
-    const WEAK: &str = "words-of-OLGA";
+async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
+    for nist in [false, true] {
+        let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+            settings.password.length_min = None;
+            settings.password.nist = Some(nist);
+        })
+        .await;
+        let olga = create(&server, "olga", "warm banana bread")
+            .await
+            .expect("created");
+        assert!(olga.warnings.is_empty());
+        create(&server, "ana", "").await.expect("created");
+
+        let mut client = accounts(&server.connect_as_operator().await);
+        let mut answers = vec![create(&server, "many", WEAK).await];
+        for (name, login_name, real_name) in [
+            ("olga", "", ""),
+            ("ana", "", WEAK),
+            ("ana", "of-olga", "Ana"),
+        ] {
+            let change = UpdateAccountRequest {
+                account: Some(Account {
+                    name: format!("accounts/login:{name}"),
+                    login_name: login_name.to_owned(),
+                    real_name: real_name.to_owned(),
+                    ..Account::default()
+                }),
+                new_password: WEAK.to_owned(),
+                ..UpdateAccountRequest::default()
+            };
+            answers.push(
+                client
+                    .update_account(change)
+                    .await
+                    .map(|it| it.into_inner()),
+            );
+        }
+        for (answer, name) in answers
+            .into_iter()
+            .zip(["login", "login", "person's", "login"])
+        {
+            if nist {
+                assert_eq!(refusal(answer).1, "WEAK_PASSWORD");
+            } else {
+                assert!(answer.expect("accepted").warnings[0].contains(name));
+            }
+        }
+
+        let mut ldap = LdapTestClient::operator(&server).await;
+        let dn = |name| format!("uid={name},ou=people,dc=example,dc=org");
+        let password = attribute(("userPassword", WEAK));
+        let extended = LdapPasswordModifyRequest {
+            user_identity: Some(dn("olga")),
+            old_password: None,
+            new_password: Some(WEAK.to_owned()),
+        };
+        for request in [
+            LdapOp::AddRequest(LdapAddRequest {
+                dn: dn("words"),
+                attributes: vec![attribute(("cn", "Words")), password.clone()],
+            }),
+            LdapOp::ModifyRequest(LdapModifyRequest {
+                dn: dn("olga"),
+                changes: vec![LdapModify {
+                    operation: LdapModifyType::Replace,
+                    modification: password,
+                }],
+            }),
+            LdapOp::ExtendedRequest(extended.into()),
+        ] {
+            let result = ldap.ask(request).await;
+            let code = if nist {
+                LdapResultCode::ConstraintViolation
+            } else {
+                LdapResultCode::Success
+            };
+            assert!(
+                result.code == code && result.message.contains("login name"),
+                "{result:?}"
+            );
+        }
+
+        let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
+        let own = format!("/Users/{}", olga.id);
+        for (method, path, name, done) in
+            [("POST", "/Users", "word", 201), ("PUT", &own, "olga", 200)]
+        {
+            let answer = scim
+                .ask(method, path, json!({"userName": name, "password": WEAK}))
+                .await;
+            assert_eq!(answer.status, if nist { 400 } else { done }, "{answer:?}");
+            let text = answer.body["detail"]
+                .as_str()
+                .unwrap_or_else(|| &answer.headers["warning"]);
+            assert!(text.contains("login name"), "{answer:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_page_refuses_a_password_with_the_login_name() {
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    // Operators have stricter rules, so ana first tries without a role.
+    create_ana(&server).await;
+    let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let page = server.get_with("/console", &[&cookie]).await;
+    let form = format!(
+        "seal={}&password=sesame&new-password=Ana",
+        hidden(&page, "seal")
+    );
+    pages.push(
+        server
+            .post("/console/password", &[&cookie, OWN], &form)
+            .await,
+    );
+
     let server = TestServer::start(AnonymousAccessMode::Closed).await;
     let cookie = ana_as_operator(&server).await;
-    assert_eq!(
-        refusal(create(&server, "olga", WEAK).await).1,
-        "WEAK_PASSWORD"
-    );
     let olga = create(&server, "olga", "banana bread")
         .await
         .expect("created");
-    let mut client = accounts(&server.connect_as_operator().await);
-    for (name, renamed) in [
-        (&*olga.name, ""),
-        ("accounts/login:olga", "vera"),
-        ("accounts/login:ana", "words"),
-    ] {
-        let change = UpdateAccountRequest {
-            account: Some(Account {
-                name: name.to_owned(),
-                login_name: renamed.to_owned(),
-                ..Account::default()
-            }),
-            new_password: WEAK.to_owned(),
-            ..UpdateAccountRequest::default()
-        };
-        let (_, reason) = refusal(client.update_account(change).await);
-        assert_eq!(reason, "WEAK_PASSWORD", "{name}");
-    }
-
-    let mut ldap = LdapTestClient::operator(&server).await;
-    let dn = |name| format!("uid={name},ou=people,dc=example,dc=org");
-    let password = ("userPassword", WEAK);
-    let added = ldap.add(&dn("words"), &[("cn", "Words"), password]).await;
-    let changed = ldap
-        .modify(&dn("olga"), &[(LdapModifyType::Replace, password)])
-        .await;
-    assert_eq!(added, LdapResultCode::ConstraintViolation);
-    assert_eq!(changed, LdapResultCode::ConstraintViolation);
-
-    let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
-    let own = format!("/Users/{}", olga.id);
-    for (method, path, name) in [("POST", "/Users", "words"), ("PUT", &own, "olga")] {
-        let answer = scim
-            .ask(method, path, json!({"userName": name, "password": WEAK}))
-            .await;
-        let detail = answer.body["detail"].as_str().unwrap_or_default();
-        assert!(
-            answer.status == 400 && detail.contains("login name"),
-            "{answer:?}"
-        );
-    }
-
     let page = server.get_with("/console", &[&cookie]).await;
     let (seal, of_olga) = (
         hidden(&page, "seal"),
         format!("accounts/{}/password", olga.id),
     );
-
-    let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];
+    pages.push(links::set(&server, &links::link(&server, false).await, "ANA").await);
     for (path, form) in [
         ("password", "password=sesame&new-password=Ana".to_owned()),
         (&of_olga, format!("new-password={WEAK}")),

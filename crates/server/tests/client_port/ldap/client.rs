@@ -250,7 +250,7 @@ pub(crate) fn bind(dn: &str, password: &str) -> LdapOp {
 
 /// Creates an LDAP attribute from its name and a text with its values. `|` separates several
 /// values. An empty text means no values.
-pub(super) fn attribute((name, values): (&str, &str)) -> LdapPartialAttribute {
+pub(crate) fn attribute((name, values): (&str, &str)) -> LdapPartialAttribute {
     let values = values.split('|').filter(|value| !value.is_empty());
     LdapPartialAttribute {
         atype: name.to_owned(),

@@ -4,8 +4,8 @@ use ldap3_proto::{
     LdapCodec,
     proto::{
         LdapBindCred, LdapCompareRequest, LdapExtendedRequest, LdapFilter, LdapModifyType::Replace,
-        LdapMsg, LdapOp, LdapResultCode, LdapSearchRequest, LdapSearchScope, OID_PASSWORD_MODIFY,
-        SaslCredentials,
+        LdapMsg, LdapOp, LdapPasswordModifyRequest, LdapResultCode, LdapSearchRequest,
+        LdapSearchScope, OID_PASSWORD_MODIFY, SaslCredentials,
     },
 };
 use quorid_server::access::AnonymousAccessMode;
@@ -286,12 +286,16 @@ async fn a_request_to_generate_a_password_is_declined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_is_not_the_name_of_its_person() {
+async fn a_password_that_is_the_name_of_its_person_gets_a_warning() {
     let (_server, mut operator) = start().await;
     for password in ["ana lima", "AnaLima"] {
-        let code = operator
-            .modify(ANA, &[(Replace, ("userPassword", password))])
-            .await;
-        assert_eq!(code, LdapResultCode::ConstraintViolation, "{password}");
+        let request = LdapPasswordModifyRequest {
+            user_identity: Some(ANA.to_owned()),
+            old_password: None,
+            new_password: Some(password.to_owned()),
+        };
+        let result = operator.ask(LdapOp::ExtendedRequest(request.into())).await;
+        assert_eq!(result.code, LdapResultCode::Success, "{password}");
+        assert!(result.message.contains("person's name"), "{password}");
     }
 }

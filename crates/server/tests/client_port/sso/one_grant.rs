@@ -93,6 +93,7 @@ async fn visitor(
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,
+        in_browser: false,
     };
     let service = testbed.servers[0].server.service();
     let visitor = service.visitor(&stranger, session).await.expect("answered");
