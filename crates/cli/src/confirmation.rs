@@ -21,11 +21,9 @@ pub(crate) struct ConfirmationOption {
 }
 
 impl ConfirmationOption {
-    /// Fails unless the user confirms a command, at the terminal or by `--yes`. `consequence` is a clause that says what
-    /// the command does.
+    /// Asks at the terminal, unless `--yes` is given. `consequence` is a clause that says what the command does.
     ///
-    /// Scripts for a cluster that is older than the setting `confirmations` have no `--yes`. There the setting is 0, and
-    /// the command only warns.
+    /// Without a terminal it only warns, or fails if an operator has set `confirmations`.
     pub(crate) async fn require(
         &self,
         consequence: &str,
@@ -40,15 +38,18 @@ impl ConfirmationOption {
             Err(Error::Rejected(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        let name = DirectorySetting::Confirmations.as_str();
-        if !settings.iter().any(|it| it.name == name && it.value == 1) {
-            context.out.warn(&format!(
-                "{consequence}; with the setting {name}=1, this command asks first"
-            ));
-            return Ok(());
-        }
-        let question = format!("This cannot be undone: {consequence}. Continue?");
         let refusal = format!("nothing was changed: {consequence}, so this needs a confirmation");
-        require_confirmation(can_ask() && ask_interruptibly(question).await?, &refusal)
+        if can_ask() {
+            let question = format!("This cannot be undone: {consequence}. Continue?");
+            return require_confirmation(ask_interruptibly(question).await?, &refusal);
+        }
+        let name = DirectorySetting::Confirmations.as_str();
+        if settings.iter().any(|it| it.name == name && it.value == 1) {
+            return require_confirmation(false, &refusal);
+        }
+        context.out.warn(&format!(
+            "{consequence}; with the setting {name}=1, this command needs --yes"
+        ));
+        Ok(())
     }
 }

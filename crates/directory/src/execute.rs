@@ -313,8 +313,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let mut records: BTreeMap<DirectorySetting, SettingValueBeforeAndAfter> = BTreeMap::new();
         for change in changes {
             let setting = change.setting();
-            let before = self.view.setting(setting)?;
-            let after = change.value().unwrap_or(setting.default_value());
+            let default = setting.recorded_default(self.view.level()?);
+            let before = self.view.stored_setting(setting)?.unwrap_or(default);
+            let after = change.value().unwrap_or(default);
             let record = SettingValueBeforeAndAfter {
                 setting,
                 before,

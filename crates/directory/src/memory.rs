@@ -445,9 +445,8 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
         Ok(objects.map(|object| object.id).collect())
     }
 
-    fn setting(&self, setting: DirectorySetting) -> Result<u64, Infallible> {
-        let value = self.settings.get(&setting).copied();
-        Ok(value.unwrap_or(setting.default_value()))
+    fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Infallible> {
+        Ok(self.settings.get(&setting).copied())
     }
 
     fn login_epoch(&self) -> Result<Revision, Infallible> {

@@ -77,9 +77,9 @@ settings! {
     /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
     VisibleAttributes: "visible_attributes", "what persons without a role see of others, besides names",
         unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
-    /// 1 if the command line needs a confirmation for every command that cannot be undone, otherwise 0.
-    Confirmations: "confirmations", "1: commands that cannot be undone ask, or need --yes",
-        unit: Count, default: 1, range: 0..=1, level: PRIVACY;
+    /// 1 if the command line needs `--yes` for a command that cannot be undone when there is no terminal, otherwise 0.
+    Confirmations: "confirmations", "1: commands that cannot be undone need --yes in scripts",
+        unit: Count, default: 0, range: 0..=1, level: PRIVACY;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].
@@ -143,6 +143,16 @@ impl DirectorySetting {
     /// Value of the setting until an operator changes it.
     pub const fn default_value(self) -> u64 {
         DEFINITIONS[self as usize].default
+    }
+
+    /// The default as the history records it. Servers of level 12 have another one for `confirmations`, and all servers
+    /// must store the same record.
+    pub(crate) fn recorded_default(self, level: FeatureLevel) -> u64 {
+        if self == Self::Confirmations && level < FeatureLevel::OPTIONAL_CONFIRMATIONS {
+            1
+        } else {
+            self.default_value()
+        }
     }
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
@@ -212,6 +222,7 @@ impl SettingChange {
                 DirectorySetting::VisibleAttributes,
                 VisibleAttributes::ALL.0,
             ),
+            // This is the default, but servers of level 12 store it.
             (DirectorySetting::Confirmations, 0),
         ];
         let kept = kept

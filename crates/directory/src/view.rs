@@ -59,7 +59,14 @@ pub trait DirectoryObjectReader {
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
 
     /// Value of a directory setting, or its default if the setting was never changed.
-    fn setting(&self, setting: DirectorySetting) -> Result<u64, Self::Error>;
+    fn setting(&self, setting: DirectorySetting) -> Result<u64, Self::Error> {
+        Ok(self
+            .stored_setting(setting)?
+            .unwrap_or(setting.default_value()))
+    }
+
+    /// Value of a directory setting; `None` if it was never set, or was reset.
+    fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Self::Error>;
 }
 
 /// Read access to the directory's state for [`decide`](crate::decide). All earlier commands must have been applied to

@@ -1,11 +1,14 @@
-//! Tests of commands that cannot be undone: without a terminal they need `--yes`.
+//! Tests of commands that cannot be undone.
 
-use crate::directory::CliTestCluster;
+use std::{fs::File, process::Command};
+
+use crate::directory::{CliTestCluster, program};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_cannot_be_undone_changes_nothing_without_a_confirmation() {
+async fn with_the_setting_a_script_changes_nothing_without_a_confirmation() {
     let directory = CliTestCluster::on_three().await;
     directory.succeed(&["sso", "init", "https://id.example.org"]);
+    directory.succeed(&["cluster", "settings", "--set", "confirmations=1"]);
     let state = || {
         let servers = directory
             .succeed(&["cluster", "status", "--output", "json"])
@@ -36,16 +39,50 @@ async fn a_command_that_cannot_be_undone_changes_nothing_without_a_confirmation(
     }
 
     directory.succeed(&["sso", "rekey", "--yes"]);
-    let rekeyed = state();
-    assert_ne!(rekeyed, before);
+    assert_ne!(state(), before);
+}
 
-    // Clusters that are older than the setting have the value 0, so that their scripts keep working.
-    directory.succeed(&["cluster", "settings", "--set", "confirmations=0"]);
-    let output = directory.run(&["sso", "rekey"]);
+#[tokio::test(flavor = "multi_thread")]
+async fn in_a_new_cluster_a_script_is_warned_and_goes_on() {
+    let directory = CliTestCluster::start().await;
+    let output = directory.run(&["cluster", "revoke", "operator", "olga"]);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.success() && errors.contains("confirmations=1"),
         "{errors}"
     );
-    assert_ne!(state(), rekeyed);
+    assert!(directory.succeed(&["cluster", "revoke"]).contains("olga"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs `script` of util-linux")]
+async fn at_a_terminal_a_command_asks_without_the_setting() {
+    let directory = CliTestCluster::start().await;
+    directory.succeed(&["cluster", "settings", "--set", "confirmations=0"]);
+    let operator = directory.operator(&[]);
+    for (answer, is_done) in [("n\n", false), ("y\n", true)] {
+        let output = Command::new("script")
+            .args([
+                "-qec",
+                "\"$PROGRAM\" cluster revoke operator olga",
+                "/dev/null",
+            ])
+            .env_clear()
+            .envs(
+                operator
+                    .get_envs()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            )
+            .env("PROGRAM", program())
+            .stdin(File::open(directory.write_file("answer", answer)).expect("opened"))
+            .output()
+            .expect("script runs");
+        let screen = String::from_utf8_lossy(&output.stdout);
+        assert!(screen.contains("Continue?"), "{screen}");
+        assert_eq!(output.status.success(), is_done, "{screen}");
+        assert_eq!(
+            directory.succeed(&["cluster", "revoke"]).contains("olga"),
+            is_done
+        );
+    }
 }

@@ -453,8 +453,8 @@ impl DirectoryObjectReader for ReadCountingTestDirectory<'_> {
         Ok(self.count(self.directory.indexed(key)?))
     }
 
-    fn setting(&self, setting: DirectorySetting) -> Result<u64, Infallible> {
-        self.directory.setting(setting)
+    fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Infallible> {
+        self.directory.stored_setting(setting)
     }
 
     fn login_epoch(&self) -> Result<Revision, Infallible> {

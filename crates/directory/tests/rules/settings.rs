@@ -2,10 +2,11 @@
 
 use quorid_directory::{
     Command, DirectoryHistoryReader as _, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryWideChange, HistoryRecord, ObjectOrDirectoryChangeSummary, Operation, Principal,
-    Rejection, Revision, Role, SettingChange, SettingValueBeforeAndAfter,
+    DirectoryWideChange, FeatureLevel, HistoryRecord, ObjectOrDirectoryChangeSummary, Operation,
+    Principal, Rejection, Revision, Role, SettingChange, SettingValueBeforeAndAfter,
 };
 
+use crate::levels::log_at;
 use crate::support::{CommandExecutingTestDirectory, command, request_at};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -101,4 +102,24 @@ fn only_operators_change_settings() {
     };
     assert_eq!(log.execute(&unauthenticated).result, Err(refused));
     assert_eq!(history_ms(&log), DirectorySetting::History.default_value());
+}
+
+#[test]
+fn confirmations_are_off_until_set_although_the_history_of_level_12_has_the_default_1() {
+    let setting = DirectorySetting::Confirmations;
+    for (level, value, is_recorded) in
+        [(12, 0, true), (12, 1, false), (13, 0, false), (13, 1, true)]
+    {
+        let mut log = log_at(FeatureLevel(level));
+        assert_eq!(log.directory.setting(setting), Ok(0));
+        let change = SettingChange::new(setting, Some(value)).expect("within bounds");
+        log.execute(&command(
+            request_at(1, 0),
+            1,
+            Operation::Configure(vec![change]),
+        ));
+        assert_eq!(log.directory.setting(setting), Ok(value));
+        let Ok(recorded) = log.directory.recorded(Revision(1));
+        assert_eq!(recorded.is_some(), is_recorded, "{value} at level {level}");
+    }
 }

@@ -50,7 +50,7 @@ macro_rules! implement_readers {
                 index::all(self.rows(), key)
             }
 
-            fn setting(&self, setting: DirectorySetting) -> Result<u64, Fault> {
+            fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Fault> {
                 single_values::setting(self.rows(), setting)
             }
 

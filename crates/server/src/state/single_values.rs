@@ -91,8 +91,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         view.number(name)?;
     }
     for setting in DirectorySetting::ALL {
-        SettingChange::new(setting, Some(self::setting(view, setting)?))
-            .or_fault("reading the state")?;
+        SettingChange::new(setting, self::setting(view, setting)?).or_fault("reading the state")?;
     }
     level(view)?;
     skipped_revisions(view)?;
@@ -106,14 +105,14 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     }
 }
 
-/// The value of a replicated setting of the directory, or its default if no value is stored. The row has the value
+/// The value of a replicated setting of the directory, if one is stored. The row has the value
 /// plus 1, and 0 means that no value is set.
 pub(super) fn setting(
     rows: &impl StateTableReader,
     setting: DirectorySetting,
-) -> Result<u64, Fault> {
+) -> Result<Option<u64>, Fault> {
     let stored = rows.number(setting.stored_name())?;
-    Ok(stored.checked_sub(1).unwrap_or(setting.default_value()))
+    Ok(stored.checked_sub(1))
 }
 
 pub(super) fn put_setting(

@@ -407,7 +407,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
     let confirmations = settings.iter().find(|it| it.name == "confirmations");
     assert_eq!(
         confirmations.map(|it| (it.value, it.default_value)),
-        Some((0, 1))
+        Some((0, 0))
     );
 
     set_visible_attributes(&operator, "none").await;
