@@ -46,18 +46,20 @@ impl VisibleAttributes {
         {
             return true;
         }
-        if attribute.number.is_site_attribute() {
-            return self.has("custom");
-        }
-        let mut categories = CATEGORIES.iter();
-        match categories.find(|(_, names)| names.contains(&&*attribute.name)) {
+        match category(attribute) {
             // A machine that lets people in by their keys or POSIX data must also learn who may not log in.
-            Some(("state", _)) => ["state", "ssh_public_key", "posix"]
+            Some("state") => ["state", "ssh_public_key", "posix"]
                 .iter()
                 .any(|it| self.has(it)),
-            Some((category, _)) => self.has(category),
+            Some(category) => self.has(category),
             None => false,
         }
+    }
+
+    /// These categories, and that of an attribute.
+    #[must_use]
+    pub fn with(self, attribute: &SchemaAttribute) -> Self {
+        Self(self.0 | category(attribute).and_then(bit).unwrap_or(Self::ALL.0))
     }
 
     /// Whether groups are visible that the reader is not in.
@@ -68,6 +70,16 @@ impl VisibleAttributes {
     fn has(self, category: &str) -> bool {
         bit(category).is_some_and(|bit| self.0 & bit != 0)
     }
+}
+
+fn category(attribute: &SchemaAttribute) -> Option<&'static str> {
+    if attribute.number.is_site_attribute() {
+        return Some("custom");
+    }
+    let found = CATEGORIES
+        .iter()
+        .find(|(_, names)| names.contains(&&*attribute.name));
+    found.map(|(category, _)| *category)
 }
 
 fn bit(category: &str) -> Option<u64> {

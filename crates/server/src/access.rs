@@ -70,6 +70,17 @@ pub enum AccessDenied {
         /// Name of the refused operation, as the subject of the error message.
         what: &'static str,
     },
+    /// A search found nothing, and could find no other person because it needs a hidden attribute.
+    #[error(
+        "you cannot search other persons by `{attribute}`, because the setting visible_attributes hides it from persons \
+         without a role"
+    )]
+    HiddenAttribute {
+        /// Name of the first hidden attribute.
+        attribute: String,
+        /// Value of the setting that allows the search, and hides nothing that is visible now.
+        needed: quorid_directory::VisibleAttributes,
+    },
     /// The client's certificate was revoked after the client had connected with it.
     #[error("the certificate of this connection was revoked")]
     CertificateRevoked,

@@ -94,8 +94,8 @@ pub use self::{
     },
     password_links::PasswordResetLinkAccount,
     reading::{
-        AccessCheckedDirectoryReader, DirectOrIndirectParentGroup, GroupMemberCursor,
-        RunningDirectorySearch,
+        AccessCheckedDirectoryReader, AccountCursor, DirectOrIndirectParentGroup,
+        GroupMemberCursor, RunningDirectorySearch,
     },
     requests::{
         AccountReferencedByAttribute, ClientViewOfObject, ListPage, LoginCredentials,

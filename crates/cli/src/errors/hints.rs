@@ -38,6 +38,13 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::CertificateRevoked => {
             "the same with another certificate (`quorid cert operator` makes them)"
         }
+        Reason::NotPermitted if detail("visible_attributes").is_some() => {
+            let needed = detail("visible_attributes")?;
+            &format!(
+                "the same with --user LOGIN of a service or of an account with a role; or, as an operator, show it \
+                 to everybody: quorid cluster settings --set visible_attributes={needed}"
+            )
+        }
         Reason::NotPermitted => {
             "the same with --cert and --key of an operator, or with --user LOGIN of an account \
              that has the required role"

@@ -156,3 +156,29 @@ async fn an_account_that_an_operator_creates_does_not_get_the_real_name_of_the_o
     directory.succeed(&["create", "bob"]);
     assert_eq!(directory.lookup("bob")["real_name"], "bob");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_hint_for_a_search_by_a_hidden_attribute_allows_it_and_hides_nothing() {
+    let directory = CliTestCluster::start().await;
+    let password = directory.write_file("password", "open sesame");
+    directory.succeed(&["create", "ana", "Ana", "--password-file", &password]);
+    directory.succeed(&[
+        "create",
+        "ben",
+        "Ben",
+        "--set",
+        "shell=/bin/sh",
+        "--set",
+        "title=Cook",
+    ]);
+    directory.succeed(&["cluster", "settings", "--set", "visible_attributes=title"]);
+    let search =
+        |filter| directory.run_as("ana", "open sesame", &["get", "users", "--where", filter]);
+
+    let refused = search("shell=/bin/sh");
+    assert!(!refused.status.success());
+    let errors = String::from_utf8_lossy(&refused.stderr);
+    let (_, hint) = errors.split_once(": quorid ").expect("a command");
+    directory.succeed(&hint.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(search("shell=/bin/sh and title=Cook").stdout, b"ben\n");
+}

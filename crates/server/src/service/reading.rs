@@ -77,6 +77,15 @@ pub struct DirectOrIndirectParentGroup {
     pub is_direct: bool,
 }
 
+/// Position in a list of accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AccountCursor {
+    /// Id after which the next page starts.
+    pub after: ObjectId,
+    /// Whether the search needs a hidden attribute and has found nothing so far.
+    pub is_blind: bool,
+}
+
 /// Running search of the directory. It returns objects sorted by id.
 #[derive(Debug)]
 pub struct RunningDirectorySearch {
@@ -112,20 +121,22 @@ impl DirectoryService {
 }
 
 impl DirectoryService {
-    /// Returns a page of accounts whose ids follow the id `after`, with at most `limit` accounts.
+    /// Returns a page of accounts that follow `cursor`, with at most `limit` accounts.
     ///
     /// The page has only accounts of the given kinds that match the filter. It may have fewer
     /// accounts than `limit` although more follow. `write` converts each account for the client,
     /// while other searches wait.
+    ///
+    /// A search that needs a hidden attribute fails on its last page if no page had an account.
     pub async fn list<A>(
         &self,
         caller: &RequestingClient,
-        (after, limit): (Option<ObjectId>, usize),
+        (cursor, limit): (Option<AccountCursor>, usize),
         kinds: &'static [ObjectKind],
         filter: Option<SearchFilter>,
         consistency: ReadConsistency,
         write: impl Fn(&ClientViewOfObject) -> A,
-    ) -> Result<ResultWithRevision<ListPage<A, ObjectId>>, ServiceError> {
+    ) -> Result<ResultWithRevision<ListPage<A, AccountCursor>>, ServiceError> {
         let reading = self.reading(caller, consistency).await?;
         let filter = SearchFilter::And(
             [SearchFilter::Kinds(kinds)]
@@ -133,6 +144,8 @@ impl DirectoryService {
                 .chain(filter)
                 .collect(),
         );
+        let denial = reading.sight.denial(&reading.view, &filter)?;
+        let after = cursor.map(|it| it.after);
         let mut search = reading.search(filter, after).await?;
         let pages = PAGES.with(Arc::clone);
         let mut turn = None;
@@ -165,7 +178,15 @@ impl DirectoryService {
             // waits in the queue of searches again.
             reading.turn().await;
         }
+        let denial = denial.filter(|_| accounts.is_empty() && cursor.is_none_or(|it| it.is_blind));
+        let is_blind = denial.is_some();
+        if let Some(denial) = denial
+            && search.has_ended()
+        {
+            return Err(denial.into());
+        }
         let next = search.after().filter(|_| !search.has_ended());
+        let next = next.map(|after| AccountCursor { after, is_blind });
         Ok(ResultWithRevision {
             value: ListPage {
                 items: accounts,

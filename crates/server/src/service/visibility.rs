@@ -1,5 +1,7 @@
 //! The attributes and groups that a client may see. Every interface reads through these rules.
 
+mod reach;
+
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use quorid_directory::{

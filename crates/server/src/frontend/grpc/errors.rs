@@ -294,6 +294,12 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
             info(Code::Unauthenticated, Reason::LoginNeeded)
         }
         AccessDenied::OperatorNeeded { .. } => info(Code::PermissionDenied, Reason::OperatorNeeded),
+        AccessDenied::HiddenAttribute { attribute, needed } => {
+            info(Code::PermissionDenied, Reason::NotPermitted)
+                .with("role", "reader")
+                .with("attribute", attribute)
+                .with("visible_attributes", needed)
+        }
         AccessDenied::CertificateRevoked => info(Code::Unauthenticated, Reason::CertificateRevoked),
         AccessDenied::PasswordNeeded => info(Code::Unauthenticated, Reason::PasswordNeeded),
         AccessDenied::WrongPassword | AccessDenied::PasswordChanged => {

@@ -279,7 +279,7 @@ fn page_of(bytes: &[u8]) {
     if let Some(id) = bytes.first_chunk::<16>() {
         let id = ObjectId::from_bytes(*id);
         assert_eq!(
-            pages::ACCOUNTS.start(&pages::ACCOUNTS.token(Some(id))),
+            pages::DELETED.start(&pages::DELETED.token(Some(id))),
             Ok(Some(id))
         );
     }
@@ -345,7 +345,10 @@ fn reads_of_accounts() -> [Vec<u8>; 4] {
     let list = ListAccountsRequest {
         kinds: 1,
         page_size: 100,
-        page_token: pages::ACCOUNTS.token(Some(ID.parse().expect("an id"))),
+        page_token: pages::ACCOUNTS.token(Some(crate::service::AccountCursor {
+            after: ID.parse().expect("an id"),
+            is_blind: false,
+        })),
         filter: "department=\"a \\\"b\"\" and not (title=head* or mail=ana@example.org)".to_owned(),
         read: read(Consistency::Linearizable),
     };

@@ -86,6 +86,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::Denied(denied) => match denied {
                 AccessDenied::LoginNeeded
                 | AccessDenied::OperatorNeeded { .. }
+                | AccessDenied::HiddenAttribute { .. }
                 | AccessDenied::BarePassword
                 | AccessDenied::PasswordNeeded => LdapResultCode::InsufficentAccessRights,
                 AccessDenied::WrongPassword
@@ -148,6 +149,7 @@ fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
         ServiceError::Denied(
             AccessDenied::LoginNeeded
             | AccessDenied::OperatorNeeded { .. }
+            | AccessDenied::HiddenAttribute { .. }
             | AccessDenied::BarePassword,
         )
         | ServiceError::Rejected {

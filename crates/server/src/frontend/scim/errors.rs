@@ -190,6 +190,7 @@ impl From<ServiceError> for ScimError {
             ServiceError::Denied(denied) => {
                 let status = match denied {
                     AccessDenied::OperatorNeeded { .. }
+                    | AccessDenied::HiddenAttribute { .. }
                     | AccessDenied::BarePassword
                     | AccessDenied::PasswordNeeded => StatusCode::FORBIDDEN,
                     AccessDenied::LoginNeeded

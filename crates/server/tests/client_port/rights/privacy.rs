@@ -5,11 +5,11 @@ use ldap3_proto::{
     proto::{LdapOp, LdapSearchScope},
 };
 use quorid_api::proto::{
-    AddAttributeRequest, AttributeDefinition, ChangeMembersRequest, ChangeSettingsRequest,
-    CreatePasswordLinkRequest, DeleteGroupRequest, GetAccountRequest, GetGroupRequest,
-    GetSettingsRequest, ListAccountsRequest, ListGroupsRequest, ListMembersRequest,
-    RaiseLevelRequest, SettingChange, groups_client::GroupsClient, schema_client::SchemaClient,
-    tokens_client::TokensClient,
+    AccountKinds, AddAttributeRequest, AttributeDefinition, ChangeMembersRequest,
+    ChangeSettingsRequest, CreatePasswordLinkRequest, DeleteGroupRequest, GetAccountRequest,
+    GetGroupRequest, GetSettingsRequest, ListAccountsRequest, ListGroupsRequest,
+    ListMembersRequest, RaiseLevelRequest, SettingChange, groups_client::GroupsClient,
+    schema_client::SchemaClient, tokens_client::TokensClient,
 };
 use quorid_directory::{FeatureLevel, VisibleAttributes};
 use quorid_server::access::AnonymousAccessMode;
@@ -288,6 +288,11 @@ impl<'s> AllInterfacesTestClient<'s> {
                 let found = accounts(&self.grpc)
                     .list_accounts(with_login(self.login, request))
                     .await;
+                if let Err(status) = &found
+                    && status.message().contains("visible_attributes")
+                {
+                    return false;
+                }
                 found
                     .expect("read")
                     .into_inner()
@@ -503,4 +508,65 @@ async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_group
         has_next_page.push(answer.cookie.is_some_and(|it| !it.is_empty()));
     }
     assert_eq!(has_next_page[0], has_next_page[1]);
+}
+
+/// Returns the login names on all pages of xena's search, or `needs` and the setting that the error asks for.
+async fn search_as_xena(channel: &Channel, kinds: AccountKinds, filter: &str) -> String {
+    let mut request = ListAccountsRequest {
+        filter: filter.to_owned(),
+        kinds: kinds.into(),
+        page_size: 1,
+        ..ListAccountsRequest::default()
+    };
+    let mut names = Vec::new();
+    loop {
+        let page = accounts(channel)
+            .list_accounts(with_login(XENA, request.clone()))
+            .await;
+        let Ok(page) = page else {
+            return format!("needs {}", metadata(page)["visible_attributes"]);
+        };
+        let page = page.into_inner();
+        names.extend(page.accounts.into_iter().map(|it| it.login_name));
+        if page.next_page_token.is_empty() {
+            names.sort();
+            return names.join(" ");
+        }
+        request.page_token = page.next_page_token;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_that_needs_a_hidden_attribute_fails_instead_of_finding_nothing() {
+    use AccountKinds::{Persons, Services, Unspecified as All};
+
+    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let operator = server.connect_as_operator().await;
+    fill(&operator).await;
+    set(&operator, "xena", "mail", "xena@example.org").await;
+    set(&operator, "gitea", "mail", "git@example.org").await;
+    let channel = server.connect_without_certificate().await;
+    for (kinds, filter, expected) in [
+        (All, "mail=otto@private.example", "needs mail"),
+        (All, "mail=nobody@private.example", "needs mail"),
+        (Persons, "not mail=*", "needs mail"),
+        (Persons, "not (mail=* or login_name=rita)", "needs mail"),
+        (All, "login_name=otto and shell=*", "needs posix"),
+        (All, "title=Tre* or badge=M*", "needs title,custom"),
+        (All, "mail=xena@example.org", "xena"),
+        (All, "mail=git@example.org", "gitea"),
+        (All, "mail=*", "gitea xena"),
+        (All, "login_name=xena and title=*", ""),
+        (All, "login_name=ot* or mail=ot*", "otto"),
+        (All, "login_name=zz* or mail=zz*", ""),
+        (Services, "mail=otto@private.example", ""),
+        (All, "redirect_uri=* and disabled=true", ""),
+        (All, "employee_number=7", ""),
+    ] {
+        assert_eq!(
+            search_as_xena(&channel, kinds, filter).await,
+            expected,
+            "{filter}"
+        );
+    }
 }

@@ -7,7 +7,7 @@ use quorid_directory::{
 };
 
 use super::InvalidGrpcRequestReason;
-use crate::service::ObjectHistoryCursor;
+use crate::service::{AccountCursor, ObjectHistoryCursor};
 
 /// Maximum number of entries on a page of a gRPC list response, which is also the default.
 const PAGE_SIZE_MAX: usize = 1000;
@@ -29,10 +29,21 @@ pub(crate) struct PageTokenFormat<Cursor> {
     decode: fn(&[u8]) -> Option<Cursor>,
 }
 
-pub(crate) const ACCOUNTS: PageTokenFormat<ObjectId> = PageTokenFormat {
+pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
     list: 1,
-    encode: |id| id.as_bytes().to_vec(),
-    decode: object_id,
+    // Only a blind search appends a byte, so that older servers can continue all others.
+    encode: |next| {
+        [
+            &next.after.as_bytes()[..],
+            next.is_blind.then_some(1).as_slice(),
+        ]
+        .concat()
+    },
+    decode: |cursor| {
+        let (id, mark) = cursor.split_at_checked(16)?;
+        let (after, is_blind) = (object_id(id)?, mark == [1]);
+        (is_blind || mark.is_empty()).then_some(AccountCursor { after, is_blind })
+    },
 };
 
 pub(crate) const GROUPS: PageTokenFormat<UniqueValueKey> = PageTokenFormat {
@@ -66,7 +77,8 @@ pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat
 
 pub(crate) const DELETED: PageTokenFormat<ObjectId> = PageTokenFormat {
     list: 5,
-    ..ACCOUNTS
+    encode: |id| id.as_bytes().to_vec(),
+    decode: object_id,
 };
 
 pub(crate) const RESERVED_NAMES: PageTokenFormat<LoginNameReservation> = PageTokenFormat {

@@ -4,6 +4,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorid_directory::{ObjectId, RequestIdRevisionOrTime, Time, TokenId, TokenSecret};
 
 use super::*;
+use crate::service::AccountCursor;
 
 const ID: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
 
@@ -54,15 +55,24 @@ fn long_and_unprintable_names_are_shortened_in_errors() {
 #[test]
 fn page_token_decodes_to_its_account() {
     assert_eq!(pages::ACCOUNTS.start(""), Ok(None));
-    assert_eq!(
-        pages::ACCOUNTS.start(&pages::ACCOUNTS.token(Some(id()))),
-        Ok(Some(id()))
-    );
+    for is_blind in [false, true] {
+        let next = Some(AccountCursor {
+            after: id(),
+            is_blind,
+        });
+        assert_eq!(
+            pages::ACCOUNTS.start(&pages::ACCOUNTS.token(next)),
+            Ok(next)
+        );
+    }
 }
 
 #[test]
 fn a_tampered_page_token_is_refused() {
-    let token = pages::ACCOUNTS.token(Some(id()));
+    let token = pages::ACCOUNTS.token(Some(AccountCursor {
+        after: id(),
+        is_blind: false,
+    }));
     let mut bytes = URL_SAFE_NO_PAD.decode(&token).expect("base64url");
     for position in 0..bytes.len() {
         bytes[position] ^= 1;
