@@ -21,7 +21,7 @@ use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
 
 use super::{
-    ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
+    ClusterClientCommandArgs, builtin::Names, client, consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput, delete::deleted, errors::CommandResult,
     options::ClusterConnectionCliOptions, record::if_empty,
 };
@@ -133,10 +133,15 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
 async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> CommandResult {
     let read = read.read(context)?;
     let access = AllowedGroupsByApp::read(context, read).await?;
+    let names = Names::read(&context.client, read).await?;
+    let filter = format!("{}=*", names.actual(record::REDIRECT_URI));
     let apps = context
         .client
-        .accounts_of(AccountKinds::Services, "redirect_uri=*", read);
-    let apps = apps.map_ok(|account| SsoAppCliOutput::new(account, &access));
+        .accounts_of(AccountKinds::Services, &filter, read);
+    let apps = apps.map_ok(|mut account| {
+        names.normalize(&mut account.attributes);
+        SsoAppCliOutput::new(account, &access)
+    });
     context.out.table(apps, COLUMNS).await
 }
 

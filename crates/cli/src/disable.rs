@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
+    builtin::Names,
     context::CliClientAndOutput,
     errors::CommandResult,
     record::{time_of_ms, values},
@@ -145,10 +146,17 @@ async fn connected_apps(
             grant => client_ids.insert(grant?.label),
         };
     }
+    if client_ids.is_empty() {
+        return Ok(Vec::new());
+    }
+    let names = Names::read(&context.client, Read::Stale).await?;
     let mut apps = Vec::new();
     for client_id in client_ids {
         let app = AccountName::meant_by(&client_id);
-        let account = context.client.get_account(&app, Read::Stale).await.ok();
+        let mut account = context.client.get_account(&app, Read::Stale).await.ok();
+        if let Some(account) = &mut account {
+            names.normalize(&mut account.attributes);
+        }
         apps.push(AppLogoutStatusOutput::new(client_id, account.as_ref()));
     }
     Ok(apps)

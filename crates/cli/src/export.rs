@@ -11,7 +11,6 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
-use quorid_directory::Schema;
 use quorid_server::frontend::files::{is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
@@ -112,7 +111,7 @@ pub(crate) async fn run(
     let read = args.read.read(context)?;
     let schema = match format {
         AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
-        AccountFileFormat::Jsonl => Schema::builtin(), // Each JSON line names its attributes.
+        AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
     };
     if format == AccountFileFormat::Ldif {
         let entries = LdifExporter::new(&context.client, read, schema, &base)?;
@@ -180,7 +179,10 @@ mod tests {
     #[test]
     fn csv_keeps_every_value_exactly() {
         let record = AccountCliOutput::from(account("=ana", "A \"B\", C"));
-        let line = String::from_utf8(csv_line(&record.values(Schema::builtin()))).unwrap();
+        let line = String::from_utf8(csv_line(
+            &record.values(quorid_directory::Schema::builtin()),
+        ))
+        .unwrap();
         assert!(
             line.starts_with("=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
             "{line}"

@@ -7,6 +7,7 @@ mod app;
 mod assignment;
 mod backup;
 mod bench;
+mod builtin;
 mod cert;
 mod changes;
 mod check;

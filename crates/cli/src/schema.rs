@@ -12,7 +12,7 @@ use quorid_lab::table::{TextColumn, TextTable};
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, client, consistency::ReadConsistencyCliOptions,
+    ClusterClientCommandArgs, builtin::Names, client, consistency::ReadConsistencyCliOptions,
     context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
 };
 
@@ -103,6 +103,16 @@ async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> CommandRes
         request_id: None,
     };
     let added = context.client.add_attribute(new).await?;
+    if Schema::builtin().by_name(&added.name).is_ok() {
+        let names = Names::read(&context.client, Read::Session).await?;
+        let (name, actual) = (&added.name, names.actual(&added.name));
+        // Older servers do not have the built-in attribute.
+        if name != actual {
+            context.out.warn(&format!(
+                "the built-in attribute {name} is now called {actual} in this directory; programs that mean it must use that name"
+            ));
+        }
+    }
     let text = format!("added {} as number {}", added.name, added.number);
     context.show(&SchemaAttributeJson::of(&added), text)
 }
@@ -174,7 +184,15 @@ impl<'a> SchemaAttributeJson<'a> {
 /// Requests the schema of the directory, which commands need to read and write files of accounts.
 /// The schema is leaked, so that references to its attributes are `'static`.
 pub(crate) async fn load_schema(context: &CliClientAndOutput) -> CommandResult<&'static Schema> {
-    let rows = context.client.list_attributes(Read::Linearizable).await?;
+    read_schema(context, Read::Linearizable).await
+}
+
+/// Like [`load_schema`], with the given consistency.
+pub(crate) async fn read_schema(
+    context: &CliClientAndOutput,
+    read: Read,
+) -> CommandResult<&'static Schema> {
+    let rows = context.client.list_attributes(read).await?;
     let mut schema = Schema::default();
     for row in rows {
         let number = AttributeNumber(row.number);

@@ -335,11 +335,12 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     /// Adds a custom attribute to the schema. No object has a value for it yet.
     fn define(self, definition: &CustomAttributeDefinition) -> RuleResult<V> {
         let schema = self.view.schema();
-        // Servers of older versions do not know the built-in attributes of higher feature levels, and must decide
-        // alike.
+        // Servers of older versions refuse the names of the built-in attributes that they know.
         let level = self.view.level()?;
-        let known = schema.by_name(definition.name()).ok();
-        if let Some(row) = known.filter(|row| row.level <= level) {
+        let builtin = schema.by_usual_name(definition.name());
+        let refused =
+            builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
+        if let Some(row) = schema.name_holder(definition.name()).or(refused) {
             let attribute = schema.name(row.number);
             return reject(Rejection::AttributeExists { attribute });
         }

@@ -94,6 +94,8 @@ impl FeatureLevel {
     pub(crate) const PRIVACY: Self = Self(12);
     /// Feature level from which the history records 0 as the default of `confirmations`.
     pub(crate) const OPTIONAL_CONFIRMATIONS: Self = Self(13);
+    /// Feature level from which a new custom attribute can take the name of a built-in one that is in effect.
+    pub(crate) const YIELDED_NAMES: Self = Self(13);
     /// Feature level from which the directory stores the day of each account's last login.
     pub const LAST_LOGINS: Self = Self(12);
     /// Feature level from which the account of an unused link for a new operator is deleted.

@@ -73,12 +73,10 @@ impl VisibleAttributes {
 }
 
 fn category(attribute: &SchemaAttribute) -> Option<&'static str> {
-    if attribute.number.is_site_attribute() {
+    let Some(name) = attribute.usual_name() else {
         return Some("custom");
-    }
-    let found = CATEGORIES
-        .iter()
-        .find(|(_, names)| names.contains(&&*attribute.name));
+    };
+    let found = CATEGORIES.iter().find(|(_, names)| names.contains(&name));
     found.map(|(category, _)| *category)
 }
 

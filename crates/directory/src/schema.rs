@@ -1,7 +1,8 @@
 //! The schema of the directory: one row for each attribute that accounts and groups can have.
 //!
 //! To add an attribute, add a row here. Storage, the API, the command line, import and export read this table and name
-//! no attributes themselves.
+//! no attributes themselves. A site may have taken the new name, so other code finds the attribute by its number or by
+//! [`Schema::by_usual_name`].
 
 use std::borrow::Cow;
 use std::fmt;
@@ -23,6 +24,12 @@ impl AttributeNumber {
     /// Whether this is a custom attribute, which an operator has added. Otherwise it is built in.
     pub fn is_site_attribute(self) -> bool {
         self >= Self::FIRST_SITE_NUMBER
+    }
+
+    /// Whether this is a built-in attribute that gives up its name to a custom one. Only those of version 0.1.0 do not:
+    /// no site could ever use their names.
+    pub fn yields_name(self) -> bool {
+        self > LOCKED_UNTIL && !self.is_site_attribute()
     }
 }
 
@@ -77,10 +84,9 @@ impl Schema {
         row.ok().map(|row| &self.rows[row])
     }
 
-    /// The attribute with this name, such as `mail`. A custom attribute keeps its name if a later version has a built-in
-    /// one with the same name.
+    /// The attribute with this name, such as `mail`.
     pub fn by_name(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
-        let found = self.rows.iter().rfind(|row| row.name == name);
+        let found = self.rows.iter().find(|row| row.name == name);
         found.ok_or_else(|| UnknownAttributeError {
             name: name
                 .chars()
@@ -88,6 +94,18 @@ impl Schema {
                 .collect(),
             of_site: self.site_attributes().len(),
         })
+    }
+
+    /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is called at this site.
+    pub fn by_usual_name(&self, name: &str) -> Option<&SchemaAttribute> {
+        self.by_number(Self::builtin().by_name(name).ok()?.number)
+    }
+
+    /// The attribute that keeps a new custom one from having this name.
+    pub fn name_holder(&self, name: &str) -> Option<&SchemaAttribute> {
+        self.by_name(name)
+            .ok()
+            .filter(|row| !row.number.yields_name())
     }
 
     /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the real
@@ -106,7 +124,8 @@ impl Schema {
         &self.rows[builtin..]
     }
 
-    /// A copy of the schema with one more custom attribute.
+    /// A copy of the schema with one more custom attribute. A built-in one that [yields](AttributeNumber::yields_name)
+    /// the name gets the prefix `quorid_`, repeated until its name is free.
     ///
     /// # Panics
     /// If the number of the new attribute is not higher than all others.
@@ -114,9 +133,18 @@ impl Schema {
     pub fn with(&self, row: SchemaAttribute) -> Self {
         assert!(row.number.is_site_attribute());
         assert!(self.rows.iter().all(|there| there.number < row.number));
-        Self {
-            rows: self.rows.iter().cloned().chain([row]).collect(),
+        let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
+        let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
+        let is_taken = |name: &str| custom.iter().any(|it| it.name.eq_ignore_ascii_case(name));
+        for row in builtin.iter_mut().filter(|it| it.number.yields_name()) {
+            while is_taken(&row.name) {
+                row.name = format!("quorid_{}", row.name).into();
+            }
+            if row.ldap.iter().any(|it| is_taken(&it.replace('-', "_"))) {
+                row.ldap = &[];
+            }
         }
+        Self { rows: rows.into() }
     }
 
     /// Number for the next custom attribute. No attribute had it before.
@@ -183,6 +211,13 @@ pub struct SchemaAttribute {
 }
 
 impl SchemaAttribute {
+    /// Name of a built-in attribute at sites that have not taken it. `None` for a custom attribute.
+    pub fn usual_name(&self) -> Option<&'static str> {
+        Schema::builtin()
+            .by_number(self.number)
+            .map(|row| &*row.name)
+    }
+
     /// LDAP names of the attribute, the preferred one first.
     pub fn ldap_names(&self) -> impl Iterator<Item = Cow<'static, str>> {
         let own = || Cow::Owned(self.name.replace('_', "-"));
@@ -209,7 +244,7 @@ impl SchemaAttribute {
             "manager",
         ];
         [Gecos, Language, Mail, Phone, SshKey, Zone].contains(&self.syntax)
-            || NAMES.contains(&&*self.name)
+            || self.usual_name().is_some_and(|name| NAMES.contains(&name))
     }
 
     /// Whether the index for searches has rows of this attribute. Unique values have their own index.
@@ -642,6 +677,27 @@ mod tests {
         }
         let names: BTreeSet<_> = schema.rows().iter().map(|row| &row.name).collect();
         assert_eq!(names.len(), schema.rows().len());
+    }
+
+    #[test]
+    fn a_standard_ldap_name_of_a_new_attribute_yields_too() {
+        let photo = SchemaAttribute {
+            ldap: &["jpegPhoto"],
+            ..owners(999, "photo", AttributeSyntax::Path)
+        };
+        let schema = Schema {
+            rows: [photo].into(),
+        };
+        let schema = schema.with(owners(1000, "jpegphoto", AttributeSyntax::Path));
+        for (name, number) in [("jpegPhoto", 1000), ("photo", 999)] {
+            assert!(
+                schema
+                    .by_ldap_name(name)
+                    .map(|row| row.number.0)
+                    .eq([number]),
+                "{name}"
+            );
+        }
     }
 
     #[test]

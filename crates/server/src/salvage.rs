@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc};
 
 use quorid_directory::{
     Command, DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind,
-    Operation, Principal, RequestId, Revision, StagedChangePhase, StoredPasswordHash,
+    Operation, Principal, RequestId, Revision, Schema, StagedChangePhase, StoredPasswordHash,
 };
 use quorid_storage::{
     DataDirectoryError, Fault, IntoStorageFault as _, RaftLogPosition, ReadOnlyDataDirectory,
@@ -79,6 +79,12 @@ impl DirectoryCopy {
             view,
             _state: state,
         })
+    }
+
+    /// The schema by which the copy's changes name their attributes.
+    #[must_use]
+    pub fn schema(&self) -> &Schema {
+        self.view.schema()
     }
 
     /// The revision after which the copy has all changes.

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use quorid_api::{
-    Account, AccountName, Attribute, AttributeEdit, Code, Error, Group, GroupName, NewAccount,
-    NewToken, Read, UpdateAccount, UpdateGroup,
+    Account, AccountName, Attribute, AttributeEdit, Client, Code, Error, Group, GroupName,
+    NewAccount, NewToken, Read, UpdateAccount, UpdateGroup,
 };
 
 use super::{
@@ -20,6 +20,7 @@ use super::{
     spec::{AppSpec, ValidatedAppSpec},
 };
 use crate::{
+    builtin::Names,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     record::SERVICE,
@@ -41,6 +42,7 @@ pub(super) struct SsoAppChangePlan {
     /// Service account of the app; `None` if it does not exist yet.
     present: Option<Account>,
     edits: Vec<AttributeEdit>,
+    names: Names,
     /// Groups whose members get access to the app.
     added_groups: Vec<Group>,
     /// Ids of groups whose members lose access to the app.
@@ -79,8 +81,12 @@ impl SsoAppChangePlan {
     ) -> CommandResult<Self> {
         let mut spec = spec.check()?;
         let name = AccountName::Login(spec.name.clone());
+        let names = Names::read(&context.client, Read::Linearizable).await?;
         let present = match context.client.get_account(&name, Read::Linearizable).await {
-            Ok(account) => Some(account),
+            Ok(mut account) => {
+                names.normalize(&mut account.attributes);
+                Some(account)
+            }
             Err(Error::Rejected(why)) if why.code == Code::NotFound => None,
             Err(error) => return Err(error.into()),
         };
@@ -117,6 +123,7 @@ impl SsoAppChangePlan {
             spec,
             present,
             edits,
+            names,
             added_groups: Vec::new(),
             removed_groups: Vec::new(),
             groups: Vec::new(),
@@ -182,11 +189,11 @@ impl SsoAppChangePlan {
         let client = &context.client;
         let id = account.id.clone();
         let added = self.added_groups.iter().map(|group| {
-            let edit = AttributeEdit::add(OPENS_APP, [id.clone()]);
+            let edit = AttributeEdit::add(self.names.actual(OPENS_APP), [id.clone()]);
             (group.id.as_str(), edit)
         });
         let removed = self.removed_groups.iter().map(|group| {
-            let edit = AttributeEdit::remove(OPENS_APP, [id.clone()]);
+            let edit = AttributeEdit::remove(self.names.actual(OPENS_APP), [id.clone()]);
             (group.as_str(), edit)
         });
         for (group, edit) in added.chain(removed) {
@@ -204,11 +211,7 @@ impl SsoAppChangePlan {
         };
         let account = match edits.is_empty() {
             true => account,
-            false => {
-                let mut change = UpdateAccount::of(account_name(&account));
-                change.edits = edits;
-                client.update_account(change).await?
-            }
+            false => self.update(client, &account, edits).await?,
         };
         let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
         let secrets = secret::list(&account, Read::Linearizable, context).await?;
@@ -239,9 +242,7 @@ impl SsoAppChangePlan {
             }
             Some(_) if self.edits.is_empty() => {}
             Some(account) => {
-                let mut change = UpdateAccount::of(account_name(account));
-                change.edits = self.edits.clone();
-                client.update_account(change).await?;
+                self.update(&client, account, self.edits.clone()).await?;
             }
         }
         Ok(self.outcome())
@@ -254,7 +255,7 @@ impl SsoAppChangePlan {
         let attributes = attributes
             .filter(|(name, values)| !values.is_empty() && (dry_run || *name != REDIRECT_URI));
         let attributes = attributes.map(|(name, values)| Attribute {
-            name: (*name).to_owned(),
+            name: self.names.actual(name).to_owned(),
             values: values.clone(),
         });
         let new = NewAccount {
@@ -263,7 +264,27 @@ impl SsoAppChangePlan {
             attributes: attributes.collect(),
             ..NewAccount::default()
         };
-        Ok(context.client(dry_run).create_account(new).await?)
+        let mut account = context.client(dry_run).create_account(new).await?;
+        self.names.normalize(&mut account.attributes);
+        Ok(account)
+    }
+
+    async fn update(
+        &self,
+        client: &Client,
+        account: &Account,
+        mut edits: Vec<AttributeEdit>,
+    ) -> CommandResult<Account> {
+        for edit in &mut edits {
+            edit.attribute = self.names.actual(&edit.attribute).to_owned();
+        }
+        let change = UpdateAccount {
+            edits,
+            ..UpdateAccount::of(account_name(account))
+        };
+        let mut account = client.update_account(change).await?;
+        self.names.normalize(&mut account.attributes);
+        Ok(account)
     }
 
     fn outcome(&self) -> SsoAppChangeOutcome {

@@ -8,12 +8,13 @@ use serde::Serialize;
 
 use super::secret::ClientSecretMetadataOutput;
 use crate::{
+    builtin::Names,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     record::{self, NameValueTextTable, SERVICE, by_name},
 };
 
-/// Names of the attributes that make a service account an app.
+/// Usual names of the attributes that make a service account an app. [`Names`] translates requests and responses.
 pub(super) const REDIRECT_URI: &str = "redirect_uri";
 pub(super) const LOGOUT_URI: &str = "logout_uri";
 pub(super) const LOGOUT_NOTICE_ADDRESS: &str = "logout_notice_address";
@@ -34,10 +35,14 @@ impl AllowedGroupsByApp {
     /// Finds the groups with access to each app. Reads all groups, because the directory cannot
     /// search groups by app.
     pub(super) async fn read(context: &CliClientAndOutput, read: Read) -> CommandResult<Self> {
+        let names = Names::read(&context.client, read).await?;
         let opens_apps =
             |group: &Group| ready(!record::values(&group.attributes, OPENS_APP).is_empty());
-        let groups = context.client.groups(read).try_filter(opens_apps);
-        Ok(Self(groups.try_collect().await?))
+        let groups = context.client.groups(read).map_ok(|mut group| {
+            names.normalize(&mut group.attributes);
+            group
+        });
+        Ok(Self(groups.try_filter(opens_apps).try_collect().await?))
     }
 
     pub(super) fn groups_of(&self, app_id: &str) -> impl Iterator<Item = &Group> {
@@ -138,10 +143,13 @@ pub(super) async fn find(
     read: Read,
     context: &CliClientAndOutput,
 ) -> CommandResult<Account> {
-    let account = context
+    let mut account = context
         .client
         .get_account(&AccountName::meant_by(name), read)
         .await?;
+    Names::read(&context.client, read)
+        .await?
+        .normalize(&mut account.attributes);
     match is_app(&account) {
         true => Ok(account),
         false => {

@@ -5,17 +5,16 @@ use std::{collections::BTreeSet, future::ready};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{
-    Account, AccountKinds, AccountName, Attribute, AttributeEdit, Client, Error, Group, GroupName,
+    Account, AccountKinds, AccountName, AttributeEdit, Client, Error, Group, GroupName,
     MemberChanges, MemberName, Read, Reason, SettingChange, proto::attribute_edit::Action,
 };
-use quorid_directory::{
-    AttributeNumber, AttributeSyntax, LoginRequirement, OPENS_APP, ROLE, SECOND_FACTORS, Schema,
-};
+use quorid_directory::{AttributeSyntax, LoginRequirement, OPENS_APP, ROLE, SECOND_FACTORS};
 use serde::Serialize;
 
 use crate::{
+    builtin::{Names, usual_name},
     context::CliClientAndOutput,
-    record::{self, SERVICE},
+    record::SERVICE,
     terminal::CliOutputWriter,
     token::AccessTokenCliOutput,
 };
@@ -61,15 +60,16 @@ impl PersonsAffectedByLoginRequirement {
         requirement: LoginRequirement,
         scope: &LoginRequirementScope,
     ) -> Result<Self, Error> {
+        let names = &Names::read(client, Read::Linearizable).await?;
         let mut persons = match scope {
             LoginRequirementScope::Group(group, changes) => {
                 let members = members_after(client, group.as_ref(), changes).await?;
-                persons_among(client, members).await?
+                persons_among(client, names, members).await?
             }
-            LoginRequirementScope::App(app) => persons_of_app(client, app).await?,
+            LoginRequirementScope::App(app) => persons_of_app(client, names, app).await?,
             LoginRequirementScope::Roles => {
-                let has_role = |group: &Group| !values(&group.attributes, ROLE).is_empty();
-                persons_among(client, groups_where(client, has_role).await?).await?
+                let has_role = |group: &Group| !names.values(&group.attributes, ROLE).is_empty();
+                persons_among(client, names, groups_where(client, has_role).await?).await?
             }
         };
         let is_of_app = matches!(scope, LoginRequirementScope::App(_));
@@ -175,8 +175,20 @@ impl LoginRequirementWarnings {
             let value = AttributeSyntax::Flag.parse(text);
             value.is_ok_and(|value| value.as_text() == Some("true"))
         };
+        // Most edits concern no requirement, and need no request for the names.
+        let usual = LoginRequirement::ALL.map(|it| usual_name(it.attribute()));
+        if !edits
+            .iter()
+            .any(|edit| usual.iter().any(|it| edit.attribute.ends_with(it)))
+        {
+            return Self::default();
+        }
+        let names = match Names::read(&context.client, Read::Linearizable).await {
+            Ok(names) => names,
+            Err(error) => return Self(vec![format!("cannot list the affected persons: {error}")]),
+        };
         let is_set = |requirement: LoginRequirement| {
-            let name = attribute_name(requirement.attribute());
+            let name = names.of(requirement.attribute());
             let last = edits.iter().rfind(|edit| edit.attribute == name);
             last.is_some_and(|edit| {
                 edit.action() != Action::Remove && edit.values.iter().any(is_true)
@@ -229,17 +241,6 @@ impl LoginRequirementWarnings {
 pub(super) const WITHOUT_SSO: &str =
     "single sign-on is not set up, so nobody can add a second factor or open an app";
 
-/// Name of a built-in attribute in the API.
-pub(super) fn attribute_name(number: AttributeNumber) -> &'static str {
-    let row = Schema::builtin().by_number(number);
-    &row.expect("the attribute is built in").name
-}
-
-/// Values of a built-in attribute among the attributes of an account or group.
-pub(super) fn values(attributes: &[Attribute], number: AttributeNumber) -> &[String] {
-    record::values(attributes, attribute_name(number))
-}
-
 /// Returns the direct members that a group has after a change of its members.
 async fn members_after(
     client: &Client,
@@ -291,16 +292,17 @@ async fn groups_where(
 /// Returns the persons who may open an app: the members of the groups that list it, or else all persons.
 async fn persons_of_app(
     client: &Client,
+    names: &Names,
     app: &AccountName,
 ) -> Result<Vec<PersonAffectedByLoginRequirement>, Error> {
     let id = client.get_account(app, Read::Linearizable).await?.id;
-    let opens_app = |group: &Group| values(&group.attributes, OPENS_APP).contains(&id);
+    let opens_app = |group: &Group| names.values(&group.attributes, OPENS_APP).contains(&id);
     let groups = groups_where(client, opens_app).await?;
     if !groups.is_empty() {
-        return persons_among(client, groups).await;
+        return persons_among(client, names, groups).await;
     }
     let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
-    all.map_ok(PersonAffectedByLoginRequirement::from)
+    all.map_ok(|it| PersonAffectedByLoginRequirement::new(it, names))
         .try_collect()
         .await
 }
@@ -308,6 +310,7 @@ async fn persons_of_app(
 /// Returns the persons among these accounts, and among the members of these groups and of their nested groups.
 async fn persons_among(
     client: &Client,
+    names: &Names,
     mut pending: Vec<MemberName>,
 ) -> Result<Vec<PersonAffectedByLoginRequirement>, Error> {
     let (mut seen, mut accounts) = (BTreeSet::new(), Vec::new());
@@ -328,7 +331,7 @@ async fn persons_among(
     while let Some(read) = reads.next().await {
         match read {
             Ok(account) if account.kind == SERVICE => {}
-            Ok(account) => persons.push(account.into()),
+            Ok(account) => persons.push(PersonAffectedByLoginRequirement::new(account, names)),
             // The account was deleted after its group was read.
             Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => {}
             Err(error) => return Err(error),
@@ -337,10 +340,10 @@ async fn persons_among(
     Ok(persons)
 }
 
-impl From<Account> for PersonAffectedByLoginRequirement {
-    fn from(account: Account) -> Self {
+impl PersonAffectedByLoginRequirement {
+    fn new(account: Account, names: &Names) -> Self {
         Self {
-            has_second_factor: !values(&account.attributes, SECOND_FACTORS).is_empty(),
+            has_second_factor: !names.values(&account.attributes, SECOND_FACTORS).is_empty(),
             login_name: account.login_name,
         }
     }

@@ -11,9 +11,10 @@ use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
 use super::affected_persons::{
-    LoginRequirementScope, PersonsAffectedByLoginRequirement, WITHOUT_SSO, attribute_name, values,
+    LoginRequirementScope, PersonsAffectedByLoginRequirement, WITHOUT_SSO,
 };
 use crate::{
+    builtin::Names,
     context::CliClientAndOutput,
     errors::{CommandFailure, CommandResult},
     password::can_ask,
@@ -137,6 +138,7 @@ struct StoredLoginRequirement {
     requirement: LoginRequirement,
     holder: LoginRequirementHolder,
     is_set: bool,
+    names: Names,
 }
 
 impl StoredLoginRequirement {
@@ -145,19 +147,20 @@ impl StoredLoginRequirement {
             true => LoginRequirement::FreshLogin,
             false => LoginRequirement::SecondFactor,
         };
+        let names = Names::read(client, Read::Linearizable).await?;
         let (holder, is_set) = if let Some(name) = &options.group {
             let name = GroupName::meant_by(name);
             let group = client.get_group(&name, Read::Linearizable).await?;
-            let is_set = values(&group.attributes, requirement.attribute()) == ["true"];
+            let is_set = names.values(&group.attributes, requirement.attribute()) == ["true"];
             (LoginRequirementHolder::Group(group.group_name), is_set)
         } else if let Some(name) = &options.app {
             let app = AccountName::meant_by(name);
             let app = client.get_account(&app, Read::Linearizable).await?;
-            if values(&app.attributes, REDIRECT_URI).is_empty() {
+            if names.values(&app.attributes, REDIRECT_URI).is_empty() {
                 let why = format!("`{name}` is not an app, because it has no redirect URI");
                 return Err(CommandFailure::usage(why).hint("quorid app list"));
             }
-            let is_set = values(&app.attributes, requirement.attribute()) == ["true"];
+            let is_set = names.values(&app.attributes, requirement.attribute()) == ["true"];
             (LoginRequirementHolder::App(app.login_name), is_set)
         } else {
             let name = requirement.setting_for_roles().as_str();
@@ -169,6 +172,7 @@ impl StoredLoginRequirement {
             requirement,
             holder,
             is_set,
+            names,
         })
     }
 
@@ -187,7 +191,7 @@ impl StoredLoginRequirement {
 
     /// Sets or ends the requirement in the directory.
     async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
-        let attribute = attribute_name(self.requirement.attribute());
+        let attribute = self.names.of(self.requirement.attribute());
         let edits = vec![match is_required {
             true => AttributeEdit::replace(attribute, ["true".to_owned()]),
             false => AttributeEdit::clear(attribute),

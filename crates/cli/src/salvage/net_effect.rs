@@ -33,7 +33,7 @@ pub(super) struct NetEffect {
 
 /// Combines the changes of accounts and groups, in the order of their first changes. Leaves out objects that the
 /// changes create and delete.
-pub(super) fn of(changes: &[Change]) -> Vec<NetEffect> {
+pub(super) fn of(schema: &Schema, changes: &[Change]) -> Vec<NetEffect> {
     let mut effects = Vec::<NetEffect>::new();
     let mut positions = HashMap::new();
     for change in changes.iter().filter(|change| !change.id.is_empty()) {
@@ -45,14 +45,14 @@ pub(super) fn of(changes: &[Change]) -> Vec<NetEffect> {
                 ..NetEffect::default()
             });
         }
-        effects[position].add(change);
+        effects[position].add(schema, change);
     }
     effects.retain(|effect| !(effect.is_created && effect.is_deleted));
     effects
 }
 
 impl NetEffect {
-    fn add(&mut self, change: &Change) {
+    fn add(&mut self, schema: &Schema, change: &Change) {
         if !change.display_name.is_empty() {
             self.name.clone_from(&change.display_name);
         }
@@ -62,15 +62,15 @@ impl NetEffect {
             Done::Purged => (self.is_deleted, self.is_purged) = (true, true),
             Done::Restored if self.is_deleted => self.is_deleted = false,
             Done::Restored => self.is_restored = true,
-            Done::Created | Done::Changed | Done::Unspecified => self.add_edits(change),
+            Done::Created | Done::Changed | Done::Unspecified => self.add_edits(schema, change),
         }
     }
 
-    fn add_edits(&mut self, change: &Change) {
+    fn add_edits(&mut self, schema: &Schema, change: &Change) {
         self.is_created |= change.done() == Done::Created;
         self.has_other_password |= matches!(change.password(), Password::Set | Password::Removed);
         for values in &change.attributes {
-            let row = Schema::builtin().by_name(&values.attribute);
+            let row = schema.by_name(&values.attribute);
             if row.is_ok_and(SchemaAttribute::is_read_only) {
                 continue;
             }

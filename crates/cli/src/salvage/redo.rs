@@ -30,7 +30,7 @@ pub(super) async fn redo(
     copy: &DirectoryCopy,
     difference: &HistoryDifference,
 ) -> CommandResult<Vec<String>> {
-    let effects = net_effect::of(&difference.lost);
+    let effects = net_effect::of(copy.schema(), &difference.lost);
     let created = effects.iter().filter(|effect| effect.is_created);
     let of_directory = difference.lost.iter().filter(|it| it.id.is_empty());
     let mut redo = LostChangeWriter {

@@ -31,6 +31,7 @@ mod password_hashes;
 mod rights;
 mod salvage;
 mod saved_files;
+mod site_names;
 mod ssh_keys;
 mod sso;
 mod tokens;

@@ -1,5 +1,6 @@
 //! Tests of custom attributes, which operators add to the schema.
 
+use crate::levels::log_at;
 use crate::support::{
     CommandExecutingTestDirectory, by_group_name, by_login, change, command, create, create_group,
     operator, request_at,
@@ -7,8 +8,8 @@ use crate::support::{
 use quorid_directory::{
     AttributeNumber, AttributeReadAccessLevel, AttributeValue, AttributeValuesEdit,
     AttributeWriteAccessLevel, CustomAttributeDefinition, CustomAttributeProperties,
-    DirectoryLimit, DirectoryObjectReader as _, InvalidAttributeDefinition,
-    ObjectOrDirectoryChangeSummary, Operation, Principal, Rejection, SchemaViolation,
+    DirectoryLimit, DirectoryObjectReader as _, FeatureLevel, InvalidAttributeDefinition,
+    ObjectOrDirectoryChangeSummary, Operation, Principal, Rejection, Schema, SchemaViolation,
 };
 
 pub(crate) fn badge() -> CustomAttributeProperties {
@@ -211,4 +212,50 @@ fn invalid_attribute_definitions_are_refused_with_the_reason() {
         CustomAttributeDefinition::new(asked),
         Err(InvalidAttributeDefinition::Kinds)
     );
+}
+
+/// The names and LDAP names of the attributes of version 0.1.0. Never add one: a site may use it.
+const RESERVED: &str = "login_name real_name given_name family_name mail phone title department employee_number locale \
+    zone ssh_public_key description group_name posix_number home shell gecos disabled valid_from expires role manager \
+    external_id locked_until uid cn displayname givenname sn telephonenumber departmentnumber employeenumber \
+    preferredlanguage sshpublickey gidnumber uidnumber homedirectory loginshell";
+
+#[test]
+fn no_built_in_attribute_takes_or_hides_a_name_that_a_site_may_use() {
+    for builtin in Schema::builtin().rows() {
+        assert!(
+            !builtin.name.starts_with("quorid_"),
+            "{} has the prefix for yielded names",
+            builtin.name
+        );
+        let names = builtin.ldap_names().chain([builtin.name.clone()]);
+        let names = names.map(|it| it.to_lowercase().replace('-', "_"));
+        for name in names.filter(|name| !RESERVED.split(' ').any(|it| it == name)) {
+            let mut log = CommandExecutingTestDirectory::new();
+            for name in [name, format!("quorid_{}", builtin.name)] {
+                define(&mut log, &operator(), named(&name)).expect(&name);
+                assert!(define(&mut log, &operator(), named(&name)).is_err());
+            }
+            let schema = log.directory.schema();
+            let yielded = schema.by_usual_name(&builtin.name).expect("built in");
+            for row in schema.site_attributes().iter().chain([yielded]) {
+                assert_eq!(schema.by_name(&row.name), Ok(row));
+                for name in row.ldap_names() {
+                    assert!(schema.by_ldap_name(&name).eq([row]), "{name} is ambiguous");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn below_level_13_the_names_of_built_in_attributes_in_effect_are_refused() {
+    for (level, is_free) in [(5, true), (8, false), (12, false), (13, true)] {
+        let defined = define(
+            &mut log_at(FeatureLevel(level)),
+            &operator(),
+            named("app_name"),
+        );
+        assert_eq!(defined.is_ok(), is_free, "level {level}");
+    }
 }

@@ -544,7 +544,7 @@ impl DirectoryService {
         person: &DirectoryObject,
     ) -> Result<OidcUserClaims, Fault> {
         let text = |name: &str| {
-            let row = view.schema().by_name(name).ok()?;
+            let row = view.schema().by_usual_name(name)?;
             Some(person.values(row.number).first()?.to_string())
         };
         Ok(OidcUserClaims {

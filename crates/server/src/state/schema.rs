@@ -36,7 +36,7 @@ pub(super) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     let mut wrong = None;
     rows.scan(&TABLE, None, |key, value| {
         let row = decode(key, value)?;
-        if schema.by_name(&row.name).is_ok() {
+        if schema.name_holder(&row.name).is_some() {
             wrong = Some("two attributes have one name");
         } else if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
             wrong = Some("there are too many attributes");

@@ -17,6 +17,7 @@ mod reverse_proxies;
 mod rights;
 mod scim;
 mod services;
+mod site_names;
 mod sso;
 mod stories;
 mod support;

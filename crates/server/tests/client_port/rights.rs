@@ -107,7 +107,7 @@ pub(crate) fn is_hidden(target: &str, caller: char, visible: &str) -> bool {
         && !target.contains("team")
 }
 
-fn person(login_name: &str, password: &str) -> CreateAccountRequest {
+pub(crate) fn person(login_name: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
             login_name: login_name.to_owned(),

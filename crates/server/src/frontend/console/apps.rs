@@ -6,7 +6,7 @@
 use http::StatusCode;
 use quorid_directory::{
     AttributeEditAction, AttributeValue, AttributeValuesEdit, DirectoryObject, OPENS_APP, ObjectId,
-    ObjectKind, ObjectSelector, REDIRECT_URI, TokenPurpose, ValidatedGroupName,
+    ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, ValidatedGroupName,
 };
 use quorid_oidc::{
     AUTHORIZE_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH, USERINFO_PATH,
@@ -249,7 +249,7 @@ fn new_page(
     wrong: &FormFieldErrors,
 ) -> WebConsolePage {
     let given = |field: &SsoAppFormField| {
-        let row = reading.schema().by_name(field.attribute).ok()?;
+        let row = reading.schema().by_usual_name(field.attribute)?;
         let mut input = fields::field(row);
         input.value = visit.form.get(&input.name).to_owned();
         input.error = wrong.get(&row.number).cloned().unwrap_or_default();
@@ -324,7 +324,7 @@ pub(super) async fn create(
         Err(error) => Err(error),
     };
     let app = match created {
-        Ok(created) => created.value.object.id,
+        Ok(created) => created.value.object,
         Err(error) if problem::is_session_ended(&error) => return Err(error),
         Err(error) => {
             let (status, text) = (problem::status(&error), problem::text(&error));
@@ -332,6 +332,7 @@ pub(super) async fn create(
         }
     };
     drop(reading);
+    let (app, is_public) = (app.id, app.text(PUBLIC_CLIENT) == "true");
     let named = ObjectSelector::AccountId(app);
     let finished = async {
         for group in groups {
@@ -341,7 +342,6 @@ pub(super) async fn create(
         let change = ObjectChangeRequest::new(named.clone(), addresses);
         visit.service().modify(&visit.caller, change).await
     };
-    let is_public = visit.form.get("a-public_client") == "true";
     match finished.await {
         Err(error) => {
             let text = format!(
@@ -464,7 +464,7 @@ pub(super) async fn page(
     let app = found.ok_or_else(|| objects::missing(&reading, named))?;
     let allowed = visit.service().allowed(&visit.caller, &app).await?;
     let text = |name: &str| {
-        let row = reading.schema().by_name(name).ok();
+        let row = reading.schema().by_usual_name(name);
         let value = row.and_then(|row| app.values(row.number).first());
         value.map_or_else(String::new, ToString::to_string)
     };
@@ -492,7 +492,7 @@ pub(super) async fn page(
         given.as_ref(),
     )?;
     let ordered = FIELDS.iter().filter_map(|field| {
-        let name = format!("a-{}", field.attribute);
+        let name = fields::name(reading.schema().by_usual_name(field.attribute)?);
         let at = inputs.iter().position(|input| input.name == name)?;
         Some(field.worded(inputs.swap_remove(at)))
     });

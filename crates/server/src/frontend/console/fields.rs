@@ -169,16 +169,11 @@ fn in_form(
 /// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading.
 pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<HtmlFormField> {
     let place = |field: &HtmlFormField| {
-        let row = schema.rows().iter().rfind(|row| name(row) == field.name);
-        let builtin = row.filter(|row| !row.number.is_site_attribute());
+        let row = schema.rows().iter().find(|row| name(row) == field.name);
+        let builtin = row.and_then(SchemaAttribute::usual_name);
         let mut sections = SECTIONS.iter().enumerate();
         let found = sections.find_map(|(section, (_, names))| {
-            Some((
-                section,
-                names
-                    .iter()
-                    .position(|it| builtin.is_some_and(|row| row.name == *it))?,
-            ))
+            Some((section, names.iter().position(|it| builtin == Some(*it))?))
         });
         found.unwrap_or((SECTIONS.len() - 1, 0))
     };
@@ -280,7 +275,7 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
 }
 
 /// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form fields.
-fn name(row: &SchemaAttribute) -> String {
+pub(super) fn name(row: &SchemaAttribute) -> String {
     format!("a-{}", row.name)
 }
 

@@ -118,7 +118,9 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         let known: Vec<_> = ImportColumnGroupField::all(self.0.schema).collect();
         let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for (index, cell) in cells.iter().enumerate() {
-            let field = known.iter().find(|it| loosely(it.name()) == loosely(cell));
+            let exact = known.iter().find(|it| it.name().eq_ignore_ascii_case(cell));
+            let field =
+                exact.or_else(|| known.iter().find(|it| loosely(it.name()) == loosely(cell)));
             match field {
                 _ if cell.is_empty() => unnamed.push(index),
                 _ if self.0.ignores(cell) => {}

@@ -47,7 +47,16 @@ impl GrpcCall<'_> {
         let after = pages::ACCOUNTS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let kinds = convert::kinds(request.kinds)?;
-        let filter = match convert::filter(&self.service.schema(), &request.filter) {
+        let mut schema = self.service.schema();
+        // A custom attribute may just have taken the name of a built-in one.
+        if schema
+            .rows()
+            .iter()
+            .any(|row| row.number.yields_name() && request.filter.contains(&*row.name))
+        {
+            schema = self.service.fresh_schema(self.caller, consistency).await?;
+        }
+        let filter = match convert::filter(&schema, &request.filter) {
             Err(InvalidGrpcRequestReason::Filter(InvalidSearchFilter::Attribute(_))) => {
                 let schema = self.service.fresh_schema(self.caller, consistency).await?;
                 convert::filter(&schema, &request.filter)?

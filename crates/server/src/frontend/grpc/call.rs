@@ -30,14 +30,15 @@ impl<'a> GrpcCall<'a> {
         }
     }
 
-    /// Returns a schema for a request that names these attributes. If this server's schema lacks one of them, the
-    /// current schema is read. The caller still has to check whether the current schema has all of them.
+    /// Returns a schema for a request that names these attributes. If this server's schema lacks one of them, or a
+    /// custom attribute may just have taken its name, the current schema is read. The caller still has to check whether
+    /// that has all of them.
     pub(super) async fn schema_with(
         self,
         mut names: impl Iterator<Item = &str>,
     ) -> Result<Schema, ServiceError> {
         let (schema, newest) = (self.service.schema(), ReadConsistency::Linearizable);
-        match names.all(|name| schema.by_name(name).is_ok()) {
+        match names.all(|name| schema.name_holder(name).is_some()) {
             true => Ok(schema),
             false => self.service.fresh_schema(self.caller, newest).await,
         }

@@ -97,7 +97,8 @@ impl LdapServerSession {
                 | LdapEntryNamedByDn::Object(..) => tree.misplaced(),
             });
         };
-        let changes = asked.attributes.into_iter().map(added);
+        let schema = self.ldap.frontend.service.schema();
+        let changes = asked.attributes.into_iter().map(|it| added(&schema, it));
         let (names, mut changes): (Vec<_>, Vec<_>) = changes
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
@@ -177,9 +178,11 @@ impl LdapServerSession {
         beside: LdapRequestControls,
     ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
         let (unit, named) = self.object(&asked.dn)?;
+        let schema = self.ldap.frontend.service.schema();
         let changes = asked.changes.into_iter().map(|it| {
             let action = it.operation.try_into()?;
-            added(it.modification).map(|change| LdapAttributeModification { action, ..change })
+            added(&schema, it.modification)
+                .map(|change| LdapAttributeModification { action, ..change })
         });
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
         let mut tries = 1;

@@ -5,6 +5,7 @@ use ldap3_proto::{
     control::LdapControl,
     proto::{LdapFilter, LdapOp, LdapResultCode},
 };
+use quorid_directory::Schema;
 
 use super::{
     ber,
@@ -174,11 +175,15 @@ impl UndecodedLdapControl {
 
 impl LdapRequestControls {
     /// Decodes the controls of an LDAP request. Unsupported controls are ignored, or refused if they are critical.
-    pub(super) fn new(op: &LdapOp, controls: &[UndecodedLdapControl]) -> Result<Self, LdapError> {
+    pub(super) fn new(
+        schema: &Schema,
+        op: &LdapOp,
+        controls: &[UndecodedLdapControl],
+    ) -> Result<Self, LdapError> {
         let mut beside = Self::default();
         for control in controls {
             if control.is_for(op) {
-                let understood = beside.add(control);
+                let understood = beside.add(schema, control);
                 understood.ok_or_else(|| {
                     let why = format!("the value of the control {} is malformed", control.oid);
                     LdapError::new(LdapResultCode::ProtocolError, why)
@@ -205,7 +210,7 @@ impl LdapRequestControls {
     }
 
     /// Decodes the value of one LDAP control. `None` if the value is invalid.
-    fn add(&mut self, control: &UndecodedLdapControl) -> Option<()> {
+    fn add(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
         let value = control.value.as_deref().map(ber::read);
         match control.oid.as_str() {
             MANAGE_DSA_IT => {}
@@ -234,10 +239,18 @@ impl LdapRequestControls {
                 self.assertion = Some(LdapFilter::try_from(filter).ok()?);
             }
             PRE_READ => {
-                self.before = Some(RequestedLdapAttributes::new(&ber::texts(value??)?, false))
+                self.before = Some(RequestedLdapAttributes::new(
+                    schema,
+                    &ber::texts(value??)?,
+                    false,
+                ))
             }
             POST_READ => {
-                self.after = Some(RequestedLdapAttributes::new(&ber::texts(value??)?, false))
+                self.after = Some(RequestedLdapAttributes::new(
+                    schema,
+                    &ber::texts(value??)?,
+                    false,
+                ))
             }
             MATCHED_VALUES => {
                 let filters = value??.expect_constructed()?.into_iter();
@@ -248,7 +261,7 @@ impl LdapRequestControls {
                 let derefs = value??
                     .expect_constructed()?
                     .into_iter()
-                    .map(LdapDereferenceSpec::read);
+                    .map(|it| LdapDereferenceSpec::read(schema, it));
                 self.derefs = derefs.collect::<Option<_>>()?;
                 self.needs_derefs = control.is_critical;
             }
@@ -259,11 +272,11 @@ impl LdapRequestControls {
 }
 
 impl LdapDereferenceSpec {
-    fn read(value: StructureTag) -> Option<Self> {
+    fn read(schema: &Schema, value: StructureTag) -> Option<Self> {
         let [attribute, wanted] = value.expect_constructed()?.try_into().ok()?;
         Some(Self {
             attribute: ber::text(attribute)?,
-            wanted: RequestedLdapAttributes::new(&ber::texts(wanted)?, false),
+            wanted: RequestedLdapAttributes::new(schema, &ber::texts(wanted)?, false),
         })
     }
 }

@@ -3,14 +3,14 @@
 use ldap3_proto::proto::{LdapFilter, LdapPartialAttribute, LdapSearchResultEntry};
 use quorid_directory::{
     ChangeAuthor, ChangeMetadata, DirectoryObject, FAMILY_NAME, GIVEN_NAME, HOME, ObjectKind,
-    POSIX_NUMBER,
+    POSIX_NUMBER, Schema,
 };
 
 use super::{
     classes,
     filter::{DEFAULT_GIVEN_NAME, DEFAULT_HOME, DEFAULT_SURNAME},
     matched::shows,
-    subschema::plain,
+    subschema::resolve,
     tree::{LdapTreeLayout, SCHEMA},
     values,
 };
@@ -41,6 +41,7 @@ pub(super) struct RequestedLdapAttributes {
     /// Conditions of the LDAP matched values control. If there are none, all values of the selected attributes are
     /// returned.
     values: Vec<LdapFilter>,
+    schema: Schema,
 }
 
 /// LDAP entry of an account or group.
@@ -57,8 +58,11 @@ pub(super) struct LargeGroupMembersAttribute {
 }
 
 impl RequestedLdapAttributes {
-    pub(super) fn new(asked: &[String], only_types: bool) -> Self {
-        let names: Vec<_> = asked.iter().map(|it| plain(it).to_owned()).collect();
+    pub(super) fn new(schema: &Schema, asked: &[String], only_types: bool) -> Self {
+        let names: Vec<_> = asked
+            .iter()
+            .map(|it| resolve(schema, it).to_owned())
+            .collect();
         let has = |name: &str| names.iter().any(|it| it == name);
         Self {
             all: asked.is_empty() || has("*"),
@@ -66,6 +70,7 @@ impl RequestedLdapAttributes {
             names,
             only_types,
             values: Vec::new(),
+            schema: schema.clone(),
         }
     }
 
@@ -81,7 +86,7 @@ impl RequestedLdapAttributes {
 
     /// Whether an attribute value meets the conditions of the LDAP matched values control.
     pub(super) fn shows(&self, name: &str, value: &str) -> bool {
-        shows(&self.values, name, value)
+        shows(&self.schema, &self.values, name, value)
     }
 
     /// Creates a selection of all user and operational attributes of an LDAP entry.

@@ -13,7 +13,7 @@ use quorid_directory::{
 use super::{
     dn::LdapDistinguishedName,
     entry::LOCKED_FOR_GOOD,
-    subschema::plain,
+    subschema::{plain, resolve},
     tree::{LdapEntryNamedByDn, LdapTreeLayout},
     values,
 };
@@ -115,11 +115,11 @@ impl LdapFilterConverter<'_> {
         name: &str,
         condition: impl Fn(&SchemaAttribute) -> SearchFilter,
     ) -> SearchFilter {
-        let rows = self.schema.by_ldap_name(plain(name));
+        let rows = self.schema.by_ldap_name(resolve(self.schema, name));
         let mut conditions: Vec<_> = rows
             .filter(|row| row.kinds.iter().any(|kind| self.kinds.contains(kind)))
             .map(|row| match row.number {
-                POSIX_NUMBER if plain(name).eq_ignore_ascii_case("uidNumber") => {
+                POSIX_NUMBER if resolve(self.schema, name).eq_ignore_ascii_case("uidNumber") => {
                     SearchFilter::And(vec![
                         condition(row),
                         SearchFilter::Kinds(ObjectKind::ACCOUNTS),
@@ -129,8 +129,17 @@ impl LdapFilterConverter<'_> {
             })
             .collect();
         match conditions.len() {
-            0 if self.schema.by_ldap_name(plain(name)).next().is_some() => nothing(),
-            0 if WITHOUT_VALUES.contains(&&*plain(name).to_ascii_lowercase()) => nothing(),
+            0 if self
+                .schema
+                .by_ldap_name(resolve(self.schema, name))
+                .next()
+                .is_some() =>
+            {
+                nothing()
+            }
+            0 if WITHOUT_VALUES.contains(&&*resolve(self.schema, name).to_ascii_lowercase()) => {
+                nothing()
+            }
             0 => SearchFilter::Undefined,
             1 => conditions.remove(0),
             _ => SearchFilter::Or(conditions),
@@ -138,7 +147,7 @@ impl LdapFilterConverter<'_> {
     }
 
     fn present(&self, name: &str) -> SearchFilter {
-        match plain(name).to_ascii_lowercase().as_str() {
+        match resolve(self.schema, name).to_ascii_lowercase().as_str() {
             "objectclass"
             | "entryuuid"
             | "entrydn"
@@ -191,22 +200,23 @@ impl LdapFilterConverter<'_> {
         own: SearchFilter,
         like: impl FnOnce() -> WildcardTextPattern,
     ) -> SearchFilter {
-        let (who, (attribute, made)) = match plain(name).to_ascii_lowercase().as_str() {
-            "givenname" => {
-                let has_family_name = SearchFilter::Present {
-                    attribute: FAMILY_NAME,
-                };
-                let has_two_words = SearchFilter::Like {
-                    attribute: REAL_NAME,
-                    like: WildcardTextPattern::new("", &[" "], ""),
-                };
-                let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
-                (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
-            }
-            "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), DEFAULT_SURNAME),
-            "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
-            _ => return own,
-        };
+        let (who, (attribute, made)) =
+            match resolve(self.schema, name).to_ascii_lowercase().as_str() {
+                "givenname" => {
+                    let has_family_name = SearchFilter::Present {
+                        attribute: FAMILY_NAME,
+                    };
+                    let has_two_words = SearchFilter::Like {
+                        attribute: REAL_NAME,
+                        like: WildcardTextPattern::new("", &[" "], ""),
+                    };
+                    let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
+                    (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
+                }
+                "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), DEFAULT_SURNAME),
+                "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
+                _ => return own,
+            };
         let has_own = self.any(name, |row| SearchFilter::Present {
             attribute: row.number,
         });
@@ -227,7 +237,7 @@ impl LdapFilterConverter<'_> {
             let within = (time, Time(time.0 + 999));
             Some(order.range(within, (Time(0), Time(u64::MAX))))
         };
-        let lower = plain(name).to_ascii_lowercase();
+        let lower = resolve(self.schema, name).to_ascii_lowercase();
         Ok(match (lower.as_str(), order) {
             ("createtimestamp", _) => {
                 seconds().map_or(SearchFilter::Undefined, SearchFilter::Created)
@@ -357,7 +367,10 @@ impl LdapFilterConverter<'_> {
             return Ok(SearchFilter::Undefined);
         };
         let rule = rule.unwrap_or_default().to_ascii_lowercase();
-        match (plain(name).to_ascii_lowercase().as_str(), rule.as_str()) {
+        match (
+            resolve(self.schema, name).to_ascii_lowercase().as_str(),
+            rule.as_str(),
+        ) {
             ("member" | "uniquemember", IN_CHAIN) => self.has_member(value, true),
             ("memberof", IN_CHAIN) => self.member_of(value),
             // All comparisons of this server ignore case, so each of these LDAP matching rules is the same as a test

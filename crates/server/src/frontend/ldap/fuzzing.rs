@@ -41,7 +41,9 @@ pub fn check(data: &[u8]) {
         LdapRequestDecoder::up_to(data.len()).decode(&mut bytes)
     {
         look_at(&tree, &request.op);
-        if let Ok(beside) = LdapRequestControls::new(&request.op, &request.controls) {
+        if let Ok(beside) =
+            LdapRequestControls::new(Schema::builtin(), &request.op, &request.controls)
+        {
             look_beside(&tree, &beside);
         }
     }
@@ -67,7 +69,8 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
     match op {
         LdapOp::SearchRequest(asked) if is_bounded(&asked.filter) => {
             condition(tree, &asked.filter);
-            let wanted = RequestedLdapAttributes::new(&asked.attrs, asked.typesonly);
+            let wanted =
+                RequestedLdapAttributes::new(Schema::builtin(), &asked.attrs, asked.typesonly);
             let root = root::root(tree, &wanted, 1).expect("nothing is read");
             root::fits(&root, &asked.filter);
         }
@@ -85,7 +88,7 @@ fn look_beside(tree: &LdapTreeLayout, beside: &LdapRequestControls) {
     if let Some(assertion) = &beside.assertion {
         condition(tree, assertion);
     }
-    shows(&beside.values, "mail", "ana@example.org");
+    shows(Schema::builtin(), &beside.values, "mail", "ana@example.org");
     if let Some(page) = &beside.page
         && let Some(spot) = LdapSortCursor::of_cookie(&page.cookie)
     {
@@ -108,7 +111,7 @@ fn condition(tree: &LdapTreeLayout, filter: &LdapFilter) -> SearchFilter {
 }
 
 fn change(attribute: LdapPartialAttribute) {
-    if let Ok(change) = added(attribute) {
+    if let Ok(change) = added(Schema::builtin(), attribute) {
         for text in &change.values {
             drop(hash(text));
             parse_time(text);
@@ -302,7 +305,8 @@ mod tests {
             let Ok(Some(LdapDecodeProgress::Whole(request))) = decoded else {
                 panic!("a seed is no request: {decoded:?}");
             };
-            let understood = LdapRequestControls::new(&request.op, &request.controls).is_ok();
+            let understood =
+                LdapRequestControls::new(Schema::builtin(), &request.op, &request.controls).is_ok();
             read += usize::from(understood && !request.controls.is_empty());
         }
         // The test tries each LDAP control with a search and with a deletion, because some controls are valid for only

@@ -2,17 +2,21 @@
 //! 3876).
 
 use ldap3_proto::proto::LdapFilter;
+use quorid_directory::Schema;
 
-use super::{dn::same, filter::pattern, subschema::plain};
+use super::{dn::same, filter::pattern, subschema::resolve};
 
 /// Whether an attribute value meets one of the conditions of an LDAP matched values control.
 /// Without conditions, every value does.
-pub(super) fn shows(filters: &[LdapFilter], name: &str, value: &str) -> bool {
-    filters.is_empty() || filters.iter().any(|filter| fits(filter, name, value))
+pub(super) fn shows(schema: &Schema, filters: &[LdapFilter], name: &str, value: &str) -> bool {
+    filters.is_empty()
+        || filters
+            .iter()
+            .any(|filter| fits(schema, filter, name, value))
 }
 
-fn fits(filter: &LdapFilter, name: &str, value: &str) -> bool {
-    let is = |asked: &str| plain(asked).eq_ignore_ascii_case(name);
+fn fits(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) -> bool {
+    let is = |asked: &str| resolve(schema, asked).eq_ignore_ascii_case(name);
     match filter {
         LdapFilter::Present(asked) => is(asked),
         LdapFilter::Equality(asked, text) | LdapFilter::Approx(asked, text) => {
@@ -56,7 +60,9 @@ mod tests {
         ] {
             let filter = |text: &&str| parse_ldap_filter_str(text).expect("a filter");
             let conditions: Vec<_> = filters.iter().map(filter).collect();
-            let shown = mails.iter().filter(|it| shows(&conditions, "mail", it));
+            let shown = mails
+                .iter()
+                .filter(|it| shows(Schema::builtin(), &conditions, "mail", it));
             assert!(shown.eq(expected), "{filters:?}");
         }
     }

@@ -9,7 +9,7 @@ use ldap3_proto::proto::{LdapModifyType, LdapPartialAttribute, LdapResultCode};
 use quorid_directory::{
     AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
     ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, ObjectKind,
-    ObjectSelector, POSIX_NUMBER, REAL_NAME, SchemaAttribute, StoredPasswordHash,
+    ObjectSelector, POSIX_NUMBER, REAL_NAME, Schema, SchemaAttribute, StoredPasswordHash,
 };
 
 use super::{
@@ -17,7 +17,7 @@ use super::{
     entry::default_value,
     member_changes::is_member_attribute,
     results::LdapError,
-    subschema::plain,
+    subschema::resolve,
     tree::{LdapOrganizationalUnit, LdapTreeLayout},
     values,
 };
@@ -467,9 +467,10 @@ pub(super) fn invalid(name: &str, why: &impl std::fmt::Display) -> LdapError {
 
 /// Converts an attribute of an LDAP add request to a modification with text values. Fails if a value is not UTF-8.
 pub(super) fn added(
+    schema: &Schema,
     attribute: LdapPartialAttribute,
 ) -> Result<LdapAttributeModification, LdapError> {
-    let name = plain(&attribute.atype).to_ascii_lowercase();
+    let name = resolve(schema, &attribute.atype).to_ascii_lowercase();
     let values = attribute.vals.into_iter().map(String::from_utf8);
     let values = values.collect::<Result<Vec<_>, _>>();
     let values = values.map_err(|_| invalid(&name, &"a value is not UTF-8"))?;

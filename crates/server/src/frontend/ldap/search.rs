@@ -50,8 +50,12 @@ impl LdapServerSession {
         asked: &LdapSearchRequest,
         beside: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let wanted =
-            RequestedLdapAttributes::new(&asked.attrs, asked.typesonly).with_values(beside.values);
+        let wanted = RequestedLdapAttributes::new(
+            &self.ldap.frontend.service.schema(),
+            &asked.attrs,
+            asked.typesonly,
+        )
+        .with_values(beside.values);
         let tree = &self.ldap.settings.tree;
         let place = tree.entry_kind(&parse(&asked.base)?);
         if !is_bounded(&asked.filter) || !wanted.is_bounded() {
@@ -126,7 +130,11 @@ impl LdapServerSession {
         if let Some(assertion) = beside.assertion {
             assert(&reading, tree, &place, assertion).await?;
         }
-        let wanted = RequestedLdapAttributes::new(std::slice::from_ref(&asked.atype), false);
+        let wanted = RequestedLdapAttributes::new(
+            reading.schema(),
+            std::slice::from_ref(&asked.atype),
+            false,
+        );
         let (found, is_large) = match &place {
             LdapEntryNamedByDn::Object(unit, named) => {
                 let object = find_object(&reading, tree, *unit, named)?;

@@ -179,7 +179,11 @@ impl LdapSearchResponder<'_> {
     ) -> Result<Option<Option<LdapControl>>, ServiceError> {
         let (mut values, mut bytes) = (Vec::new(), 0);
         for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
-            let only = RequestedLdapAttributes::new(std::slice::from_ref(attribute), false);
+            let only = RequestedLdapAttributes::new(
+                self.reading.schema(),
+                std::slice::from_ref(attribute),
+                false,
+            );
             let own = entry(&self.reading, self.tree, object, &only)?;
             let names = own.entry.attributes.into_iter().flat_map(|it| it.vals);
             let names: Vec<_> = names.collect();

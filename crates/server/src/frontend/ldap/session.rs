@@ -223,7 +223,8 @@ impl LdapServerSession {
             });
         };
         let id = request.id;
-        let beside = LdapRequestControls::new(&request.op, &request.controls);
+        let schema = self.ldap.frontend.service.schema();
+        let beside = LdapRequestControls::new(&schema, &request.op, &request.controls);
         let wants_policy = beside.as_ref().is_ok_and(|it| it.password_policy);
         let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
         let envelope = RequestEnvelope {

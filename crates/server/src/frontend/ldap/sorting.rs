@@ -11,7 +11,7 @@ use super::{
     entry::{RequestedLdapAttributes, entry},
     search_responder::LdapSearchResponder,
     session::LdapRequestFailure,
-    subschema::{is_known, plain},
+    subschema::{is_known, plain, resolve},
 };
 use crate::service::ServiceError;
 
@@ -176,7 +176,7 @@ impl LdapSearchResponder<'_> {
         count: usize,
     ) -> Result<(Vec<LdapSortCursor>, bool), LdapRequestFailure> {
         let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let wanted = RequestedLdapAttributes::new(&wanted, false);
+        let wanted = RequestedLdapAttributes::new(self.reading.schema(), &wanted, false);
         let (mut spots, mut more) = (Vec::new(), false);
         let mut search = self.reading.search(filter, None).await?;
         loop {
@@ -207,7 +207,7 @@ impl LdapSearchResponder<'_> {
     ) -> Result<LdapSortCursor, ServiceError> {
         let shown = entry(&self.reading, self.tree, object, wanted)?.entry;
         let text = |key: &LdapSortKey| {
-            let name = plain(&key.attribute);
+            let name = resolve(self.reading.schema(), &key.attribute);
             let mut own = shown.attributes.iter();
             let own = own.find(|it| it.atype.eq_ignore_ascii_case(name))?;
             let texts = own.vals.iter().map(|value| sortable(name, value));

@@ -42,6 +42,17 @@ pub fn plain(name: &str) -> &str {
     second.map_or(name, |(_, usual)| usual)
 }
 
+/// Like [`plain`] for accounts and groups: a custom attribute such as `surname` comes before a second name.
+pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
+    let name = name.split(';').next().unwrap_or_default();
+    let usual = plain(name);
+    if usual != name && schema.by_ldap_name(name).next().is_some() {
+        name
+    } else {
+        usual
+    }
+}
+
 /// Returns the OID and the name in the description of an attribute or a class.
 fn oid_and_name(description: &str) -> Option<(&str, &str)> {
     let (oid, rest) = description.strip_prefix("( ")?.split_once(" NAME '")?;

@@ -9,6 +9,7 @@ use quorid_server::access::AnonymousAccessMode;
 use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{
     rights::{group, join},
+    site_names::define,
     support::{TestServer, basic},
 };
 
@@ -224,4 +225,28 @@ async fn the_fields_for_login_requirements_name_their_consequence_and_the_dry_ru
             assert!(page.contains(text), "{text}: {page}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pages_of_an_app_use_built_in_attributes_whose_names_the_site_has_taken() {
+    let (server, cookie, seal) = start().await;
+    let operator = server.connect_as_operator().await;
+    let mut form = format!("{GITEA}&a-public_client=true&seal={seal}");
+    for name in ["app_name", "redirect_uri", "public_client"] {
+        define(&operator, name).await;
+        form = form.replace(name, &format!("quorid_{name}"));
+    }
+    let page = server.get_with("/console/apps/new", &[&cookie]).await;
+    assert!(page.contains("a-quorid_redirect_uri"), "{page}");
+    let created = server
+        .post("/console/apps/new", &[&cookie, OWN], &form)
+        .await;
+    // A public app gets no page with a secret.
+    let page = server
+        .get_with(header(&created, "location"), &[&cookie])
+        .await;
+    assert!(
+        page.contains("Gitea") && page.contains("git.example.org/callback"),
+        "{page}"
+    );
 }

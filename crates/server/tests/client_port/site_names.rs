@@ -1,0 +1,101 @@
+//! Tests of a site whose attributes have the names of built-in ones.
+
+use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope};
+use quorid_api::proto::{
+    AddAttributeRequest, AttributeDefinition, ListAccountsRequest, RaiseLevelRequest,
+    schema_client::SchemaClient,
+};
+use quorid_directory::FeatureLevel;
+use quorid_server::access::AnonymousAccessMode;
+use tonic::transport::Channel;
+
+use crate::{
+    changes::set,
+    ldap::client::{LdapTestClient, search, values},
+    rights::person,
+    scim::{ScimTestClient, filtered},
+    support::{LDAP_BASE, TestServer, accounts, cluster},
+};
+
+pub(crate) async fn define(operator: &Channel, name: &str) {
+    let request = AddAttributeRequest {
+        attribute: Some(AttributeDefinition {
+            name: name.to_owned(),
+            kinds: vec!["account".to_owned()],
+            syntax: "line".to_owned(),
+            ..AttributeDefinition::default()
+        }),
+        ..AddAttributeRequest::default()
+    };
+    SchemaClient::new(operator.clone())
+        .add_attribute(request)
+        .await
+        .expect(name);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attribute_keeps_its_values_when_an_upgrade_brings_a_built_in_one_of_its_name() {
+    let server = TestServer::start_at_level(FeatureLevel(5)).await;
+    let operator = server.connect_as_operator().await;
+    accounts(&operator)
+        .create_account(person("ana", ""))
+        .await
+        .expect("created");
+    define(&operator, "app_name").await;
+    set(&operator, "ana", "app_name", "ours").await;
+
+    let server = server.upgraded().await;
+    let operator = server.connect_as_operator().await;
+    cluster(&operator)
+        .raise_level(RaiseLevelRequest::default())
+        .await
+        .expect("raised");
+    let request = ListAccountsRequest {
+        filter: "app_name=ours and not quorid_app_name=*".to_owned(),
+        ..ListAccountsRequest::default()
+    };
+    let found = accounts(&operator)
+        .list_accounts(request)
+        .await
+        .expect("read");
+    assert_eq!(found.into_inner().accounts.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_ldap_and_scim_a_name_means_the_attribute_of_the_site() {
+    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let operator = servers[0].connect_as_operator().await;
+    accounts(&operator)
+        .create_account(person("ana", ""))
+        .await
+        .expect("created");
+    let mut ldap = LdapTestClient::operator(&servers[0]).await;
+    let mut scim = ScimTestClient::operator(&servers);
+    let dn = format!("uid=ana,ou=people,{LDAP_BASE}");
+    for name in ["surname", "userid", "second_factors"] {
+        define(&operator, name).await;
+        let in_ldap = &*name.replace('_', "-");
+        let changed = ldap
+            .modify(&dn, &[(LdapModifyType::Replace, (in_ldap, "ours"))])
+            .await;
+        assert_eq!(changed, LdapResultCode::Success, "{name}");
+        let request = search(
+            &dn,
+            LdapSearchScope::Base,
+            &format!("({in_ldap}=ours)"),
+            &[in_ldap],
+        );
+        let found = ldap
+            .ask_with(LdapOp::SearchRequest(request), Vec::new())
+            .await;
+        assert_eq!(values(&found.entries[0], in_ldap), ["ours"]);
+
+        let filter =
+            format!("urn:ietf:params:scim:schemas:extension:quorid:2.0:User:{name} eq \"ours\"");
+        assert_eq!(
+            scim.get(&filtered("/Users", &filter)).await.body["totalResults"],
+            1,
+            "{name}"
+        );
+    }
+}
