@@ -49,7 +49,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
 	scim-test sso-test console-test console-pages-test factors-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
-	planted-bugs torture hosts-torture flips old-passwords long-tests timing hosts-timing \
+	planted-bugs torture hosts-torture disk-test flips old-passwords long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
@@ -178,6 +178,9 @@ hosts-torture: build sim-build ## Test real servers with cut networks, on hosts 
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/stage.sh \
 		'log_keep_entries = 1000000000' 'snapshot_after_entries = 1000000000' -- \
 		$(SIM)/quorid-torture $(HOSTS_TORTURE)
+
+disk-test: ## Test log and state on a real file system whose syncs fail (needs root and loop devices)
+	unshare --mount $(TEST) --lib -- --ignored page_cache::
 
 flips: build ## Flip 1,000 bits on the disks of real servers, which then lead
 	QUORID_TEST_SEED=$(SEED) QUORID_TEST_FLIPS=1000 $(TEST) --test failures -- --nocapture a_bit_that_flips

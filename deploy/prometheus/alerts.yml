@@ -49,6 +49,13 @@ groups:
           summary: "{{ $labels.instance }}: the state of another server is not the same"
           description: No majority tells which state is right. Make a backup, and compare the servers by quorid cluster verify.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridstatediffers
+      - alert: QuoridLogDamaged
+        expr: increase(quorid_log_damaged_files_total[1d]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in its log"
+          description: Keep it running until it logs log_mended. Then make a backup, and test its disk.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridlogdamaged
       - alert: QuoridClockWrong
         expr: quorid_clock_is_wrong == 1
         for: 1m

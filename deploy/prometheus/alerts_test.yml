@@ -182,6 +182,15 @@ tests:
         eval_time: 49h
         exp_samples: [{ labels: '{alertname="QuoridBackupOld"}', value: 1 }]
 
+  - name: a damaged file of the log
+    interval: 10s
+    input_series:
+      - { series: 'quorid_log_damaged_files_total{job="quorid", instance="n1"}', values: '0x6 1x24' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="QuoridLogDamaged"}', value: 1 }]
+
   - name: a backup that failed
     interval: 10s
     input_series:

@@ -57,10 +57,12 @@ pub(crate) enum SimInjectedBug {
     SuspensionForgotten,
     SuspendedMembershipCounts,
     WriteOvertakesCheckpoint,
+    PageCacheTrusted,
+    SyncMarkIgnored,
 }
 
 /// Bugs that can also be planted when only the storage of one server is simulated.
-pub(crate) const OF_STORAGE: [SimInjectedBug; 8] = [
+pub(crate) const OF_STORAGE: [SimInjectedBug; 10] = [
     SimInjectedBug::AckBeforeSync,
     SimInjectedBug::VoteNotSaved,
     SimInjectedBug::StateNotSynced,
@@ -69,6 +71,8 @@ pub(crate) const OF_STORAGE: [SimInjectedBug; 8] = [
     SimInjectedBug::FlushedEntryLost,
     SimInjectedBug::SuspendedMembershipCounts,
     SimInjectedBug::WriteOvertakesCheckpoint,
+    SimInjectedBug::PageCacheTrusted,
+    SimInjectedBug::SyncMarkIgnored,
 ];
 
 static MUTANT: OnceLock<Option<SimInjectedBug>> = OnceLock::new();
@@ -104,6 +108,8 @@ impl SimInjectedBug {
             | Self::SnapshotSwapNotSynced
             | Self::ChecksumNotCompared
             | Self::WriteOvertakesCheckpoint
+            | Self::PageCacheTrusted
+            | Self::SyncMarkIgnored
             | Self::ReadUnsettled => None,
             Self::RenameSkipsUniqueness => Some(PlantedBug::RenameSkipsUniqueness),
             Self::NameNotNormalised => Some(PlantedBug::NameNotNormalised),
@@ -143,6 +149,8 @@ impl SimInjectedBug {
             Self::ReadUnsettled => Some(PlantedStorageBug::ReadUnsettled),
             Self::ChecksumNotCompared => Some(PlantedStorageBug::ChecksumNotCompared),
             Self::WriteOvertakesCheckpoint => Some(PlantedStorageBug::WriteOvertakesCheckpoint),
+            Self::PageCacheTrusted => Some(PlantedStorageBug::PageCacheTrusted),
+            Self::SyncMarkIgnored => Some(PlantedStorageBug::SyncMarkIgnored),
             Self::AckBeforeSync
             | Self::VoteNotSaved
             | Self::StateNotSynced

@@ -6,8 +6,10 @@ mod commands;
 mod log_folder;
 mod machine;
 mod model;
+mod page_cache;
 mod second_factors;
 mod staged_changes;
+mod tail_damage;
 
 use std::{
     any::Any,
@@ -32,7 +34,7 @@ use crate::{
 /// Number of power cuts for each seed. With more, the server's state would get large. With one, no cut would affect
 /// storage that an earlier cut had damaged.
 const CUTS_A_SEED: u64 = 5;
-/// Number of power cuts from which a simulation fails unless each counted kind of command was accepted.
+/// Number of power cuts from which a simulation fails unless each counted kind of command and fault has occurred.
 const CUTS_WITH_ALL_COUNTED_COMMANDS: u64 = 200;
 
 /// Simulates at least `cuts` power cuts, from the seed `first` on, and prints a table of the results.
@@ -67,10 +69,11 @@ pub(crate) fn storage(
     })?;
     let mut sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
     if mutant.is_none() && cuts >= CUTS_WITH_ALL_COUNTED_COMMANDS {
-        for figure in second_factors::FIGURES
-            .into_iter()
-            .chain([staged_changes::FIGURE])
-        {
+        for figure in second_factors::FIGURES.into_iter().chain([
+            staged_changes::FIGURE,
+            page_cache::FIGURE,
+            tail_damage::FIGURE,
+        ]) {
             if sum.figure(figure) == 0 {
                 let why = format!("none of these: {figure}");
                 println!("VIOLATION {why}");

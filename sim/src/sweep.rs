@@ -354,11 +354,13 @@ pub(crate) fn mutants(
 ) -> anyhow::Result<ExitCode> {
     // A simulated cluster does not find the bugs that lose an installed snapshot, because the server fetches it from
     // another server again. Its checkpoints take no time, and its clients do not read the groups of an account.
-    // `storage-mutants` finds these bugs.
+    // Its log has no files. `storage-mutants` finds these bugs.
     let elsewhere = [
         SimInjectedBug::SnapshotNameNotSynced,
         SimInjectedBug::SnapshotSwapNotSynced,
         SimInjectedBug::WriteOvertakesCheckpoint,
+        SimInjectedBug::PageCacheTrusted,
+        SimInjectedBug::SyncMarkIgnored,
         SimInjectedBug::SuspendedMembershipCounts,
     ];
     let found_here = |mutant: &SimInjectedBug| !elsewhere.contains(mutant);

@@ -36,7 +36,7 @@ pub(crate) fn run(args: &CheckDataDirectoryArgs, out: CliOutputWriter) -> Comman
             let message = format!("the data directory is damaged: {}", first.what);
             Err(
                 CommandFailure::check_failed(CliFailureReasonCode::CheckFailed, message)
-                    .hint(first.remedy),
+                    .hint(first.remedy.clone()),
             )
         }
     }
@@ -58,7 +58,7 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
         let torn = match log.torn {
             0 => String::new(),
             bytes => format!(
-                "; {bytes} bytes at its end were torn by a power cut, and the next start cuts them off"
+                "; {bytes} bytes at its end were torn by a power cut, and the next start sets them aside"
             ),
         };
         lines.push(format!(

@@ -245,7 +245,8 @@ impl ServerInstallOptions {
                 "the data directory {} is not empty",
                 self.data_dir.display()
             );
-            let hint = "empty it, if its server is gone for good, or use another --data-dir";
+            let hint =
+                "move its content aside, if its server is gone for good, or use another --data-dir";
             return Err(CommandFailure::usage(why).hint(hint));
         }
         Ok(())

@@ -29,9 +29,9 @@ Examples:
   quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
       s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
 
-Use this only if a majority of the servers is permanently lost. If they may come back, wait for them: then no change is
-lost. The server must be stopped. If several servers survive, choose the one whose log ends with the highest entry, as
-`quorid check` shows it.
+Use this only if a majority of the servers is permanently lost, or if the only server has a damaged log or identity. If
+the others may come back, wait for them: then no change is lost. The server must be stopped. If several servers survive,
+choose the one whose log ends with the highest entry, as `quorid check` shows it.
 
 With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Run it on
 every server while all are stopped. If only some members move, use `quorid cluster move` instead.";
@@ -47,6 +47,9 @@ pub(crate) struct RecoverClusterArgs {
     /// Do not ask for a confirmation that the other servers are lost
     #[arg(long)]
     yes: bool,
+    /// Go on if the log is damaged after the last checkpoint, without the changes from the damage on
+    #[arg(long, conflicts_with = "addresses")]
+    accept_loss: bool,
     /// Only record new addresses of all members of the cluster, each as NAME=PEER_ADDRESS,CLIENT_ADDRESS
     #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
     addresses: Vec<ServerNameAndAddresses>,
@@ -58,14 +61,14 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     }
     let failure =
         |error: ClusterRecoveryError| CommandFailure::usage(error.to_string()).hints(error.hint());
-    let survivor = look(&args.directory).map_err(failure)?;
+    let survivor = look(&args.directory, args.accept_loss).map_err(failure)?;
     for line in warning(&survivor).lines() {
         out.note(line);
     }
     if !args.yes {
         confirm()?;
     }
-    let recovered = recover(&args.directory).map_err(failure)?;
+    let recovered = recover(&args.directory, args.accept_loss).map_err(failure)?;
     show(&recovered, args, out)
 }
 
@@ -82,26 +85,39 @@ fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
 }
 
 fn warning(survivor: &SurvivingServerSummary) -> String {
-    let (identity, last) = (&survivor.identity, survivor.last.unwrap_or_default());
+    let last = survivor.last.unwrap_or_default();
     let committed = survivor.committed.map_or(0, |at| at.index);
-    let others: Vec<_> = (identity.members.iter())
-        .filter(|member| member.server_id != identity.server_id)
-        .map(|member| member.name.as_str())
-        .collect();
-    let others = match others.as_slice() {
+    let cluster = match &survivor.cluster_id {
+        Some(id) => format!("cluster {id}"),
+        None => "a cluster whose id is lost".to_owned(),
+    };
+    let others = match survivor.others.as_slice() {
         [] => "no other servers".to_owned(),
         others => others.join(", "),
     };
-    format!(
-        "This creates a new cluster from the data of {}, server {} of cluster {}. Other servers of the old cluster: {others}.\n\
-         - Kept: everything in its log, up to entry {} of term {}. It knows that a majority had the entries up to \
-         {committed}. Some of the later ones may never have been acknowledged; they are kept too, because others were.\n\
-         - Missing: changes that the lost servers acknowledged and this one never received. Nobody can tell whether \
-         there are any.\n\
-         - The other servers of the old cluster can never come back with their data. Their directories have to be \
-         emptied before they join the new one.",
-        identity.name, identity.server_id, identity.cluster_id, last.index, last.term,
-    )
+    let mut lines = vec![format!(
+        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: {others}.\n\
+         - Kept: everything up to entry {} of term {}. It knows that a majority had the entries up to \
+         {committed}. Some of the later ones may never have been acknowledged; they are kept too, because others were.",
+        survivor.server.name, survivor.server_id, last.index, last.term,
+    )];
+    if let Some(loss) = &survivor.loss {
+        lines.push(format!("- Lost: {loss}."));
+    } else if survivor.is_log_behind {
+        lines.push("- Lost: changes after the last checkpoint, if there were any. The end of the log is gone.".to_owned());
+    } else if survivor.others.is_empty() {
+        lines.push("- Nothing is lost.".to_owned());
+    }
+    if !survivor.others.is_empty() {
+        lines.push(
+            "- Missing: changes that the lost servers acknowledged and this one never received. Nobody can tell whether \
+             there are any.\n\
+             - The other servers of the old cluster can never come back with their data. Their directories have to be \
+             moved aside before they join the new one."
+                .to_owned(),
+        );
+    }
+    lines.join("\n")
 }
 
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no

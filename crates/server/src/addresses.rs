@@ -48,7 +48,7 @@ impl MemberAddressUpdateError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Directory(error) => Some(error.hint()),
-            Self::Identity(_, error) => Some(quorid_storage::remedy(error)),
+            Self::Identity(_, error) => Some(quorid_storage::remedy(error, false)),
             Self::Nobody(_) | Self::Address(_) => None,
             Self::OtherMembers { .. } => Some("give the addresses of each member, once"),
         }

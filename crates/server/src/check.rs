@@ -4,16 +4,21 @@ mod secrets;
 
 use std::{path::Path, sync::Arc};
 
+use quorid_directory::FeatureLevel;
 use quorid_storage::{
     AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
-    RaftLogAndStateConsistency, RaftLogFilesSummary, ReadOnlyDataDirectory,
-    ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions, StoredStartRefusal,
+    RaftLogAndStateConsistency, RaftLogEntryPayload, RaftLogFilesSummary, RaftLogSummary,
+    ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
+    damage_advice, remedy,
 };
 use serde::Serialize;
 
 pub use quorid_storage::RaftLogPosition;
 
-use crate::state::DirectoryStateStore;
+use crate::{
+    node::{ServerStartError, ServerStartRefusalReason},
+    state::{DirectoryStateStore, PartlyDecodedLogCommand},
+};
 
 /// Result of verifying a data directory: a summary of its content, and the problems that were
 /// found.
@@ -46,6 +51,8 @@ pub struct OnDiskStateSummary {
     pub digest: String,
     /// Fingerprint of the cluster secret; none if single sign-on is not set up.
     pub secret: Option<[u8; 16]>,
+    /// Feature level of the directory.
+    pub level: FeatureLevel,
 }
 
 /// A problem in a data directory: damage, or files that contradict each other.
@@ -54,54 +61,54 @@ pub struct DataDirectoryProblem {
     /// Description of the problem in the data directory.
     pub what: String,
     /// Suggestion for the operator on how to repair the data directory.
-    pub remedy: &'static str,
+    pub remedy: String,
 }
 
-const FETCHED: &str =
-    "start the server again: it detects the damage and takes the state from another server";
-const REMOVE: &str = "give state.redb another name and start the server again: it takes the state from another server";
-const REPLACE: &str =
-    "empty the data directory, start this server with --join, and then run: quorid cluster replace";
+impl DataDirectoryProblem {
+    fn new(what: impl ToString, remedy: impl Into<String>) -> Self {
+        Self {
+            what: what.to_string(),
+            remedy: remedy.into(),
+        }
+    }
+
+    /// The problem with the words of a start that fails for this reason.
+    fn at_start(error: impl Into<ServerStartError>) -> Self {
+        let error = error.into();
+        Self::new(&error, error.hint().unwrap_or_default())
+    }
+}
 
 /// Verifies a data directory without changing it. Returns an error if the data directory is in use,
 /// has another format version or cannot be opened.
 pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError> {
     let directory = Arc::new(ReadOnlyDataDirectory::open(path)?);
-    let mut problems = Vec::new();
-    let log = directory.log().or_fault("reading the log");
-    let log = log.map_err(|fault| {
-        problems.push(DataDirectoryProblem {
-            what: fault.to_string(),
-            remedy: REPLACE,
-        });
-    });
-    let state = read_state(&directory).map_err(|fault| {
-        problems.push(DataDirectoryProblem {
-            what: fault.to_string(),
-            remedy: if fault.is_damage() { FETCHED } else { REMOVE },
-        });
-    });
-    let (log, state) = (log.ok(), state.ok());
-    if let (Some(log), Some((_, position))) = (&log, &state) {
-        problems.extend(misfit(log, position));
-    }
+    directory.evict();
     // The server's identity file was already read when the data directory was opened, so `identity()` cannot fail.
     let identity = directory.identity().unwrap_or_default();
-    problems.extend(
-        identity
-            .as_ref()
-            .and_then(|it| it.start_refusal.clone())
-            .map(|stored| match stored {
-                StoredStartRefusal::Outdated(what) => DataDirectoryProblem {
-                    what: format!("it has less than its server acknowledged: {what}"),
-                    remedy: REPLACE,
-                },
-                StoredStartRefusal::Diverged(what) => DataDirectoryProblem {
-                    what: format!("it may have changes that the cluster lacks: {what}"),
-                    remedy: "keep it, and run: quorid salvage",
-                },
-            }),
-    );
+    let is_alone = identity.as_ref().is_some_and(|it| it.is_alone());
+    // The first problem has the advice. This one may say that the directory is the only copy of some changes.
+    let refusal = identity
+        .iter()
+        .find_map(|it| ServerStartRefusalReason::check_identity(it).err());
+    let mut problems = Vec::from_iter(refusal.map(DataDirectoryProblem::at_start));
+    let log = directory.log().map_err(|error| {
+        let what = format!("reading the log: {error}");
+        problems.push(DataDirectoryProblem::new(what, remedy(&error, is_alone)));
+    });
+    let log = log.ok();
+    let state = read_state(&directory).map_err(|fault| {
+        let advice = state_advice(log.as_ref(), is_alone, fault.is_damage());
+        problems.push(DataDirectoryProblem::new(fault, advice));
+    });
+    let state = state.ok();
+    if let (Some(log), Some((content, position))) = (&log, &state) {
+        problems.extend(check_start(identity.as_ref(), log, position, content.level).err());
+        if let Err(fault) = check_commands(&directory, position.applied) {
+            let advice = "run the version of quorid that wrote the log, or a newer one";
+            problems.push(DataDirectoryProblem::new(fault, advice));
+        }
+    }
     let summary = state.as_ref().map(|(summary, _)| summary);
     problems.extend(secrets::check(
         path,
@@ -133,33 +140,86 @@ fn read_state(
         groups,
         digest,
         secret: *state.current_secret().borrow(),
+        level: view.level()?,
     };
     Ok((content, position))
 }
 
-fn misfit(
+/// Checks that identity, log, state and this program fit together, as a start does.
+fn check_start(
+    identity: Option<&ServerIdentityFileContent>,
     log: &RaftLogFilesSummary,
     state: &AppliedPositionAndMembership,
-) -> Option<DataDirectoryProblem> {
-    let shown = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
-    let applied = shown(state.applied);
-    let (what, remedy) = match state.log_coverage(log.last, log.purged) {
-        RaftLogAndStateConsistency::Whole => return None,
-        RaftLogAndStateConsistency::LogBehind => {
-            let what = format!(
-                "the log ends at entry {}, and the state holds what entry {applied} did: the log lost what \
-                 this server acknowledged",
-                shown(log.last)
-            );
-            (what, REPLACE)
+    level: FeatureLevel,
+) -> Result<(), DataDirectoryProblem> {
+    let RaftLogFilesSummary {
+        last,
+        purged,
+        committed,
+        vote,
+        ..
+    } = *log;
+    let Some(identity) = identity else {
+        if last.or(state.applied).is_none() {
+            return Ok(());
         }
-        RaftLogAndStateConsistency::StateBehind => {
-            let purged = shown(log.purged);
-            let what = format!(
-                "the log begins after entry {purged}, and the state ends at entry {applied}"
-            );
-            (what, FETCHED)
-        }
+        let what = "it has a log or a state, but identity.json is gone";
+        return Err(DataDirectoryProblem::new(what, damage_advice(false)));
     };
-    Some(DataDirectoryProblem { what, remedy })
+    let supports = FeatureLevel::SUPPORTED;
+    if state.applied.is_some() && level > supports {
+        return Err(DataDirectoryProblem::at_start(ServerStartError::Level {
+            level,
+            supports,
+        }));
+    }
+    let summary = RaftLogSummary {
+        last,
+        purged,
+        committed,
+        vote,
+    };
+    ServerStartRefusalReason::check_log(identity, &summary, state)
+        .map_err(DataDirectoryProblem::at_start)?;
+    if state.log_coverage(last, purged) == RaftLogAndStateConsistency::StateBehind {
+        let [purged, applied] = [purged, state.applied].map(|at| at.map_or(0, |at| at.index));
+        let what =
+            format!("the log begins after entry {purged}, and the state ends at entry {applied}");
+        let advice = state_advice(Some(log), identity.is_alone(), true);
+        return Err(DataDirectoryProblem::new(what, advice));
+    }
+    Ok(())
+}
+
+/// Decodes the commands that a start would apply.
+fn check_commands(
+    directory: &ReadOnlyDataDirectory,
+    checkpoint: Option<RaftLogPosition>,
+) -> Result<(), Fault> {
+    let tail = directory
+        .log_after(checkpoint)
+        .or_fault("reading the log")?;
+    for (at, payload) in tail.entries {
+        if let RaftLogEntryPayload::Command(command) = payload {
+            PartlyDecodedLogCommand::check(&command, FeatureLevel::SUPPORTED)
+                .or_fault(format_args!("entry {} of the log", at.index))?;
+        }
+    }
+    Ok(())
+}
+
+/// Advice for a state that is unusable. `is_detected` means that the server notices this by itself.
+fn state_advice(log: Option<&RaftLogFilesSummary>, is_alone: bool, is_detected: bool) -> String {
+    let source = if log.is_some_and(|log| log.purged.is_none()) {
+        "rebuilds the state from its log"
+    } else if is_alone {
+        return ServerStartError::RESTORE_ADVICE.to_owned();
+    } else {
+        "takes the state from another server"
+    };
+    if is_detected {
+        format!("start the server again: it detects the damage and {source}")
+    } else {
+        format!("give state.redb another name and start the server again: it {source}")
+    }
 }

@@ -27,7 +27,7 @@ pub fn begin_cluster(directory: &Path, name: &str) -> Result<String, DataDirecto
     saved.map_err(|error| DataDirectoryError::Io {
         path: directory.display().to_string(),
         action: "write the identity",
-        remedy: remedy(&error),
+        remedy: remedy(&error, true),
         error,
     })?;
     Ok(identity.cluster_id)

@@ -118,6 +118,7 @@ pub struct Metrics {
     leader_deaths: IntCounter,
     forwarded: IntCounterVec,
     comparisons: IntCounter,
+    damaged_log_files: IntCounter,
     differs: IntGauge,
     clock_ahead_ms: IntGauge,
     clock_is_wrong: IntGauge,
@@ -246,6 +247,10 @@ impl Metrics {
             comparisons: counter(
                 "quorid_state_comparisons_total",
                 "Times that the state was compared with another server's",
+            ),
+            damaged_log_files: counter(
+                "quorid_log_damaged_files_total",
+                "Files of the log that were found damaged on the disk",
             ),
             differs: gauge(
                 "quorid_state_differs",
@@ -443,6 +448,7 @@ impl Metrics {
             count(&self.forwarded.with_label_values(&[outcome]), total);
         }
         count(&self.comparisons, status.comparisons);
+        count(&self.damaged_log_files, status.damaged_log_files);
         set(&self.differs, u64::from(status.differs));
         self.clock_ahead_ms.set(status.clock_ahead_ms.unwrap_or(0));
         set(&self.clock_is_wrong, u64::from(status.clock_is_wrong));

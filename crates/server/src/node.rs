@@ -27,6 +27,7 @@ mod leader_contact;
 mod leader_death;
 mod leader_operations;
 mod leader_silence;
+mod log_scrub;
 mod log_store;
 mod member_registry;
 mod membership;
@@ -60,7 +61,10 @@ mod wire;
 use std::{
     collections::BTreeMap,
     future::Future,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -79,7 +83,7 @@ use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use tracing::{info, warn};
 
-pub(crate) use self::new_cluster::apply_entries;
+pub(crate) use self::new_cluster::{apply_entries, sole_member};
 use self::{
     answer_followers::PasswordAttemptCallback,
     checkpoints::CheckpointWriter,
@@ -107,7 +111,7 @@ pub use self::{
     },
     leader_operations::ForwardOrRefusePolicy,
     membership::ClusterMembershipChangeError,
-    new_cluster::{apply_all, begin_new_cluster},
+    new_cluster::begin_new_cluster,
     peer_service::{PeerCertificateName, PeerService},
     peer_status::{ServerStatusCallback, ServerStatusForPeers},
     start::{ServerStartError, StartingClusterNode},
@@ -166,6 +170,8 @@ pub struct ServerStatus {
     /// Number of times that the checksum of this server's state was compared with that of another
     /// server.
     pub comparisons: u64,
+    /// Number of damaged files that this server has found in its log.
+    pub damaged_log_files: u64,
     /// True if the state of any server differed in the last comparison.
     pub differs: bool,
     /// Median difference between this server's clock and the clocks of the other voters, in ms;
@@ -204,6 +210,7 @@ struct RunningRaftNodeInner {
     dialer: PeerDialer,
     peers: PeerClientFactory,
     compared: Arc<StateChecksumComparisonStatus>,
+    damaged_log_files: Arc<AtomicU64>,
     roll: Arc<ClusterMemberRegistry>,
     own_clock: Arc<LatestClockSkewStatus>,
     own_room: Arc<FreeDiskSpaceMonitor>,
@@ -435,6 +442,7 @@ impl RunningRaftNode {
             leader_deaths: self.inner.deaths.seen(),
             forwarded: self.inner.leader.forwarded(),
             comparisons: self.inner.compared.count(),
+            damaged_log_files: self.inner.damaged_log_files.load(Ordering::Relaxed),
             differs: self.inner.compared.differs(),
             clock_ahead_ms: self.inner.own_clock.ahead_ms(),
             clock_is_wrong: self.inner.own_clock.is_wrong(),

@@ -1,7 +1,8 @@
 //! The command `quorid recover`: creates a new cluster of one server from a surviving server, after
-//! the majority of the old cluster was permanently lost.
+//! the majority of the old cluster was permanently lost, or the log of its only server was damaged.
 
 use std::{
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -9,26 +10,38 @@ use std::{
 use quorid_directory::{FeatureLevel, Time};
 use quorid_storage::{
     DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
-    RaftLogPosition, RaftLogStorageOptions, ReadOnlyDataDirectory, ServerIdentityFileContent,
-    ServerStorageBackend, StateStoreOptions,
+    LogTail, RaftLogAndStateConsistency, RaftLogPosition, RaftLogStorageOptions,
+    ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
 };
 
 use crate::{
     named_server::ServerNameAndAddresses,
-    node::{apply_all, begin_new_cluster},
+    node::{apply_entries, begin_new_cluster, sole_member},
     seams::SystemRandomByteSource,
     state::DirectoryStateStore,
 };
 
+const READING: &str = "reading the log";
+
 /// Log positions and identity of a surviving server, before the recovery.
 #[derive(Debug, Clone)]
 pub struct SurvivingServerSummary {
-    /// Cluster id and server id of the surviving server.
-    pub identity: ServerIdentityFileContent,
-    /// Position of the last entry in the surviving server's log.
+    /// Id of the old cluster; `None` if the identity is damaged or gone.
+    pub cluster_id: Option<String>,
+    /// Id of the surviving server.
+    pub server_id: u64,
+    /// Name and addresses of the surviving server.
+    pub server: ServerNameAndAddresses,
+    /// Names of the other members.
+    pub others: Vec<String>,
+    /// Position of the last entry that a recovery keeps.
     pub last: Option<RaftLogPosition>,
-    /// Position of the last log entry that the surviving server knows to be committed.
+    /// Position of the last of these entries that the surviving server knows to be committed.
     pub committed: Option<RaftLogPosition>,
+    /// Description of the entries that damage has made unusable, if a recovery would lose any.
+    pub loss: Option<String>,
+    /// Whether the log is gone or ends before the state. Nothing tells then whether it had later entries.
+    pub is_log_behind: bool,
 }
 
 /// Result of recovering a cluster from one surviving server.
@@ -64,6 +77,9 @@ pub enum ClusterRecoveryError {
     /// The data directory does not have the addresses of its own server.
     #[error("data directory {0} does not contain the addresses of its server")]
     NoAddress(String),
+    /// Entries after the last checkpoint are damaged, and the operator has not accepted their loss.
+    #[error("nothing was changed, because acknowledged changes may be lost: {0}")]
+    Loss(String),
     /// The directory has a higher feature level than this version of the program supports.
     #[error(
         "the directory is at feature level {level}, and this version of quorid supports {} at most",
@@ -87,6 +103,9 @@ impl ClusterRecoveryError {
             Self::Nobody(_) | Self::NoAddress(_) => {
                 Some("the data directory of another survivor, or a backup: quorid restore")
             }
+            Self::Loss(_) => Some(
+                "the data directory of another survivor; or --accept-loss, which keeps all changes before the damage",
+            ),
             Self::Level { .. } => Some("the version of quorid that the servers ran"),
             Self::Fault(_) => Some(
                 "the data directory of another survivor, or a backup: quorid restore; nothing was changed in this one",
@@ -96,43 +115,46 @@ impl ClusterRecoveryError {
 }
 
 /// Reads the data directory of a stopped server without changing it.
-pub fn look(path: &Path) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
-    let directory = ReadOnlyDataDirectory::open(path)?;
-    let log = directory.log().or_fault("reading the log")?;
-    let identity = directory.identity().or_fault("reading the identity")?;
-    let identity = identity.filter(|identity| identity.formed);
-    Ok(SurvivingServerSummary {
-        identity: identity
-            .ok_or_else(|| ClusterRecoveryError::Nobody(path.display().to_string()))?,
-        last: log.last,
-        committed: log.committed,
-    })
+pub fn look(
+    path: &Path,
+    accept_loss: bool,
+) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
+    let directory = Arc::new(ReadOnlyDataDirectory::open_damaged(path)?);
+    let disk = Arc::<ReadOnlyDataDirectory>::clone(&directory);
+    let state = DirectoryStateStore::open(disk, StateStoreOptions::default())?;
+    let tail = directory
+        .log_after(state.durable().applied)
+        .or_fault(READING)?;
+    survey(path, directory.identity(), &state, &tail, accept_loss)
 }
 
 /// Creates a new cluster from the data directory of a surviving server.
 ///
 /// Applies all entries of the server's log, even those that it does not know to be committed: some
 /// of them may have been acknowledged to clients. The old content of the data directory is replaced
-/// only when the new content is complete.
-pub fn recover(path: &Path) -> Result<ClusterRecoverySummary, ClusterRecoveryError> {
+/// only when the new content is complete. With `accept_loss`, the log may end at a damaged entry.
+pub fn recover(
+    path: &Path,
+    accept_loss: bool,
+) -> Result<ClusterRecoverySummary, ClusterRecoveryError> {
     let replacement = DataDirectoryReplacement::begin(path)?;
-    let identity = replacement.identity().or_fault("reading the identity")?;
-    let shown = || path.display().to_string();
-    let identity = identity.filter(|identity| identity.formed);
-    let identity = identity.ok_or_else(|| ClusterRecoveryError::Nobody(shown()))?;
-    let mut members = identity.members.iter();
-    let own = members
-        .find(|member| member.server_id == identity.server_id)
-        .map(ServerNameAndAddresses::from)
-        .ok_or_else(|| ClusterRecoveryError::NoAddress(shown()))?;
-    replacement.copy().or_fault("copying the data directory")?;
+    replacement.copy_state().or_fault("copying the state")?;
     let content = replacement.open()?;
     let disk: Arc<dyn ServerStorageBackend> = Arc::<DataDirectory>::clone(&content);
     let state = DirectoryStateStore::open(Arc::clone(&disk), StateStoreOptions::default())?;
+    let tail = replacement
+        .log_after(state.durable().applied)
+        .or_fault(READING)?;
+    let own = survey(path, replacement.identity(), &state, &tail, accept_loss)?.server;
+    apply_entries(&state, &tail.entries)?;
     let log = disk
         .open_log(&RaftLogStorageOptions::default())
         .or_fault("opening the log")?;
-    apply_all(&state, &*log)?;
+    if let Some(vote) = tail.summary.vote {
+        // The new cluster begins with a later term.
+        log.save_vote(vote, Box::new(drop))
+            .or_fault("writing the log")?;
+    }
     let level = state.level()?;
     if level > FeatureLevel::SUPPORTED {
         return Err(ClusterRecoveryError::Level { level });
@@ -160,5 +182,81 @@ pub fn recover(path: &Path) -> Result<ClusterRecoverySummary, ClusterRecoveryErr
         groups,
         digest,
         replaced,
+    })
+}
+
+/// Decides whether the content of a data directory can be recovered, and describes it.
+fn survey(
+    path: &Path,
+    identity: io::Result<Option<ServerIdentityFileContent>>,
+    state: &DirectoryStateStore,
+    tail: &LogTail,
+    accept_loss: bool,
+) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
+    let shown = || path.display().to_string();
+    let (cluster_id, server_id, server, others) = match identity {
+        Ok(Some(identity)) if identity.formed => {
+            let (own, others): (Vec<_>, Vec<_>) = (identity.members.into_iter())
+                .partition(|member| member.server_id == identity.server_id);
+            let own = own
+                .first()
+                .ok_or_else(|| ClusterRecoveryError::NoAddress(shown()))?;
+            let others = others.into_iter().map(|member| member.name).collect();
+            (
+                Some(identity.cluster_id),
+                identity.server_id,
+                own.into(),
+                others,
+            )
+        }
+        Ok(Some(_)) => return Err(ClusterRecoveryError::Nobody(shown())),
+        // The state tells whose it is only if the cluster has one member.
+        lost => match sole_member(state)? {
+            Some((id, server)) => (None, id, server, Vec::new()),
+            None => {
+                lost.or_fault("reading the identity")?;
+                return Err(if tail.last().is_some() {
+                    ClusterRecoveryError::NoAddress(shown())
+                } else {
+                    ClusterRecoveryError::Nobody(shown())
+                });
+            }
+        },
+    };
+    let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
+    let (log, checkpoint) = (tail.summary, state.durable());
+    let coverage = checkpoint.log_coverage(log.last, log.purged);
+    if coverage == RaftLogAndStateConsistency::StateBehind {
+        let purged = index(log.purged);
+        let why = format!(
+            "entries are missing: the log begins after entry {purged}, and the state ends earlier"
+        );
+        return Err(Fault::new(READING, why).into());
+    }
+    if tail.last().is_none() {
+        return Err(Fault::new(READING, "its beginning is missing, and so is the state").into());
+    }
+    let loss = tail.gap.as_ref().map(|gap| {
+        let (kept, last) = (index(tail.last()), index(log.last));
+        if last > kept {
+            format!("the log had entries up to {last}, and is usable up to {kept}: {gap}")
+        } else {
+            format!("the log is usable up to entry {kept}, and may have had more: {gap}")
+        }
+    });
+    if let Some(loss) = &loss
+        && !accept_loss
+    {
+        return Err(ClusterRecoveryError::Loss(loss.clone()));
+    }
+    Ok(SurvivingServerSummary {
+        cluster_id,
+        server_id,
+        server,
+        others,
+        last: tail.last(),
+        committed: log.committed.max(checkpoint.applied).min(tail.last()),
+        loss,
+        is_log_behind: coverage == RaftLogAndStateConsistency::LogBehind,
     })
 }

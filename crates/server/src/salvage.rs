@@ -54,16 +54,12 @@ impl DirectoryCopy {
         let mut committed = state.durable().applied;
         if has_log {
             const READING: &str = "reading the log";
-            let next = committed.map_or(0, |at| at.index + 1);
-            let entries = directory.entries_from(next).or_fault(READING)?;
-            if entries
-                .first()
-                .is_some_and(|(first, _)| first.index != next)
-            {
-                return Err(Fault::new(READING, format!("entry {next} is missing")).into());
+            let tail = directory.log_after(committed).or_fault(READING)?;
+            if let Some(gap) = tail.gap {
+                return Err(Fault::new(READING, gap).into());
             }
-            apply_entries(&state, entries)?;
-            committed = committed.max(directory.log().or_fault(READING)?.committed);
+            apply_entries(&state, &tail.entries)?;
+            committed = committed.max(tail.summary.committed);
         }
         let committed = Revision(committed.map_or(0, |at| at.index));
         let is_all_committed = committed >= state.read()?.revision()?;

@@ -102,16 +102,16 @@ pub(super) fn is_final(fault: &Fault) -> bool {
 
 /// Whether the fault means that the state's data is damaged, not merely inaccessible.
 pub(super) fn is_damage(fault: &Fault) -> bool {
-    let damaged = |error: &io::Error| {
-        matches!(
-            error.kind(),
-            io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof
-        )
-    };
     match storage_error(fault) {
         Some(StorageError::Corrupted(_)) => true,
-        Some(StorageError::Io(error)) => damaged(error),
+        Some(StorageError::Io(error)) => is_wrong_data(error),
         Some(_) => false,
-        None => fault.why().downcast_ref().is_some_and(damaged),
+        None => fault.why().downcast_ref().is_some_and(is_wrong_data),
     }
+}
+
+/// Whether the error means that data was read, and is not what was written.
+pub(super) fn is_wrong_data(error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidData, UnexpectedEof};
+    matches!(error.kind(), InvalidData | UnexpectedEof)
 }

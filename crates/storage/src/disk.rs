@@ -18,10 +18,11 @@ use rustix::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    advice::remedy,
     cluster_secrets::{self, CLUSTER_SECRETS},
     format::DIRECTORY_FORMATS,
     log::{DurableRaftLog, RaftLogStorageOptions},
-    replacement,
+    page_cache, replacement,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
     store::{DAMAGED_STATE, DIFFERING_STATE, STATE},
     wal::FileBackedRaftLog,
@@ -67,6 +68,14 @@ pub struct ServerIdentityFileContent {
     /// contain the members.
     #[serde(default)]
     pub members: Vec<IdentityFileClusterMember>,
+}
+
+impl ServerIdentityFileContent {
+    /// Whether this server is known to be the only member of its cluster.
+    #[must_use]
+    pub fn is_alone(&self) -> bool {
+        matches!(&self.members[..], [only] if only.server_id == self.server_id)
+    }
 }
 
 /// Random numbers that a server chose at consecutive starts, the newest first; 0 if unknown.
@@ -196,23 +205,6 @@ impl DataDirectoryError {
             Self::Format { .. } => "run the version of quorid that wrote it, or a newer one",
             Self::Io { remedy, .. } => remedy,
         }
-    }
-}
-
-/// Advice for an operator whose server cannot read its data. It recommends emptying the data directory only if the data
-/// is damaged. After an error of the operating system, the data may be intact.
-#[must_use]
-pub fn remedy(error: &io::Error) -> &'static str {
-    use io::ErrorKind::{InvalidData, PermissionDenied, UnexpectedEof};
-    let kind = error.kind();
-    if matches!(kind, InvalidData | UnexpectedEof) {
-        "empty the data directory, start this server with --join, and then run: quorid cluster replace"
-    } else if kind == PermissionDenied {
-        "give the data directory, and all that is in it, to the user who runs the server, and start it again; \
-         there is no sign that its content is damaged"
-    } else {
-        "fix the error that the operating system reports, and start the server again; there is no sign that the \
-         content of the data directory is damaged"
     }
 }
 
@@ -357,6 +349,14 @@ pub(super) fn sync(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
+/// Removes a file if it exists.
+pub(super) fn remove_file(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
 /// Converts the error of an action that needs access to the data directory itself.
 fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> DataDirectoryError {
     move |error| DataDirectoryError::io(path, action, error, ACCESS_ADVICE)
@@ -397,7 +397,6 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
     })?;
     lock_directory(path, &lock)?;
     replacement::complete(path).map_err(inaccessible(path, "put its new content in place"))?;
-    check_identity(path)?;
     Ok(lock)
 }
 
@@ -412,7 +411,7 @@ pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirecto
 }
 
 /// Fails if the identity in the data directory is damaged or has an unsupported format version.
-fn check_identity(directory: &Path) -> Result<(), DataDirectoryError> {
+pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirectoryError> {
     let shown = directory.display().to_string();
     match read_identity(directory) {
         Ok(Some(identity)) if !DIRECTORY_FORMATS.read(identity.format_version) => {
@@ -425,7 +424,7 @@ fn check_identity(directory: &Path) -> Result<(), DataDirectoryError> {
         Err(error) => Err(DataDirectoryError::Io {
             path: shown,
             action: "read its identity",
-            remedy: remedy(&error),
+            remedy: remedy(&error, false),
             error: with_cause(&directory.join(IDENTITY), &error),
         }),
     }
@@ -486,7 +485,7 @@ pub(super) fn write_cluster_secrets(directory: &Path, secrets: &[[u8; 32]]) -> i
 }
 
 /// Writes a file of the data directory, or replaces it atomically. The file is on disk when this returns.
-fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+pub(super) fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     let new = directory.join(format!("{name}.new"));
     let mut file = private().create(true).truncate(true).open(&new)?;
     file.write_all(content)?;
@@ -499,7 +498,7 @@ fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     sync(directory)
 }
 
-fn private() -> OpenOptions {
+pub(super) fn private() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.read(true).write(true).mode(0o600);
     options
@@ -519,6 +518,9 @@ impl ServerStorageBackend for DataDirectory {
             .truncate(empty)
             .open(self.path.join(name))?;
         self.sync()?;
+        if !empty {
+            page_cache::sync_and_evict(&self.path.join(name))?;
+        }
         Ok(Box::new(OnDiskStateFile::new(file)?))
     }
 
@@ -528,10 +530,7 @@ impl ServerStorageBackend for DataDirectory {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        match fs::remove_file(self.path.join(name)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        remove_file(&self.path.join(name))
     }
 
     fn remove_all(&self, beginning: &str) -> io::Result<()> {

@@ -21,7 +21,7 @@ use super::{
     store::STATE,
     table::StateTableDefinitions,
     view::StateReadView,
-    wal::{record::LogRecord, torn_tail},
+    wal::{reader, record::LogRecord},
 };
 
 /// Format version of the data directories that this module reads.
@@ -171,7 +171,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         ));
     };
     let mut lacking = BTreeSet::new();
-    let log = torn_tail::read_each(&path.join(LOG), |_, _, record| {
+    let log = reader::read_each(&path.join(LOG), |_, _, record| {
         match record {
             // Only unapplied log entries with commands are a problem, because only they change
             // accounts. The last server to stop may have other entries that it could not commit.

@@ -11,13 +11,16 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
+    damage::is_wrong_data,
     disk::{self, DataDirectoryError, ServerIdentityFileContent, ServerStorageBackend},
-    log::{DurableRaftLog, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions},
+    log::{DurableRaftLog, RaftLogPosition, RaftLogStorageOptions},
+    page_cache,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
     store::STATE,
     wal::{
-        record::LogRecord,
-        torn_tail::{self, RaftLogFilesSummary},
+        files,
+        reader::{self, RaftLogFilesSummary},
+        tail::LogTail,
     },
 };
 
@@ -35,10 +38,22 @@ pub struct ReadOnlyDataDirectory {
 impl ReadOnlyDataDirectory {
     /// Locks an existing data directory for read-only access.
     pub fn open(path: &Path) -> Result<Self, DataDirectoryError> {
+        let directory = Self::open_damaged(path)?;
+        disk::check_identity(path)?;
+        Ok(directory)
+    }
+
+    /// Like [`open`](Self::open), but accepts a damaged identity.
+    pub fn open_damaged(path: &Path) -> Result<Self, DataDirectoryError> {
+        let lock = disk::lock_existing(path)?;
+        match disk::check_identity(path) {
+            Err(DataDirectoryError::Io { error, .. }) if is_wrong_data(&error) => {}
+            checked => checked?,
+        }
         Ok(Self {
             path: path.to_owned(),
             state: path.join(STATE),
-            _lock: Some(disk::lock_existing(path)?),
+            _lock: Some(lock),
         })
     }
 
@@ -52,26 +67,23 @@ impl ReadOnlyDataDirectory {
         }
     }
 
-    /// Reads the entries of the Raft log from this index on.
-    pub fn entries_from(
-        &self,
-        from: u64,
-    ) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
-        let mut entries = Vec::new();
-        torn_tail::read_each(&self.path.join(disk::LOG), |_, _, record| {
-            if let LogRecord::Entry(at, payload) = record {
-                entries.extend((at.index >= from).then(|| (*at, payload.clone())));
-            } else if let LogRecord::TruncatedAfter(kept) = record {
-                entries.retain(|(at, _)| Some(at.index) <= kept.map(|kept| kept.index));
-            }
-            Ok(())
-        })?;
-        Ok(entries)
+    /// Evicts the log and the state from the page cache, so that they are read from the disk.
+    pub fn evict(&self) {
+        let log = files::list(&self.path.join(disk::LOG)).unwrap_or_default();
+        for path in log.iter().map(|(_, path)| path).chain([&self.state]) {
+            // The reader of an inaccessible file reports that.
+            let _ = File::open(path).and_then(|file| page_cache::evict(&file, None));
+        }
+    }
+
+    /// Reads the entries of the Raft log after a checkpoint, also if the log is damaged.
+    pub fn log_after(&self, checkpoint: Option<RaftLogPosition>) -> io::Result<LogTail> {
+        LogTail::read(&self.path.join(disk::LOG), checkpoint)
     }
 
     /// Reads every record of the Raft log and returns a summary.
     pub fn log(&self) -> io::Result<RaftLogFilesSummary> {
-        torn_tail::read_each(&self.path.join(disk::LOG), |_, _, _| Ok(()))
+        reader::read_each(&self.path.join(disk::LOG), |_, _, _| Ok(()))
     }
 }
 

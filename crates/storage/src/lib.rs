@@ -4,6 +4,7 @@
 //! state is a list of tables with ordered bytes, which the caller defines. Both access the disk through the trait
 //! [`ServerStorageBackend`], which a simulation implements differently.
 
+mod advice;
 mod batch;
 mod checked_file;
 mod cluster_secrets;
@@ -19,6 +20,7 @@ mod inspect;
 #[cfg(test)]
 mod limited_process;
 mod log;
+mod page_cache;
 mod planted;
 mod position;
 mod replacement;
@@ -35,19 +37,20 @@ mod view;
 mod wal;
 mod write_behind;
 
+pub use advice::{damage_advice, remedy};
 pub use batch::TableWriteBatch;
 pub use cluster_secrets::{CLUSTER_SECRETS_MAX, secret_candidates};
 pub use disk::{
     DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, IdentityFileClusterMember,
     MinimumExpectedDiskProgress, ServerIdentityFileContent, ServerStorageBackend, StartMarks,
-    StoredStartRefusal, remedy,
+    StoredStartRefusal,
 };
 pub use fault::{Fault, IntoStorageFault};
 pub use format::{DIRECTORY_FORMATS, FormatVersionRange, ROW_FORMATS};
 pub use format_one::FormatV1DataDirectory;
 pub use inspect::ReadOnlyDataDirectory;
 pub use log::{
-    DurableRaftLog, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
+    DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
     RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
 };
 #[cfg(feature = "planted-bugs")]
@@ -69,4 +72,4 @@ pub use table::{
     TableKeyValueTypes,
 };
 pub use view::StateReadView;
-pub use wal::torn_tail::RaftLogFilesSummary;
+pub use wal::{reader::RaftLogFilesSummary, tail::LogTail};

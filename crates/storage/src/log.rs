@@ -1,8 +1,13 @@
 //! Types of the Raft log's entries, and the trait with which the consensus engine uses the log.
 
-use std::{fmt, io};
+use std::{
+    fmt, io,
+    path::{Path, PathBuf},
+};
 
 use bytes::Bytes;
+
+use crate::page_cache;
 
 /// Position of an entry in the Raft log. Positions are ordered by term, then by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -65,6 +70,17 @@ pub struct RaftLogSummary {
     pub vote: Option<StoredRaftVote>,
 }
 
+/// A damaged file of an open log.
+#[derive(Debug)]
+pub struct LogDamage {
+    /// Path of the file.
+    pub file: PathBuf,
+    /// Description of the damage.
+    pub error: io::Error,
+    /// The file is removed when the log is purged up to this position.
+    pub last: Option<RaftLogPosition>,
+}
+
 /// Callback that runs once a log write is on disk, or has failed permanently.
 pub type RaftLogFlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
@@ -77,6 +93,8 @@ pub struct RaftLogStorageOptions {
     pub file_bytes: u64,
     /// The last file is filled with zeros up to the next multiple of this size, in bytes. Must not be 0.
     pub preallocated_bytes: u64,
+    /// Syncs a file and evicts it from the page cache. The simulation has a cache of its own.
+    pub sync_and_evict: fn(&Path) -> io::Result<()>,
 }
 
 impl Default for RaftLogStorageOptions {
@@ -85,6 +103,7 @@ impl Default for RaftLogStorageOptions {
             cache_bytes: 4 << 20,
             file_bytes: 4 << 20,
             preallocated_bytes: 256 << 10,
+            sync_and_evict: page_cache::sync_and_evict,
         }
     }
 }
@@ -117,6 +136,8 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     /// Returns the index after the last entry from `from` on that still fits into about `bytes_max`, but at most `to`. The
     /// first entry always fits. Reads nothing from the disk.
     fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64;
+    /// Reads the next few MiB of the log from the disk, and waits for that. Returns the same damage until it is purged.
+    fn scrub(&self) -> io::Result<Option<LogDamage>>;
     /// Size of the records of the Raft log in bytes.
     fn disk_bytes(&self) -> u64;
 }

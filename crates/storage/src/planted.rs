@@ -18,6 +18,10 @@ pub enum PlantedStorageBug {
     ChecksumNotCompared,
     /// Deliberate bug: writes to the state do not wait for a checkpoint that is not on disk yet.
     WriteOvertakesCheckpoint,
+    /// Deliberate bug: the log is opened with what a failed sync has left in the page cache.
+    PageCacheTrusted,
+    /// Deliberate bug: the end of the log is not compared with its sync mark.
+    SyncMarkIgnored,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -18,7 +18,9 @@ use super::{
         self, DataDirectory, DataDirectoryError, IDENTITY, LOCK, LOG, ServerIdentityFileContent,
         sync,
     },
+    log::RaftLogPosition,
     store::{DAMAGED_STATE, STATE},
+    wal::tail::LogTail,
 };
 
 /// Name of the folder in which the new content of a data directory is prepared.
@@ -74,25 +76,17 @@ impl DataDirectoryReplacement {
         disk::read_identity(&self.path)
     }
 
-    /// Copies the log, the state and the server identity from the old content of the data directory into the new
-    /// content.
-    pub fn copy(&self) -> io::Result<()> {
-        for name in [LOG, STATE, IDENTITY] {
-            let (from, to) = (self.path.join(name), self.partial().join(name));
-            match fs::metadata(&from) {
-                Ok(found) if found.is_dir() => {
-                    make_folder(&to)?;
-                    for entry in fs::read_dir(&from)? {
-                        let entry = entry?;
-                        fs::copy(entry.path(), to.join(entry.file_name()))?;
-                    }
-                }
-                Ok(_) => drop(fs::copy(&from, &to)?),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => return Err(error),
-            }
+    /// Reads the entries of the old log after a checkpoint, also if the log is damaged.
+    pub fn log_after(&self, checkpoint: Option<RaftLogPosition>) -> io::Result<LogTail> {
+        LogTail::read(&self.path.join(LOG), checkpoint)
+    }
+
+    /// Copies the state from the old content of the data directory into the new content, if there is one.
+    pub fn copy_state(&self) -> io::Result<()> {
+        match fs::copy(self.path.join(STATE), self.partial().join(STATE)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            Ok(_) | Err(_) => Ok(()),
         }
-        Ok(())
     }
 
     /// Adds a cluster secret to those in the data directory. The secrets are not replaced with the
@@ -337,8 +331,9 @@ mod tests {
         assert!(!path.join(PARTIAL).exists());
 
         let replacement = DataDirectoryReplacement::begin(&path).expect("begun");
-        replacement.copy().expect("copied");
-        holds(&replacement.partial(), 1);
+        replacement.copy_state().expect("copied");
+        let copy = fs::read_to_string(replacement.partial().join(STATE));
+        assert_eq!(copy.expect("a copy"), "state.redb of 1");
         let content = replacement.open().expect("opened");
         fill(&content, &replacement.partial(), 3);
         drop(content);

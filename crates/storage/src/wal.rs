@@ -4,11 +4,15 @@
 //! writes to the disk.
 
 mod entries;
-mod files;
+pub(crate) mod files;
+pub(crate) mod reader;
 pub(crate) mod record;
+mod scrub;
+mod sync_mark;
+pub(crate) mod tail;
 #[cfg(test)]
-mod tests;
-pub(crate) mod torn_tail;
+pub(crate) mod tests;
+mod torn_tail;
 mod writer;
 
 use std::{
@@ -23,11 +27,15 @@ use self::{
     entries::LogEntryIndex,
     files::LogFile,
     record::LogRecord,
+    sync_mark::SyncMark,
     writer::{LogFlush, LogWriter},
 };
-use super::log::{
-    DurableRaftLog, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
-    RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
+use super::{
+    log::{
+        DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
+        RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
+    },
+    planted::{PlantedStorageBug, is_planted},
 };
 
 /// The Raft log in a folder of files.
@@ -44,6 +52,8 @@ struct OpenLog {
     end: u64,
     /// Offset in the last sync mark.
     noted_synced: u64,
+    /// Offset from which the scrub continues.
+    scrubbed: u64,
     /// Work for the writer thread that was not sent yet.
     next_flush: LogFlush,
     file_bytes_max: u64,
@@ -54,16 +64,22 @@ struct OpenLog {
 
 impl FileBackedRaftLog {
     /// Opens the log in an existing folder. Removes records at the end that a power cut has left half written; they
-    /// were never acknowledged. Any other damage is an error.
+    /// were never acknowledged. Any other damage is an error, and changes nothing.
     pub(super) fn open(folder: &Path, options: &RaftLogStorageOptions) -> io::Result<Self> {
         let lock = File::open(folder)?;
         lock.try_lock()?;
-        torn_tail::repair(folder)?;
+        // An earlier process may have been killed between a write and its sync, or that sync may have failed. Version
+        // 0.1.0 may have created one more file by then.
+        for (_, path) in files::list(folder)?.iter().rev().take(2) {
+            if !is_planted(PlantedStorageBug::PageCacheTrusted) {
+                (options.sync_and_evict)(path)?;
+            }
+        }
         let mut summary = RaftLogSummary::default();
         let mut entries = LogEntryIndex::new(options.cache_bytes);
         let mut full_files = VecDeque::new();
         let mut end = 0;
-        torn_tail::read_each(folder, |file_start, bytes, record| {
+        reader::read_each(folder, |file_start, bytes, record| {
             if bytes.start == file_start {
                 full_files.push_back((Arc::new(LogFile::open(folder, file_start)?), None));
             }
@@ -77,18 +93,24 @@ impl FileBackedRaftLog {
             }
             Ok(())
         })?;
+        torn_tail::cut(folder, end)?;
         let last_file = match full_files.pop_back() {
             Some((file, _)) => file,
             None => Arc::new(LogFile::planned(folder, 0)),
+        };
+        let mark = SyncMark {
+            offset: end,
+            summary,
         };
         let mut log = OpenLog {
             summary,
             entries,
             full_files,
-            writer: LogWriter::start(Arc::clone(&last_file), end, options.preallocated_bytes)?,
+            writer: LogWriter::start(Arc::clone(&last_file), mark, options.preallocated_bytes)?,
             last_file,
             end,
             noted_synced: 0,
+            scrubbed: 0,
             next_flush: LogFlush::default(),
             file_bytes_max: options.file_bytes,
             _lock: lock,
@@ -135,13 +157,17 @@ impl OpenLog {
         self.summary = summary;
         self.entries.update(&record, bytes, &summary)?;
         if self.end - self.last_file.start >= self.file_bytes_max {
-            let next = Arc::new(self.last_file.next(self.end));
-            let full = std::mem::replace(&mut self.last_file, next);
-            self.full_files.push_back((full, summary.last));
-            // Each file begins with a summary, so that the files before it can be removed.
-            self.encode(&self.summary_record())?;
+            self.begin_file()?;
         }
         Ok(())
+    }
+
+    fn begin_file(&mut self) -> io::Result<()> {
+        let next = Arc::new(self.last_file.next(self.end));
+        let full = std::mem::replace(&mut self.last_file, next);
+        self.full_files.push_back((full, self.summary.last));
+        // Each file begins with a summary, so that the files before it can be removed.
+        self.encode(&self.summary_record()).map(drop)
     }
 
     /// Encodes a record at the end of the log, and returns its offsets.
@@ -158,6 +184,7 @@ impl OpenLog {
         while let Some((file, _)) = self.full_files.pop_front_if(is_obsolete) {
             self.next_flush.obsolete_files.push(file);
         }
+        self.next_flush.summary = self.summary;
         self.writer.send(std::mem::take(&mut self.next_flush), done)
     }
 
@@ -280,6 +307,10 @@ impl DurableRaftLog for FileBackedRaftLog {
         };
         let beyond = entries.find(|(_, bytes)| bytes.end - first.start > bytes_max);
         beyond.map_or(to, |(at, _)| at.index)
+    }
+
+    fn scrub(&self) -> io::Result<Option<LogDamage>> {
+        scrub::next_file(&self.0)
     }
 
     fn disk_bytes(&self) -> u64 {

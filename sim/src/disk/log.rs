@@ -9,8 +9,8 @@ use std::{
 };
 
 use quorid_storage::{
-    DurableRaftLog, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition, RaftLogSummary,
-    StoredRaftVote,
+    DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
+    RaftLogSummary, StoredRaftVote,
 };
 use tokio::{sync::Notify, time::sleep};
 
@@ -363,6 +363,11 @@ impl DurableRaftLog for OpenSimRaftLog {
         let platter = self.disk.lock();
         let mut indexes = platter.stored.log.current.entries.range(from..);
         indexes.nth(8).map_or(to, |(&index, _)| index.min(to))
+    }
+
+    /// This log has no files. The simulation of the storage damages real ones.
+    fn scrub(&self) -> io::Result<Option<LogDamage>> {
+        Ok(None)
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -13,6 +13,7 @@
 //!   old content of a block. (With `data=writeback`, ext4 does. Then only the checksums of the records protect the
 //!   log.)
 //! - The log syncs a file before it writes to the next one. So a file is complete if the next one has data.
+//! - The sync mark is not synced itself. A power cut leaves an earlier one, or none.
 //! - The name of a new file is synced before anything is written to it.
 //! - Old files are removed, the oldest first, after the record that allows it was synced. The removals are synced
 //!   before the next flush is acknowledged. Until then, a power cut may undo some of them, the latest ones first,
@@ -29,6 +30,7 @@ use tempfile::TempDir;
 
 use quorid_history::chance::SeededRandomGenerator;
 
+use super::page_cache;
 use crate::{disk::SECTOR_BYTES, mutant::SimInjectedBug};
 
 /// Folder in which the simulation creates the log files. On Linux it is in memory, which is fast enough for thousands
@@ -36,7 +38,9 @@ use crate::{disk::SECTOR_BYTES, mutant::SimInjectedBug};
 const MEMORY: &str = "/dev/shm";
 
 /// Name of the Raft log's folder within a server's data directory.
-const LOG: &str = "log";
+pub(super) const LOG: &str = "log";
+/// Name of the file in that folder which says how far the log is synced.
+const SYNC_MARK: &str = "synced";
 
 /// Files of the Raft log by their byte offset in it.
 type RaftLogFilesByOffset = BTreeMap<u64, PathBuf>;
@@ -57,6 +61,10 @@ pub(super) struct PowerCutSimulatingLogFolder {
     begins: u64,
     /// Byte offset in the Raft log before which the removal of all files is durable.
     gone: u64,
+    /// Content of the sync mark at each acknowledged flush since the last power cut, after an empty one.
+    marks: Vec<Vec<u8>>,
+    /// Whether the page cache has records that the disk lacks, until the log is opened.
+    pub(super) has_stale_cache: bool,
     pub(super) lost: SimRaftLogDataLossCounts,
 }
 
@@ -86,6 +94,8 @@ impl PowerCutSimulatingLogFolder {
             allocated: 0,
             begins: 0,
             gone: 0,
+            marks: vec![Vec::new()],
+            has_stale_cache: false,
             lost: SimRaftLogDataLossCounts::default(),
         };
         fs::create_dir_all(folder.log())?;
@@ -129,6 +139,7 @@ impl PowerCutSimulatingLogFolder {
                 self.seen.remove(&place);
             }
         }
+        self.has_stale_cache = false;
         self.acknowledged(log_bytes, true)
     }
 
@@ -141,6 +152,7 @@ impl PowerCutSimulatingLogFolder {
         let (end, allocated) = ends(&files)?;
         if really {
             (self.synced, self.allocated) = (end, allocated);
+            self.marks.push(fs::read(self.log().join(SYNC_MARK))?);
         }
         self.gone = self.begins;
         // The last record may end with zeros, which `end` does not count.
@@ -156,10 +168,12 @@ impl PowerCutSimulatingLogFolder {
     }
 
     /// Replaces the log files by files that a power cut could have left. The Raft log must be closed, so that the files
-    /// contain all its writes. `log_bytes` is its length.
+    /// contain all its writes. `log_bytes` is its length. Sometimes the cause is a failed sync instead, which loses the same
+    /// sectors and keeps them in the page cache.
     pub(super) fn cut(&mut self, log_bytes: u64) -> io::Result<()> {
         self.look()?;
         let left = files(&self.log())?;
+        left.values().try_for_each(|path| page_cache::evict(path))?;
         let (_, end) = ends(&left)?;
         let mut all = files(&self.removed())?;
         all.retain(|place, _| *place >= self.gone);
@@ -169,6 +183,7 @@ impl PowerCutSimulatingLogFolder {
         };
         let mut image = BTreeMap::new();
         let mut torn = false;
+        let mut cached = Vec::new();
         for (place, path) in all {
             let mut bytes = fs::read(&path)?;
             let within = |upto: u64| {
@@ -183,6 +198,7 @@ impl PowerCutSimulatingLogFolder {
             }
             let is_last = place + bytes.len() as u64 >= written_to;
             let (is_complete, length) = (synced == bytes.len(), bytes.len());
+            cached = bytes[..written].to_vec();
             torn |= self.tear(&mut bytes, synced..written);
             if is_last && !(is_complete && self.chance.percent(50)) {
                 if bytes.len() < length {
@@ -200,6 +216,14 @@ impl PowerCutSimulatingLogFolder {
         self.lost.bytes += end.saturating_sub(kept.unwrap_or(0));
         self.lost.torn += u64::from(torn);
         self.replace(&image)?;
+        if let Some((place, stored)) = image.last_key_value()
+            && stored.len() >= cached.len()
+            && !stored.starts_with(&cached)
+            && self.chance.percent(50)
+        {
+            page_cache::keep(&self.log().join(name(*place)), &cached)?;
+            self.has_stale_cache = true;
+        }
         (self.synced, self.allocated) = (0, 0);
         Ok(())
     }
@@ -287,6 +311,10 @@ impl PowerCutSimulatingLogFolder {
         for (place, bytes) in image {
             fs::write(self.log().join(name(*place)), bytes)?;
         }
+        let age = *self.chance.choose(&[1, 1, 2, 5, usize::MAX]);
+        let mark = &self.marks[self.marks.len().saturating_sub(age)];
+        fs::write(self.log().join(SYNC_MARK), mark)?;
+        self.marks.truncate(1);
         Ok(())
     }
 
@@ -320,7 +348,7 @@ impl PowerCutSimulatingLogFolder {
     }
 }
 
-fn files(folder: &Path) -> io::Result<RaftLogFilesByOffset> {
+pub(super) fn files(folder: &Path) -> io::Result<RaftLogFilesByOffset> {
     let mut files = RaftLogFilesByOffset::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
@@ -363,7 +391,7 @@ fn ends(files: &RaftLogFilesByOffset) -> io::Result<(u64, u64)> {
 }
 
 /// Returns the length of a file's content without the zeros at its end.
-fn without_zeros(bytes: &[u8]) -> u64 {
+pub(super) fn without_zeros(bytes: &[u8]) -> u64 {
     let last = bytes.iter().rposition(|byte| *byte != 0);
     last.map_or(0, |last| last as u64 + 1)
 }

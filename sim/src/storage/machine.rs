@@ -19,6 +19,7 @@ use super::{
     commands::RandomRaftLogEntryGenerator,
     log_folder::PowerCutSimulatingLogFolder,
     model::{ExpectedDirectoryState, ExpectedRaftLog},
+    page_cache, tail_damage,
 };
 use crate::{disk::SimDisk, observer::SimulationRunRecorder, trace::note};
 
@@ -106,6 +107,7 @@ impl StorageSimulationHarness {
             cache_bytes: *chance.choose(&[1, 4 << 10, 1 << 20]),
             file_bytes: *chance.choose(&[600, 2 << 10, 8 << 10, 64 << 10]),
             preallocated_bytes: *chance.choose(&[512, 4 << 10, 16 << 10]),
+            sync_and_evict: page_cache::evict,
         };
         // With a small cache, pages are written between checkpoints too.
         let state_options = StateStoreOptions {
@@ -186,11 +188,16 @@ impl StorageSimulationHarness {
         self.report.add(figure, 1);
         if in_flush {
             self.report.add("cuts with a flush of the log under way", 1);
+        } else {
+            tail_damage::check(&self.folder.data_directory(), &mut self.chance)?;
+            self.report.add(tail_damage::FIGURE, 1);
         }
         self.disk.power_off();
         let log_bytes = opened.log.disk_bytes();
         drop(opened);
         self.folder.cut(log_bytes)?;
+        self.report
+            .add(page_cache::FIGURE, self.folder.has_stale_cache.into());
         note!("cut: {kind:?}, {figure}");
         self.reopen()
     }

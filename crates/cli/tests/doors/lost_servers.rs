@@ -104,6 +104,9 @@ async fn the_third_start_that_cannot_apply_the_log_warns_with_the_remedy() {
         let done = Box::new(|synced: io::Result<()>| synced.expect("synced"));
         log.append(vec![(at, undecodable)], done).expect("appended");
     }
+    let data = directory.file(directory.cluster.name(0));
+    let checked = errors(&directory.run(&["check", &data.to_string_lossy()]));
+    assert!(checked.contains("reading a stored command"), "{checked}");
     let config = directory.file(&format!("{}.toml", directory.cluster.name(0)));
     for start in 1..=3 {
         let mut serve = Command::new(program());

@@ -8,6 +8,7 @@ mod bench;
 mod certificates;
 mod changes;
 mod confirmations;
+mod damaged_disks;
 mod deleted;
 mod destinations;
 mod directory;

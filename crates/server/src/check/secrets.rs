@@ -18,7 +18,7 @@ pub(super) fn check(
     disk: &dyn ServerStorageBackend,
     named: Option<[u8; 16]>,
 ) -> Option<DataDirectoryProblem> {
-    let problem = |what, remedy| Some(DataDirectoryProblem { what, remedy });
+    let problem = |what: String, remedy: &str| Some(DataDirectoryProblem::new(what, remedy));
     let what = match disk.cluster_secrets() {
         Ok(stored) => {
             if find(stored, named?).is_some() {
@@ -27,7 +27,7 @@ pub(super) fn check(
             "the file cluster-secrets is missing, or lacks the secret that single sign-on and authenticator apps need".to_owned()
         }
         Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
-        Err(error) => return problem(error.to_string(), remedy(&error)),
+        Err(error) => return problem(error.to_string(), remedy(&error, false)),
     };
     match named {
         Some(named) if find(secret_candidates(path), named).is_some() => problem(what, START),
@@ -49,11 +49,12 @@ mod tests {
     fn every_flipped_bit_is_reported_and_a_start_is_advised_only_if_it_helps() {
         let folder = tempfile::tempdir().expect("a folder");
         let disk = DataDirectory::open(folder.path()).expect("opened");
-        let advice = |named| check(folder.path(), &disk, named).map(|it| it.remedy);
+        let advice =
+            |named| check(folder.path(), &disk, named).map_or_else(String::new, |it| it.remedy);
         let [own, other] = [7, 9].map(|byte| Some(ClusterSecret::new([byte; 32]).fingerprint()));
-        assert_eq!([None, own].map(advice), [None, Some(ADVICE)]);
+        assert_eq!([None, own].map(advice), ["", ADVICE]);
         disk.save_cluster_secrets(&[[7; 32]]).expect("written");
-        assert_eq!([None, own, other].map(advice), [None, None, Some(ADVICE)]);
+        assert_eq!([None, own, other].map(advice), ["", "", ADVICE]);
 
         let file = folder.path().join("cluster-secrets");
         let whole = fs::read(&file).expect("read");
@@ -61,8 +62,8 @@ mod tests {
             let mut damaged = whole.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
             fs::write(&file, damaged).expect("written");
-            assert_eq!(advice(own), Some(START), "{bit}");
+            assert_eq!(advice(own), START, "{bit}");
         }
-        assert_eq!([None, other].map(advice), [Some(RENAME), Some(ADVICE)]);
+        assert_eq!([None, other].map(advice), [RENAME, ADVICE]);
     }
 }

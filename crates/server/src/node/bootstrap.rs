@@ -61,16 +61,7 @@ pub(super) async fn find_cluster(
                 found: identity.name,
             });
         }
-        if let Some(stored) = identity.start_refusal.clone() {
-            return Err(ServerStartRefusalReason::from_stored(stored, identity));
-        }
-        if identity.removed {
-            return Err(ServerStartRefusalReason::Removed {
-                cluster_id: identity.cluster_id,
-                name: identity.name,
-                server_id: identity.server_id,
-            });
-        }
+        ServerStartRefusalReason::check_identity(&identity)?;
         let begins = !identity.formed && log_is_empty && !config.join && config.is_first();
         if !begins {
             return Ok(IdentityAndInitialMembers {

@@ -45,7 +45,8 @@ pub struct ClusterNodeConfig {
     pub timing: RaftHeartbeatAndElectionTiming,
     /// Maximum time until a change of the directory is part of a checkpoint.
     pub checkpoint_interval: Duration,
-    /// Interval of the comparisons of this server's state with those of other servers.
+    /// Interval of the comparisons of this server's state with those of other servers, and of the steps of the log's
+    /// scrub.
     pub compare_interval: Duration,
     /// Number of new Raft log entries after which old entries up to the last checkpoint are
     /// removed.

@@ -20,7 +20,6 @@ use super::{
     receive_snapshot,
     snapshot::RaftSnapshotData,
     start::ServerStartError,
-    start_refusal::ServerStartRefusalReason,
     wire::proto,
 };
 use crate::{named_server::ServerNameAndAddresses, state::DirectoryStateStore};
@@ -49,26 +48,6 @@ pub(super) fn open(
             open()
         }
         opened => opened,
-    }
-}
-
-/// Returns an error if the log ends before the stored state, because then the log has lost entries
-/// that this server acknowledged.
-pub(super) fn check_log(
-    identity: &ServerIdentityFileContent,
-    log: &RaftLogSummary,
-    store: &DirectoryStateStore,
-) -> Result<(), ServerStartRefusalReason> {
-    let durable = store.durable();
-    match durable.log_coverage(log.last, log.purged) {
-        RaftLogAndStateConsistency::LogBehind => Err(ServerStartRefusalReason::LogBehind {
-            cluster_id: identity.cluster_id.clone(),
-            name: identity.name.clone(),
-            server_id: identity.server_id,
-            last_log: log.last.map_or(0, |at| at.index),
-            checkpoint: durable.applied.map_or(0, |at| at.index),
-        }),
-        RaftLogAndStateConsistency::Whole | RaftLogAndStateConsistency::StateBehind => Ok(()),
     }
 }
 

@@ -469,7 +469,7 @@ impl RunningRaftNode {
             )));
         } else {
             return Err(not_ready(format!(
-                "it was server {} of cluster {} before; give it an empty data directory",
+                "it was server {} of cluster {} before; move its data directory aside",
                 hello.server_id, hello.cluster_id
             )));
         };

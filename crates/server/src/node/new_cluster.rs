@@ -31,41 +31,23 @@ const REVISIONS_LEFT_OUT: u64 = 10_000_000_000;
 const NUMBER_MAX: u64 = 1 << 60;
 
 /// Number of log entries that are applied to the state in one transaction.
-const BATCH_ENTRIES: u64 = 1024;
+const BATCH_ENTRIES: usize = 1024;
 
-/// Applies all entries of the Raft log to the directory's state, committed or not. Returns a fault
-/// if entries are missing between the state and the beginning of the log.
-pub fn apply_all(state: &DirectoryStateStore, log: &dyn DurableRaftLog) -> Result<(), Fault> {
-    const APPLYING: &str = "applying the log";
-    let (applied, held) = (state.read()?.position()?.applied, log.state());
-    if held.purged > applied {
-        let purged = held.purged.map_or(0, |at| at.index);
-        let why = format!(
-            "entries are missing: the log begins after entry {purged}, and the state ends earlier"
-        );
-        return Err(Fault::new(APPLYING, why));
-    }
-    let mut next = applied.map_or(0, |at| at.index + 1);
-    let end = held.last.map_or(0, |at| at.index + 1);
-    while next < end {
-        let entries = log.read(next, end.min(next + BATCH_ENTRIES));
-        let entries = entries.or_fault(APPLYING)?;
-        let Some((last, _)) = entries.last() else {
-            return Err(Fault::new(APPLYING, format!("entry {next} is missing")));
-        };
-        next = last.index + 1;
-        apply_entries(state, entries)?;
-    }
-    Ok(())
-}
-
-/// Applies consecutive log entries to the directory's state in one transaction.
+/// Applies consecutive log entries to the directory's state.
 pub(crate) fn apply_entries(
     state: &DirectoryStateStore,
-    entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
+) -> Result<(), Fault> {
+    let mut batches = entries.chunks(BATCH_ENTRIES);
+    batches.try_for_each(|batch| apply_batch(state, batch))
+}
+
+fn apply_batch(
+    state: &DirectoryStateStore,
+    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
 ) -> Result<(), Fault> {
     state.write(|changes| {
-        for (at, payload) in entries {
+        for (at, payload) in entries.iter().cloned() {
             let entry = wire::entry(at, payload)?;
             match entry.payload {
                 EntryPayload::Blank => changes.applied(at),
@@ -77,6 +59,17 @@ pub(crate) fn apply_entries(
         }
         Ok(())
     })
+}
+
+/// The id and the addresses of the cluster's only member; `None` if the state knows no member or several.
+pub(crate) fn sole_member(
+    state: &DirectoryStateStore,
+) -> Result<Option<(u64, ServerNameAndAddresses)>, Fault> {
+    let stored = state.read()?.position()?.membership;
+    let stored = wire::decode_stored_membership(&stored)?;
+    let mut members = stored.membership().nodes();
+    let only = members.next().filter(|_| members.next().is_none());
+    Ok(only.map(|(id, member)| (*id, member.server.clone())))
 }
 
 /// Converts the directory's state and the log into those of a new cluster with one member. The

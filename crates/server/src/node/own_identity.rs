@@ -66,7 +66,7 @@ impl OwnServerIdentityStore {
             }
             return Err(format!(
                 "{} already belongs to cluster {} as server {}; \
-                 try: give it an empty data directory",
+                 try: move its data directory aside",
                 known.name, known.cluster_id, known.server_id
             ));
         }

@@ -616,19 +616,10 @@ fn entries(
     message: proto::AppendRequest,
     supports: FeatureLevel,
 ) -> Result<RaftAppendRequest, Status> {
-    // If a command needs a higher feature level than this server supports, only its level and time are read, as when
-    // the command is applied.
-    let check = |command: &[u8]| {
-        let command = PartlyDecodedLogCommand::read(command)?;
-        match command.level() > supports {
-            true => Ok(()),
-            false => command.decode().map(drop),
-        }
-    };
     let request = wire::append_from(message)?;
     for entry in &request.entries {
         if let EntryPayload::Normal(command) = &entry.payload
-            && let Err(fault) = check(&command.0)
+            && let Err(fault) = PartlyDecodedLogCommand::check(&command.0, supports)
         {
             let index = entry.log_id.index;
             error!(

@@ -29,7 +29,7 @@ use super::{
     disk_space, engine_ticks, fetch_state, greetings, joint_consensus,
     last_vote::LastRaftVoteToPersist,
     leader_channel::RequestToLeaderForwarder,
-    leader_death, leader_silence,
+    leader_death, leader_silence, log_scrub,
     log_store::RaftLogStore,
     member_registry::{DurableTermAndLogIndexes, OwnClusterMemberIdentity},
     network::PeerClientFactory,
@@ -80,11 +80,20 @@ pub enum ServerStartError {
         purged: u64,
     },
     /// The server's log is damaged, or the operating system refuses access to it.
-    #[error("cannot open the log: {0}")]
-    Log(std::io::Error),
+    #[error("cannot open the log: {error}")]
+    Log {
+        /// The damage, or the error of the operating system.
+        error: std::io::Error,
+        /// Whether the cluster has no other member.
+        is_alone: bool,
+    },
 }
 
 impl ServerStartError {
+    /// Advice for a server whose state neither its log nor another server can replace.
+    pub(crate) const RESTORE_ADVICE: &str =
+        "move the data directory aside and keep it; then restore a backup: quorid restore";
+
     /// Advice for the operator of the server that did not start.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
@@ -92,11 +101,10 @@ impl ServerStartError {
             Self::Refused(refused) => refused.hint(),
             Self::Fault(_) => None,
             Self::Level { .. } => Some("install the version that the other servers run".to_owned()),
-            Self::StateGone { .. } => Some(
-                "restore a copy of the whole data directory that was made while this server was stopped"
-                    .to_owned(),
-            ),
-            Self::Log(error) => Some(quorid_storage::remedy(error).to_owned()),
+            Self::StateGone { .. } => Some(Self::RESTORE_ADVICE.to_owned()),
+            Self::Log { error, is_alone } => {
+                Some(quorid_storage::remedy(error, *is_alone).to_owned())
+            }
         }
     }
 }
@@ -156,7 +164,14 @@ impl StartingClusterNode {
         // state, may take so long that the service manager would consider a blocked main thread dead.
         let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
         let log = outside.threads.run_in_pool(move || disk.open_log(&options));
-        let log = log.await?.map_err(ServerStartError::Log)?;
+        let log = log.await?.map_err(|error| {
+            let is_alone = gate
+                .identity()
+                .known()
+                .as_ref()
+                .is_some_and(|it| it.is_alone());
+            ServerStartError::Log { error, is_alone }
+        })?;
         let state = log.state();
         let empty = state.last.is_none() && state.vote.is_none();
         let start =
@@ -184,17 +199,7 @@ impl StartingClusterNode {
                 "opened: checkpoint at revision {checkpoint}, log up to entry {last_log}"
             );
         }
-        if identity.formed && empty {
-            let (cluster_id, name) = (identity.cluster_id, identity.name);
-            let server_id = identity.server_id;
-            return Err(ServerStartRefusalReason::LogGone {
-                cluster_id,
-                name,
-                server_id,
-            }
-            .into());
-        }
-        fetch_state::check_log(&identity, &state, &store)?;
+        ServerStartRefusalReason::check_log(&identity, &state, &store.durable())?;
         warn_of_repeated_replay(gate.identity(), &state, &store)?;
         let roll = Arc::clone(gate.roll());
         roll.begin(OwnClusterMemberIdentity {
@@ -441,6 +446,14 @@ impl RunningRaftNode {
             fault.clone(),
         ));
         tasks.spawn(tasks::scrub(Arc::clone(&store), Arc::clone(&threads)));
+        let damaged_log_files = Arc::default();
+        tasks.spawn(log_scrub::run(
+            config.compare_interval,
+            raft.clone(),
+            Arc::clone(&log),
+            Arc::clone(&threads),
+            Arc::clone(&damaged_log_files),
+        ));
         tasks.spawn(tasks::watch_place(
             Arc::clone(&disk),
             Arc::clone(&threads),
@@ -503,6 +516,7 @@ impl RunningRaftNode {
             dialer,
             peers,
             compared,
+            damaged_log_files,
             roll: Arc::clone(gate.roll()),
             own_clock,
             own_room: Arc::clone(gate.room()),

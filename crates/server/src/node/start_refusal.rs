@@ -1,6 +1,9 @@
 //! Reasons why a server refuses to start, with hints for its operator.
 
-use quorid_storage::{FormatVersionRange, ServerIdentityFileContent, StoredStartRefusal};
+use quorid_storage::{
+    AppliedPositionAndMembership, FormatVersionRange, RaftLogAndStateConsistency, RaftLogSummary,
+    ServerIdentityFileContent, StoredStartRefusal, damage_advice,
+};
 
 /// Reason why a server refuses to start, or to continue as a member of its cluster.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -32,6 +35,8 @@ pub enum ServerStartRefusalReason {
         name: String,
         /// Server id of the server whose log is missing.
         server_id: u64,
+        /// Whether the cluster has no other member.
+        is_alone: bool,
     },
     /// The server's log ends before its state does, so the log has lost entries.
     #[error(
@@ -50,6 +55,8 @@ pub enum ServerStartRefusalReason {
         last_log: u64,
         /// Index of the last log entry that the checkpoint of the server's state includes.
         checkpoint: u64,
+        /// Whether the cluster has no other member.
+        is_alone: bool,
     },
     /// Other members know that this server acknowledged more log entries or votes than its disk
     /// has.
@@ -180,20 +187,66 @@ pub enum ServerStartRefusalReason {
 }
 
 impl ServerStartRefusalReason {
-    /// The refusal that an earlier run of this server has stored in its identity.
-    pub(crate) fn from_stored(
-        stored: StoredStartRefusal,
-        identity: ServerIdentityFileContent,
-    ) -> Self {
-        match stored {
-            StoredStartRefusal::Outdated(what) => Self::Forgot {
-                cluster_id: identity.cluster_id,
-                name: identity.name,
-                server_id: identity.server_id,
+    /// Fails if an earlier run of this server has stored in its identity that it must not start again.
+    pub(crate) fn check_identity(identity: &ServerIdentityFileContent) -> Result<(), Self> {
+        let ServerIdentityFileContent {
+            cluster_id,
+            name,
+            server_id,
+            start_refusal,
+            removed,
+            ..
+        } = identity.clone();
+        match start_refusal {
+            Some(StoredStartRefusal::Outdated(what)) => Err(Self::Forgot {
+                cluster_id,
+                name,
+                server_id,
                 what,
-            },
-            StoredStartRefusal::Diverged(what) => Self::Diverged { what },
+            }),
+            Some(StoredStartRefusal::Diverged(what)) => Err(Self::Diverged { what }),
+            None if removed => Err(Self::Removed {
+                cluster_id,
+                name,
+                server_id,
+            }),
+            None => Ok(()),
         }
+    }
+
+    /// Fails if the log is gone or ends before the state. It has then lost what this server acknowledged.
+    pub(crate) fn check_log(
+        identity: &ServerIdentityFileContent,
+        log: &RaftLogSummary,
+        state: &AppliedPositionAndMembership,
+    ) -> Result<(), Self> {
+        let is_alone = identity.is_alone();
+        let ServerIdentityFileContent {
+            cluster_id,
+            name,
+            server_id,
+            formed,
+            ..
+        } = identity.clone();
+        if formed && log.last.is_none() && log.vote.is_none() {
+            return Err(Self::LogGone {
+                cluster_id,
+                name,
+                server_id,
+                is_alone,
+            });
+        }
+        if state.log_coverage(log.last, log.purged) == RaftLogAndStateConsistency::LogBehind {
+            return Err(Self::LogBehind {
+                cluster_id,
+                name,
+                server_id,
+                last_log: log.last.map_or(0, |at| at.index),
+                checkpoint: state.applied.map_or(0, |at| at.index),
+                is_alone,
+            });
+        }
+        Ok(())
     }
 
     /// Advice for the operator of the server that refuses to start.
@@ -206,8 +259,8 @@ impl ServerStartRefusalReason {
                  quorid cluster replace {name}"
             ),
             Self::Forgot { name, .. } => format!(
-                "if another server runs with a copy of this data directory, stop that one for good; then empty this \
-                 data directory, start this server with --join, and run: quorid cluster replace {name}"
+                "if another server runs with a copy of this data directory, stop that one for good; then move this \
+                 data directory aside, start this server with --join, and run: quorid cluster replace {name}"
             ),
             Self::Diverged { .. } => {
                 "quorid salvage DATA_DIR lists the changes, and with --apply brings them back; then move the data \
@@ -219,13 +272,15 @@ impl ServerStartRefusalReason {
                  move {name}"
             ),
             Self::Removed { .. } => {
-                "to add it again, empty its data directory, start it with --join, and run: quorid cluster add"
+                "to add it again, move its data directory aside, start it with --join, and run: quorid cluster add"
                     .to_owned()
             }
-            Self::LogGone { name, .. } | Self::LogBehind { name, .. } => format!(
-                "empty the data directory, start this server with --join, and then run: \
-                 quorid cluster replace {name}"
-            ),
+            Self::LogGone { is_alone: true, .. } | Self::LogBehind { is_alone: true, .. } => {
+                damage_advice(true).to_owned()
+            }
+            Self::LogGone { name, .. } | Self::LogBehind { name, .. } => {
+                format!("{} {name}", damage_advice(false))
+            }
             Self::ListsDiffer { .. } => {
                 "give all servers the same list, in the same order".to_owned()
             }
@@ -235,7 +290,7 @@ impl ServerStartRefusalReason {
                     .to_owned()
             }
             Self::HalfFormed { .. } | Self::NotEnlisted { .. } => {
-                "nothing was stored yet: empty the data directories of all servers and start \
+                "if this is meant to be a new cluster, move the data directories of all servers aside, and start \
                  them again"
                     .to_owned()
             }
@@ -244,8 +299,8 @@ impl ServerStartRefusalReason {
             Self::NotListed { .. } => "add it to the list, or correct --name".to_owned(),
             Self::Alone { name, .. } => format!(
                 "to form a new cluster of one server, start it with --form-alone, once; if \
-                 it was a member of a cluster and lost its data, start it with --join, and \
-                 then run: quorid cluster replace {name}"
+                 it had data, point it at its data directory, or restore a backup: quorid restore; if \
+                 other members have the data, start it with --join, and then run: quorid cluster replace {name}"
             ),
             Self::Identity(_) => return None,
         })

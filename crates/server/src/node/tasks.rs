@@ -233,7 +233,8 @@ pub(super) async fn watch_state(
     error!(
         event = "state_damaged",
         error = %damage,
-        "the state of this server is damaged; it stops, and takes the state from another server at its next start"
+        "the state of this server is damaged; it stops, and at its next start takes the state from its log or from \
+         another server, if they have it"
     );
     if let Err(error) = StateStore::rename_damaged_state(&*disk) {
         error!(event = "fault", %error, "could not rename the damaged state file");

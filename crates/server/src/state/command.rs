@@ -56,6 +56,16 @@ impl PartlyDecodedLogCommand {
         Time(self.0.time_ms)
     }
 
+    /// Fails if a server that supports this feature level could not apply the encoded command. Of a command above that
+    /// level, it reads only the level and the time.
+    pub fn check(bytes: &[u8], supports: FeatureLevel) -> Result<(), Fault> {
+        let command = Self::read(bytes)?;
+        if command.level() > supports {
+            return Ok(());
+        }
+        command.decode().map(drop)
+    }
+
     /// Decodes the whole command. Returns a fault if this version does not know the command's
     /// content.
     pub fn decode(self) -> Result<Command, Fault> {

@@ -5,9 +5,9 @@ use tempfile::TempDir;
 use super::*;
 use crate::limited_process;
 
-/// Whether the advice in an error message is to empty the data directory.
+/// Whether the advice in an error message is to give up the data directory.
 fn loses(remedy: &str) -> bool {
-    remedy.contains("empty the data directory")
+    remedy.contains("quorid cluster replace")
 }
 
 fn why_not(opened: io::Result<Arc<dyn DurableRaftLog>>) -> io::Error {
@@ -18,24 +18,23 @@ fn why_not(opened: io::Result<Arc<dyn DurableRaftLog>>) -> io::Error {
 }
 
 #[test]
-fn only_damage_is_a_reason_to_empty_the_data_directory() {
+fn only_damage_is_a_reason_to_replace_the_server() {
     let folder = TempDir::new().expect("a folder");
     let directory = DataDirectory::open(folder.path()).expect("a directory");
     let options = RaftLogStorageOptions::default();
     drop(directory.open_log(&options).expect("a log"));
     let log = folder.path().join(LOG);
-    let files = fs::read_dir(&log).expect("files").filter_map(Result::ok);
-    let file = files.map(|file| file.path()).next().expect("a file");
+    let file = crate::wal::tests::last_log_file(folder.path());
 
     let whole = fs::read(&file).expect("read");
     fs::write(&file, [[0xff; 64].as_slice(), &whole].concat()).expect("damaged");
     let damaged = why_not(directory.open_log(&options));
-    assert!(loses(remedy(&damaged)), "{damaged}");
+    assert!(loses(remedy(&damaged, false)), "{damaged}");
 
     fs::rename(&log, folder.path().join("elsewhere")).expect("moved");
     fs::write(&log, "").expect("a file in its place");
     let elsewhere = why_not(directory.open_log(&options));
-    assert!(!loses(remedy(&elsewhere)), "{elsewhere}");
+    assert!(!loses(remedy(&elsewhere, false)), "{elsewhere}");
     let shown = log.display().to_string();
     assert!(elsewhere.to_string().starts_with(&shown), "{elsewhere}");
 }
@@ -116,7 +115,7 @@ fn an_inaccessible_file_is_reported_with_its_owner() {
         "{text}"
     );
     assert!(text.contains(&format!("runs as user {this}")), "{text}");
-    assert!(!loses(remedy(&denied)));
+    assert!(!loses(remedy(&denied, false)));
 }
 
 /// Environment variable that tells the test to run in a process with a low limit of open files.
@@ -145,5 +144,5 @@ fn too_few_open_files_are_named_and_no_reason_to_remove_anything() {
         error.to_string().contains("may have 40 files open"),
         "{error}"
     );
-    assert!(!loses(remedy(&error)), "{error}");
+    assert!(!loses(remedy(&error, false)), "{error}");
 }

@@ -69,8 +69,11 @@ impl LogFile {
 }
 
 /// The files of the log in order, each with its offset in the log.
-pub(super) fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+pub(crate) fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut files = Vec::new();
+    if !folder.try_exists()? {
+        return Ok(files);
+    }
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if let Some(start) = entry.file_name().to_str().and_then(start_of) {

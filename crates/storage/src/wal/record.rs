@@ -11,6 +11,8 @@ use crate::log::{RaftLogEntryPayload, RaftLogPosition, RaftLogSummary, StoredRaf
 
 /// Size of the type at the beginning of each record. Its first three bytes are always 0.
 pub(super) const TYPE_BYTES: usize = 4;
+/// Size of the largest record without a payload, a summary. The fields before an entry's payload are shorter.
+pub(super) const HEAD_BYTES_MAX: usize = 91;
 
 const VOTE: u32 = 0;
 const ENTRY: u32 = 1;

@@ -1,5 +1,7 @@
 //! Tests of the log on a real disk, also with damaged files.
 
+mod damage;
+
 use std::{
     env,
     fs::{self, OpenOptions},
@@ -12,7 +14,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::{limited_process, tests::disk};
 
-fn entries(from: u64, count: u64) -> Vec<(RaftLogPosition, RaftLogEntryPayload)> {
+pub(crate) fn entries(from: u64, count: u64) -> Vec<(RaftLogPosition, RaftLogEntryPayload)> {
     (from..from + count)
         .map(|index| {
             (
@@ -23,7 +25,7 @@ fn entries(from: u64, count: u64) -> Vec<(RaftLogPosition, RaftLogEntryPayload)>
         .collect()
 }
 
-fn append(log: &dyn DurableRaftLog, from: u64, count: u64) {
+pub(crate) fn append(log: &dyn DurableRaftLog, from: u64, count: u64) {
     let (done, flushed) = mpsc::channel();
     log.append(
         entries(from, count),
@@ -33,7 +35,7 @@ fn append(log: &dyn DurableRaftLog, from: u64, count: u64) {
     flushed.recv().expect("told").expect("flushed");
 }
 
-fn last_log_file(data: &Path) -> std::path::PathBuf {
+pub(crate) fn last_log_file(data: &Path) -> std::path::PathBuf {
     let mut files: Vec<_> = fs::read_dir(data.join("log"))
         .expect("the log's folder")
         .map(|entry| entry.expect("an entry").path())
@@ -64,6 +66,7 @@ fn a_log_with_a_torn_tail_keeps_every_whole_entry() {
             .expect("the file");
         let length = file.metadata().expect("its length").len();
         file.set_len(length - cut).expect("cut");
+        lose_sync_mark(&path);
         let disk = disk(&folder);
         let log = disk
             .open_log(&RaftLogStorageOptions::default())
@@ -122,9 +125,15 @@ fn written_log(
     (path, bytes)
 }
 
-/// Replaces the content of the last log file, opens the log again and returns its number of entries.
+/// Removes the sync mark beside a log file. After a power cut, it may say nothing about the last records.
+fn lose_sync_mark(path: &Path) {
+    crate::disk::remove_file(&path.with_file_name(sync_mark::NAME)).expect("removed");
+}
+
+/// Replaces the content of the last log file, opens the log as after a power cut, and returns its number of entries.
 fn reopened(folder: &TempDir, path: &Path, bytes: &[u8]) -> io::Result<usize> {
     fs::write(path, bytes).expect("written");
+    lose_sync_mark(path);
     let log = disk(folder).open_log(&RaftLogStorageOptions::default())?;
     Ok(log.read(0, u64::MAX)?.len())
 }
@@ -243,7 +252,7 @@ fn the_last_file_grows_in_steps_and_is_cut_when_the_log_is_closed() {
         assert_eq!(length(), options.preallocated_bytes);
     }
     let (records, as_killed) = (log.disk_bytes(), fs::read(&path).expect("read"));
-    let summary = torn_tail::read_each(path.parent().expect("a folder"), |_, _, _| Ok(()));
+    let summary = reader::read_each(path.parent().expect("a folder"), |_, _, _| Ok(()));
     assert_eq!(summary.expect("zeros are no damage").torn, 0);
     drop(log);
     assert_eq!(length(), records);
@@ -263,24 +272,6 @@ fn zeros_after_the_records_do_not_make_damage_look_like_a_power_cut() {
         let error = reopened(&folder, &path, &damaged).expect_err("refused");
         assert!(error.to_string().contains("no power cut"), "{error}");
     }
-}
-
-#[test]
-fn a_last_vote_with_a_flipped_type_is_not_cut_off() {
-    let folder = TempDir::new().expect("folder");
-    let (path, mut written) = written_log(&folder, |log| append(log, 0, 3));
-    let lowest_type_byte = written.len() + 3;
-    let vote = StoredRaftVote {
-        term: 2,
-        candidate: 1,
-        committed: false,
-    };
-    let encoded = LogRecord::Vote(vote).encode(&mut written);
-    encoded.expect("encoded");
-    reopened(&folder, &path, &written).expect("opened");
-    written[lowest_type_byte] ^= 1;
-    let error = reopened(&folder, &path, &written).expect_err("refused");
-    assert!(error.to_string().contains("no power cut"), "{error}");
 }
 
 #[test]

@@ -4,7 +4,8 @@
 //! and block map. A file is cut to its records before the next one is created, and when the log is closed.
 
 use std::{
-    fs, io,
+    fs::File,
+    io,
     os::unix::fs::FileExt as _,
     sync::{
         Arc, OnceLock,
@@ -12,20 +13,32 @@ use std::{
         mpsc,
     },
     thread::{self, JoinHandle},
+    time::Duration,
 };
 
-use super::files::LogFile;
-use crate::{disk, log::RaftLogFlushCallback};
+use super::{
+    files::LogFile,
+    sync_mark::{self, SyncMark},
+};
+use crate::{
+    disk,
+    log::{RaftLogFlushCallback, RaftLogSummary},
+};
 
 /// Zeros are written in pieces of this size. After a larger write, Linux keeps the range as one unit of its cache, and
 /// every sync has to walk through all of it.
 const PAGE_BYTES: u64 = 4096;
+
+/// Time without a flush after which the sync mark is synced itself.
+const IDLE: Duration = Duration::from_secs(1);
 
 /// Records that must reach the disk, and files to remove after that.
 #[derive(Default)]
 pub(super) struct LogFlush {
     /// Encoded records in order, each run with its file.
     records: Vec<(Arc<LogFile>, Vec<u8>)>,
+    /// Summary of the log with these records.
+    pub(super) summary: RaftLogSummary,
     pub(super) obsolete_files: Vec<Arc<LogFile>>,
 }
 
@@ -43,6 +56,7 @@ impl LogFlush {
         for (file, bytes) in later.records {
             self.buffer_of(&file).extend(bytes);
         }
+        self.summary = later.summary;
         self.obsolete_files.append(&mut later.obsolete_files);
     }
 }
@@ -83,13 +97,18 @@ impl LogWriterProgress {
 }
 
 impl LogWriter {
-    /// Starts the thread for a log whose last file ends at the offset `end`, without zeros. Creates or syncs that file.
-    pub(super) fn start(file: Arc<LogFile>, end: u64, preallocated_bytes: u64) -> io::Result<Self> {
+    /// Starts the thread for a synced log whose last file ends at `mark`, without zeros. Creates that file if it is new.
+    pub(super) fn start(
+        file: Arc<LogFile>,
+        mark: SyncMark,
+        preallocated_bytes: u64,
+    ) -> io::Result<Self> {
         file.create()?;
-        // An earlier process may have been killed between a write and its sync. These records can be read, so they must
-        // be on disk before the log is used. The same holds for the name of a new file.
-        file.handle()?.sync_data()?;
+        let mark_file = sync_mark::open(file.folder())?;
+        // An earlier process may have been killed before it had synced the name of a new file.
         disk::sync(file.folder())?;
+        mark.write(&mark_file)?;
+        let end = mark.offset;
         let progress = Arc::new(LogWriterProgress {
             synced: AtomicU64::new(end),
             error: OnceLock::new(),
@@ -105,7 +124,7 @@ impl LogWriter {
         let shared = Arc::clone(&progress);
         let thread = thread::Builder::new()
             .name("log-writer".to_owned())
-            .spawn(move || run(last, &flushes, &shared))?;
+            .spawn(move || run(last, &mark_file, &flushes, &shared))?;
         Ok(Self {
             running: Some((queue, thread)),
             progress,
@@ -143,19 +162,27 @@ impl Drop for LogWriter {
 
 fn run(
     mut last: LastLogFile,
+    mark_file: &File,
     flushes: &mpsc::Receiver<(LogFlush, RaftLogFlushCallback)>,
     progress: &LogWriterProgress,
 ) {
-    while let Ok((mut flush, done)) = flushes.recv() {
+    // The mark is also synced when the queue is closed.
+    let next = || {
+        flushes.recv_timeout(IDLE).or_else(|_| {
+            progress.attempt("syncing the log's mark", || mark_file.sync_data());
+            flushes.recv()
+        })
+    };
+    while let Ok((mut flush, done)) = next() {
         let mut callbacks = vec![done];
         for (later, done) in flushes.try_iter() {
             flush.merge(later);
             callbacks.push(done);
         }
         progress.attempt("writing the last log file", || {
-            let end = last.write_and_sync(flush.records)?;
-            progress.synced.store(end, Ordering::Release);
-            Ok(())
+            let (offset, summary) = (last.write_and_sync(flush.records)?, flush.summary);
+            progress.synced.store(offset, Ordering::Release);
+            SyncMark { offset, summary }.write(mark_file)
         });
         for done in callbacks {
             done(progress.check());
@@ -169,7 +196,7 @@ fn run(
 /// Removes files, the oldest first. The record that makes them obsolete is on disk.
 fn remove(files: &[Arc<LogFile>]) -> io::Result<()> {
     for file in files {
-        fs::remove_file(&file.path)?;
+        disk::remove_file(&file.path)?;
     }
     files
         .first()

@@ -50,6 +50,9 @@ impl StorageSimulationHarness {
     }
 
     fn step(&mut self, opened: &mut ServerStorageUnderTest) -> Result<(), SimStorageStopReason> {
+        if let Some(damage) = opened.log.scrub()? {
+            return Err(format!("the scrub reports damage in a whole log: {damage:?}").into());
+        }
         match self.chance.in_range(0..=99) {
             0..=32 => {
                 let wait = self.chance.percent(60);

@@ -10,7 +10,7 @@ use crate::{disk::SimRaftLogWrite, trace::note};
 
 impl StorageSimulationHarness {
     pub(super) fn reopen(&mut self) -> Result<ServerStorageUnderTest, SimStorageStopReason> {
-        while self.chance.percent(25) {
+        while !self.folder.has_stale_cache && self.chance.percent(25) {
             if !self.cut_opening()? {
                 break;
             }

@@ -163,6 +163,32 @@ async fn a_server_whose_state_differs_from_the_majority_stops_and_fetches_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn running_servers_replace_a_damaged_log_file_and_start_again_with_everything() {
+    for servers in [&[0][..], &[0, 1, 2]] {
+        let mut cluster = TestCluster::new(servers.len()).await;
+        cluster.keep = 100_000;
+        cluster.start(servers).await;
+        let revision = cluster.write(0..50).await;
+        cluster.all_at(revision).await;
+        let digests = cluster.digests();
+        for &number in servers {
+            let file = directory(&cluster, number).join("log/r-00_000_000_000_000_000_000.wal");
+            overwrite(&file, 0, usize::MAX);
+            wait("the removal of the file", || (!file.exists()).then_some(())).await;
+            let status = cluster.running[&number].node.status().expect("a status");
+            assert_eq!(status.damaged_log_files, 1);
+        }
+        for &number in servers {
+            cluster.kill_and_wait(number).await;
+        }
+        cluster.start(servers).await;
+        cluster.all_at(revision).await;
+        assert_eq!(cluster.digests(), digests);
+        cluster.write(50..60).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_whose_log_ends_before_its_state_is_refused() {
     let (mut cluster, follower) = with_accounts().await;
     cluster.keep = 100_000;

@@ -255,7 +255,11 @@ fn what_is_no_whole_directory_of_a_stopped_server_changes_nothing() {
             |it| it.write(STATE_FILE, &[7; 9000]),
             "cannot read its state",
         ),
-        ("no log", |it| it.remove("log"), "cannot read its log"),
+        (
+            "no log",
+            |it| it.remove("log"),
+            "its log does not connect to its state",
+        ),
         (
             "an empty log",
             |it| it.remove(LOG_FILE),

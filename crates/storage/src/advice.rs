@@ -1,0 +1,34 @@
+//! Advice for the operator of a server that cannot use its data. None recommends deleting anything, because the data
+//! directory may be the only copy.
+
+use std::io;
+
+use crate::damage::is_wrong_data;
+
+/// Advice for a damaged log or identity. Unless the server is known to be alone, it ends with a command to which the
+/// server's name can be added.
+#[must_use]
+pub fn damage_advice(is_alone: bool) -> &'static str {
+    if is_alone {
+        "keep the data directory, because no other server has a copy; this saves what it has, and says first if \
+         anything is lost: quorid recover DATA_DIR"
+    } else {
+        "keep the data directory; if no majority of other servers can come back, run: quorid recover DATA_DIR; if the \
+         others have a leader, move the directory aside, start this server with --join, and then run: quorid cluster \
+         replace"
+    }
+}
+
+/// Advice for an error at reading the data directory. After an error of the operating system, the data may be intact.
+#[must_use]
+pub fn remedy(error: &io::Error, is_alone: bool) -> &'static str {
+    if is_wrong_data(error) {
+        damage_advice(is_alone)
+    } else if error.kind() == io::ErrorKind::PermissionDenied {
+        "give the data directory, and all that is in it, to the user who runs the server, and start it again; \
+         there is no sign that its content is damaged"
+    } else {
+        "fix the error that the operating system reports, and start the server again; there is no sign that the \
+         content of the data directory is damaged"
+    }
+}

@@ -1,0 +1,70 @@
+//! Reads the files of an open log from the disk again, one at a time, to find damage before a start needs them.
+
+use std::{
+    io,
+    num::NonZeroU64,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+
+use super::{OpenLog, files::LogFile, reader::LogFileContent};
+use crate::{log::LogDamage, page_cache};
+
+/// Checks the next file. A damaged file gets no more records, and is reported until it is purged.
+pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
+    let (file, end) = log.lock().file_to_scrub();
+    let checked = check(&file, end.saturating_sub(file.start));
+    let mut log = log.lock();
+    let is_last = file.start == log.last_file.start;
+    let Err(error) = checked else {
+        log.scrubbed = if is_last { 0 } else { end };
+        return Ok(None);
+    };
+    if is_last {
+        log.begin_file()?;
+    }
+    // The file may have been purged while it was read.
+    let found = log.full_files.iter().find(|(it, _)| it.start == file.start);
+    let damage = found.map(|(_, last)| LogDamage {
+        file: file.path.clone(),
+        error,
+        last: *last,
+    });
+    log.flush(Box::new(drop))?;
+    Ok(damage)
+}
+
+impl OpenLog {
+    /// The first file after the scrubbed part of the log, and the offset in the log up to which it is synced.
+    fn file_to_scrub(&self) -> (Arc<LogFile>, u64) {
+        let full = self.full_files.iter().map(|(file, _)| file);
+        let mut files = full
+            .chain([&self.last_file])
+            .skip_while(|file| file.start < self.scrubbed);
+        let file = files.next().unwrap_or(&self.last_file);
+        let end = files.next().map_or(self.end, |next| next.start);
+        (Arc::clone(file), end.min(self.writer.synced()))
+    }
+}
+
+/// Checks the records in the first `bytes` of a file.
+fn check(file: &LogFile, bytes: u64) -> io::Result<()> {
+    if bytes == 0 {
+        return Ok(());
+    }
+    let handle = file.handle()?;
+    if handle.metadata()?.nlink() == 0 {
+        return Err(io::Error::other("it was removed"));
+    }
+    // The page that the next append changes stays in the cache.
+    page_cache::evict(handle, NonZeroU64::new(bytes))?;
+    let mut content = vec![0; bytes as usize];
+    handle.read_exact_at(&mut content, 0)?;
+    let content = LogFileContent::new(file.start, &file.path, content.into());
+    match content.read_records(0, |_, _| Ok(()))? {
+        (_, None) => Ok(()),
+        (at, Some(damage)) => Err(io::Error::other(format!("byte {at}: {}", damage.error))),
+    }
+}

@@ -1,0 +1,169 @@
+//! Reads the entries after a checkpoint from a log that may be damaged, for `quorid recover` and `quorid salvage`.
+//!
+//! The reader skips what is unreadable, a *gap*. A gap is harmless once a later record names a position that the
+//! checkpoint or an entry before the gap has: logs that share an entry are equal up to it (Raft, section 5.3).
+
+use std::{io, path::Path};
+
+use super::{
+    files,
+    reader::{LogFileContent, end_is_missing},
+    record::LogRecord,
+    sync_mark::SyncMark,
+};
+use crate::{
+    damage::is_wrong_data,
+    log::{RaftLogEntryPayload, RaftLogPosition, RaftLogSummary},
+};
+
+/// The part of a log that follows a checkpoint.
+#[derive(Debug, Default)]
+pub struct LogTail {
+    checkpoint: Option<RaftLogPosition>,
+    /// The entries after the checkpoint, without a hole.
+    pub entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+    /// Summary of all readable records, also of those after `gap`.
+    pub summary: RaftLogSummary,
+    /// The damage at which `entries` end; `None` if nothing is lost.
+    pub gap: Option<io::Error>,
+}
+
+impl LogTail {
+    /// Reads the log in `folder` without changing it. Fails only if the files are inaccessible.
+    pub(crate) fn read(folder: &Path, checkpoint: Option<RaftLogPosition>) -> io::Result<Self> {
+        let mut tail = Self {
+            checkpoint,
+            ..Self::default()
+        };
+        let (mark, files) = (SyncMark::read(folder), files::list(folder)?);
+        let mut end = 0;
+        for (n, (start, path)) in files.iter().enumerate() {
+            let file = match LogFileContent::read(*start, path) {
+                Ok(file) => file,
+                Err(error) if is_wrong_data(&error) => {
+                    tail.skip(error);
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            if *start != end {
+                tail.skip(file.refused(0, "the file before it is missing or cut off"));
+            }
+            end = tail.read_file(&file, mark, n + 1 == files.len())?;
+        }
+        if end < mark.offset {
+            tail.skip(end_is_missing(end, mark));
+            tail.add(&mark.record());
+        }
+        Ok(tail)
+    }
+
+    /// Position of the last of `entries`, or of the checkpoint if there are none.
+    #[must_use]
+    pub fn last(&self) -> Option<RaftLogPosition> {
+        self.entries.last().map(|(at, _)| *at).or(self.checkpoint)
+    }
+
+    /// Returns the offset in the log at which the file's records end.
+    fn read_file(
+        &mut self,
+        file: &LogFileContent,
+        mark: SyncMark,
+        is_last: bool,
+    ) -> io::Result<u64> {
+        let mut from = 0;
+        loop {
+            let (at, damage) = file.read_records(from, |bytes, record| {
+                self.add(record);
+                if bytes.end == mark.offset {
+                    self.add(&mark.record());
+                }
+                Ok(())
+            })?;
+            let end = file.start + at as u64;
+            let is_torn = |it: &_| is_last && file.check_is_torn(at, it, mark.offset).is_ok();
+            let Some(damage) = damage.filter(|it| !is_torn(it)) else {
+                return Ok(end);
+            };
+            self.skip(file.refused(at, &format!("unreadable: {}", damage.error)));
+            let next = file.records_after(at).next().map(|(next, _)| next);
+            // The mark is at the end of a record too. If it is outdated, more damage may follow it.
+            let marked = mark.offset.saturating_sub(file.start) as usize;
+            if (at + 1..=next.unwrap_or(file.bytes.len())).contains(&marked) {
+                self.add(&mark.record());
+                from = marked;
+            } else if let Some(next) = next {
+                from = next;
+            } else {
+                return Ok(end);
+            }
+        }
+    }
+
+    fn skip(&mut self, damage: io::Error) {
+        self.gap.get_or_insert(damage);
+    }
+
+    fn add(&mut self, record: &LogRecord) {
+        // A record after a gap may contradict those before it. It has its effect anyway.
+        let _ = record.apply_to(&mut self.summary);
+        match record {
+            LogRecord::Entry(at, payload) => {
+                if self.continue_from(Some(*at)) {
+                    return;
+                }
+                // A gap may hide that a later leader has replaced the entries before this one.
+                let is_sure = self.gap.is_none()
+                    || self
+                        .entries
+                        .last()
+                        .is_none_or(|(last, _)| last.term == at.term);
+                if at.index == self.next_index() && is_sure {
+                    self.entries.push((*at, payload.clone()));
+                    self.gap = None;
+                } else {
+                    self.note_hole();
+                }
+            }
+            LogRecord::TruncatedAfter(last)
+            | LogRecord::Summary {
+                summary: RaftLogSummary { last, .. },
+                ..
+            } => {
+                if !self.continue_from(*last) {
+                    self.note_hole();
+                }
+            }
+            LogRecord::Purged(_) if self.summary.purged > self.last() => self.note_hole(),
+            LogRecord::Vote(_) | LogRecord::Committed(_) | LogRecord::Purged(_) => {}
+        }
+    }
+
+    /// Makes `last` the end of the entries, if the checkpoint or one of them has it. Returns whether that is so.
+    fn continue_from(&mut self, last: Option<RaftLogPosition>) -> bool {
+        let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
+        // Entries of an earlier term than a received snapshot's were never committed if they lie beyond it.
+        let kept = if last <= self.checkpoint || index(last) <= index(self.checkpoint) {
+            0
+        } else if let Ok(n) = self
+            .entries
+            .binary_search_by_key(&last, |(at, _)| Some(*at))
+        {
+            n + 1
+        } else {
+            return false;
+        };
+        self.entries.truncate(kept);
+        self.gap = None;
+        true
+    }
+
+    fn next_index(&self) -> u64 {
+        self.last().map_or(0, |last| last.index.saturating_add(1))
+    }
+
+    fn note_hole(&mut self) {
+        let why = format!("entry {} is missing", self.next_index());
+        self.skip(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
+}
