@@ -69,6 +69,8 @@ pub(super) async fn make_checkpoints(
                     revision, "checkpoint at revision {revision}"
                 );
             }
+            // `watch_state` stops the server, after it has renamed the file.
+            Err(_) if store.damaged().now_or_never().is_some() => return,
             Err(error) => {
                 error!(event = "fault", %error, "a checkpoint failed");
                 fault.send_replace(Some(error));
