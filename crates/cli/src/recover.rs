@@ -38,6 +38,8 @@ every server while all are stopped. If only some members move, use `quorid clust
 
 /// Words that the user has to type to confirm `quorid recover`.
 const CONFIRMATION: &str = "the others are lost";
+/// Words that confirm it too if there are no other servers.
+const SOLE_CONFIRMATION: &str = "recover";
 
 #[derive(Args, Debug)]
 pub(crate) struct RecoverClusterArgs {
@@ -66,7 +68,7 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
         out.note(line);
     }
     if !args.yes {
-        confirm()?;
+        confirm(survivor.others.is_empty())?;
     }
     let recovered = recover(&args.directory, args.accept_loss).map_err(failure)?;
     show(&recovered, args, out)
@@ -105,8 +107,14 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
         lines.push(format!("- Lost: {loss}."));
     } else if survivor.is_log_behind {
         lines.push("- Lost: changes after the last checkpoint, if there were any. The end of the log is gone.".to_owned());
-    } else if survivor.others.is_empty() {
+    } else if survivor.others.is_empty() && survivor.is_end_proven {
         lines.push("- Nothing is lost.".to_owned());
+    } else if survivor.others.is_empty() {
+        lines.push(
+            "- No loss is known. Damage at the very end of this log would look like a power cut, so check the last \
+             changes."
+                .to_owned(),
+        );
     }
     if !survivor.others.is_empty() {
         lines.push(
@@ -122,12 +130,24 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
 
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
 /// terminal.
-fn confirm() -> CommandResult {
-    let prompt = format!("To continue, type `{CONFIRMATION}`: ");
-    let is_confirmed = io::stdin().is_terminal()
-        && read_answer(&prompt).is_some_and(|it| it.eq_ignore_ascii_case(CONFIRMATION));
-    let refusal = "nothing was changed: the lost servers cannot come back with their data after this, so it needs a confirmation";
-    require_confirmation(is_confirmed, refusal)
+fn confirm(is_alone: bool) -> CommandResult {
+    let (words, why) = if is_alone {
+        (SOLE_CONFIRMATION, "this creates a new cluster")
+    } else {
+        (
+            CONFIRMATION,
+            "the lost servers cannot come back with their data after this",
+        )
+    };
+    let confirms = |answer: String| {
+        [words, CONFIRMATION]
+            .iter()
+            .any(|it| answer.eq_ignore_ascii_case(it))
+    };
+    let prompt = format!("To continue, type `{words}`: ");
+    let is_confirmed = io::stdin().is_terminal() && read_answer(&prompt).is_some_and(confirms);
+    let refusal = format!("nothing was changed: {why}, so it needs a confirmation");
+    require_confirmation(is_confirmed, &refusal)
 }
 
 fn show(

@@ -9,7 +9,7 @@ use quorid_storage::{
     AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
     RaftLogAndStateConsistency, RaftLogEntryPayload, RaftLogFilesSummary, RaftLogSummary,
     ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
-    damage_advice, remedy,
+    remedy,
 };
 use serde::Serialize;
 
@@ -163,8 +163,9 @@ fn check_start(
         if last.or(state.applied).is_none() {
             return Ok(());
         }
-        let what = "it has a log or a state, but identity.json is gone";
-        return Err(DataDirectoryProblem::new(what, damage_advice(false)));
+        return Err(DataDirectoryProblem::at_start(
+            ServerStartRefusalReason::IdentityGone,
+        ));
     };
     let supports = FeatureLevel::SUPPORTED;
     if state.applied.is_some() && level > supports {

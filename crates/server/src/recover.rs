@@ -42,6 +42,8 @@ pub struct SurvivingServerSummary {
     pub loss: Option<String>,
     /// Whether the log is gone or ends before the state. Nothing tells then whether it had later entries.
     pub is_log_behind: bool,
+    /// Whether the log is known to end where it should.
+    pub is_end_proven: bool,
 }
 
 /// Result of recovering a cluster from one surviving server.
@@ -209,7 +211,6 @@ fn survey(
                 others,
             )
         }
-        Ok(Some(_)) => return Err(ClusterRecoveryError::Nobody(shown())),
         // The state tells whose it is only if the cluster has one member.
         lost => match sole_member(state)? {
             Some((id, server)) => (None, id, server, Vec::new()),
@@ -258,5 +259,6 @@ fn survey(
         committed: log.committed.max(checkpoint.applied).min(tail.last()),
         loss,
         is_log_behind: coverage == RaftLogAndStateConsistency::LogBehind,
+        is_end_proven: tail.is_end_proven,
     })
 }

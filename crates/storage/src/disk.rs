@@ -382,6 +382,12 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirectoryError> {
 /// Locks an existing data directory. If an earlier process was interrupted while it replaced the directory's content,
 /// finishes the replacement.
 pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
+    // A copy of a data directory may lack the empty file.
+    if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
+        let made = private().create(true).truncate(false).open(path.join(LOCK));
+        made.and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
+            .map_err(inaccessible(path, "make its lock file"))?;
+    }
     let lock = OpenOptions::new().read(true).open(path.join(LOCK));
     let is_none = |error: &io::Error| {
         matches!(
@@ -439,11 +445,22 @@ pub(super) fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentit
     };
     let mut value: serde_json::Value = serde_json::from_slice(&text)?;
     let noted = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
-    let checksum = checksum(&value);
-    let identity: ServerIdentityFileContent = serde_json::from_value(value)?;
-    // The checksum of an identity file in an unsupported format version does not matter, because the caller refuses the
-    // file.
-    if DIRECTORY_FORMATS.read(identity.format_version) && noted != Some(checksum.as_str().into()) {
+    let identity: ServerIdentityFileContent = serde_json::from_value(value.clone())?;
+    let was_written_as = |version: u32| {
+        let mut value = value.clone();
+        if let Some(stored) = value.get_mut("format_version") {
+            *stored = version.into();
+        }
+        noted == Some(checksum(&value).into())
+    };
+    // The caller refuses an unsupported format version. Its checksum matters only if it shows that the version is damaged.
+    let is_damaged = if DIRECTORY_FORMATS.read(identity.format_version) {
+        !was_written_as(identity.format_version)
+    } else {
+        (DIRECTORY_FORMATS.oldest..=DIRECTORY_FORMATS.newest).any(was_written_as)
+    };
+    if is_damaged {
+        let checksum = checksum(&value);
         let why = format!(
             "it was changed or damaged: its content has the checksum {checksum}, not the stored one"
         );

@@ -137,6 +137,16 @@ async fn zeros_over_an_acknowledged_change_lose_it_only_with_consent() {
         .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_sync_mark_recover_does_not_promise_that_nothing_is_lost() {
+    let mut server = Killed::new().await;
+    fs::remove_file(server.data.join("log/synced")).expect("removed");
+    server.damage(FIRST_FILE, "Number Three", |bytes| bytes.fill(0));
+    server
+        .recovers(&[], "check the last changes", &["first", "second"])
+        .await;
+}
+
 /// Adds a blank entry to the log, after which a second file begins.
 fn begin_second_file(data: &Path) {
     let options = RaftLogStorageOptions {
@@ -179,7 +189,8 @@ async fn without_a_log_the_checkpoint_is_recovered_with_a_warning() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_identity_is_recovered_without_a_loss() {
     let mut server = Killed::new().await;
-    server.damage("identity.json", "127.", |bytes| bytes[0] ^= 1);
+    server.damage("identity.json", "version\": 9", |bytes| bytes[10] ^= 1);
+    fs::remove_file(server.data.join("lock")).expect("removed");
     server.is_refused("identity", "quorid recover").await;
     server.recovers_everything().await;
 }
@@ -197,8 +208,9 @@ async fn check_finds_a_removed_server_and_a_missing_identity() {
         .is_refused("was removed", "move its data directory aside")
         .await;
     fs::remove_file(server.data.join("identity.json")).expect("removed");
-    let told = errors(&server.run("check", &[]));
-    assert!(told.contains("identity.json is gone"), "{told}");
+    server
+        .is_refused("identity.json is gone", "quorid recover")
+        .await;
     server.recovers_everything().await;
 }
 

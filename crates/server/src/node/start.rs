@@ -91,8 +91,8 @@ pub enum ServerStartError {
 
 impl ServerStartError {
     /// Advice for a server whose state neither its log nor another server can replace.
-    pub(crate) const RESTORE_ADVICE: &str =
-        "move the data directory aside and keep it; then restore a backup: quorid restore";
+    pub(crate) const RESTORE_ADVICE: &str = "move the data directory aside and keep it; restore a backup by quorid restore; if the old directory has a \
+         file cluster-secrets, copy it into the new one as cluster-secrets.copy";
 
     /// Advice for the operator of the server that did not start.
     #[must_use]
@@ -160,20 +160,20 @@ impl StartingClusterNode {
             peer_tls,
             Duration::from_millis(config.timing.election_max_ms),
         );
+        let known = gate.identity().known().clone();
+        let (has_identity, is_alone) = (known.is_some(), known.is_some_and(|it| it.is_alone()));
         // The log and the state are opened in the thread pool. Reading a long log, or checking or compacting a large
         // state, may take so long that the service manager would consider a blocked main thread dead.
         let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
         let log = outside.threads.run_in_pool(move || disk.open_log(&options));
-        let log = log.await?.map_err(|error| {
-            let is_alone = gate
-                .identity()
-                .known()
-                .as_ref()
-                .is_some_and(|it| it.is_alone());
-            ServerStartError::Log { error, is_alone }
-        })?;
+        let log = log
+            .await?
+            .map_err(|error| ServerStartError::Log { error, is_alone })?;
         let state = log.state();
         let empty = state.last.is_none() && state.vote.is_none();
+        if !has_identity && !empty {
+            return Err(ServerStartRefusalReason::IdentityGone.into());
+        }
         let start =
             bootstrap::find_cluster(gate.identity(), &config, &dialer, &*outside.entropy, empty)
                 .await?;

@@ -38,6 +38,9 @@ pub enum ServerStartRefusalReason {
         /// Whether the cluster has no other member.
         is_alone: bool,
     },
+    /// The data directory has data, but no server identity.
+    #[error("the data directory has a log or a state, but its identity.json is gone")]
+    IdentityGone,
     /// The server's log ends before its state does, so the log has lost entries.
     #[error(
         "the log of this server, {name}, member {server_id} of cluster {cluster_id}, ends at entry {last_log}, and its \
@@ -281,6 +284,7 @@ impl ServerStartRefusalReason {
             Self::LogGone { name, .. } | Self::LogBehind { name, .. } => {
                 format!("{} {name}", damage_advice(false))
             }
+            Self::IdentityGone => damage_advice(false).to_owned(),
             Self::ListsDiffer { .. } => {
                 "give all servers the same list, in the same order".to_owned()
             }

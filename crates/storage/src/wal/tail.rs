@@ -26,6 +26,8 @@ pub struct LogTail {
     pub summary: RaftLogSummary,
     /// The damage at which `entries` end; `None` if nothing is lost.
     pub gap: Option<io::Error>,
+    /// Whether the log has a sync mark, and no half-written records at its end.
+    pub is_end_proven: bool,
 }
 
 impl LogTail {
@@ -36,6 +38,7 @@ impl LogTail {
             ..Self::default()
         };
         let (mark, files) = (SyncMark::read(folder), files::list(folder)?);
+        tail.is_end_proven = mark.offset > 0;
         let mut end = 0;
         for (n, (start, path)) in files.iter().enumerate() {
             let file = match LogFileContent::read(*start, path) {
@@ -83,6 +86,7 @@ impl LogTail {
             let end = file.start + at as u64;
             let is_torn = |it: &_| is_last && file.check_is_torn(at, it, mark.offset).is_ok();
             let Some(damage) = damage.filter(|it| !is_torn(it)) else {
+                self.is_end_proven &= at >= file.zeros_from;
                 return Ok(end);
             };
             self.skip(file.refused(at, &format!("unreadable: {}", damage.error)));
