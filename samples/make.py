@@ -133,7 +133,7 @@ AWKWARD = [
     ("strasse", "Strasse", ""),
     ("ΣΊΣΥΦΟΣ", "Σίσυφος", ""),
     ("İnci", "İnci", ""),
-    ("inci", "Inci", ""),
+    ("ince", "Ince", ""),
     ("ıncı", "Incı", ""),
     ("col·lega", "Col·lega", ""),
     ("l·l", "l·l", ""),

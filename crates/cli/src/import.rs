@@ -240,6 +240,7 @@ pub(crate) async fn import_lines(
         memberships
             .add_primary_groups(&client, others.primary_groups, &mut others.passed_over)
             .await?;
+        importer.leave_out_namesakes(&mut others.groups);
         report.begin_groups();
         report.passed_over = others.passed_over;
         groups.remove = others.only.is_some();
@@ -342,7 +343,7 @@ impl LocksByLoginName {
     }
 
     fn of(&self, login_name: &str) -> &Mutex<()> {
-        let normal = LoginName::parse(login_name);
+        let normal = LoginName::parse(login_name).map(|it| it.folded());
         let name = normal.as_ref().map_or(login_name, LoginName::as_str);
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
         let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();

@@ -17,10 +17,12 @@ use crate::rejection::Rejection;
 use crate::revocation::CertificateRevocationByHolder;
 use crate::schema::GROUP_NAME;
 use crate::settings::SettingChange;
+use crate::spelling::aliases;
 use crate::sso::SsoConfiguration;
 use crate::staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep};
 use crate::syntax::AttributeSyntax;
 use crate::token::{NewTokenSpec, TokenId, TokenSecretDigest};
+use crate::view::DirectoryStateReader;
 
 pub use fingerprint::RequestFingerprint;
 
@@ -304,16 +306,13 @@ impl ObjectSelector {
 
     /// Finds the deleted object that this selector names. Rejects objects that cannot be restored or are of the wrong
     /// kind.
-    ///
-    /// `holder` returns the id of the object that owns a unique value, `tombstone` the tombstone of an object.
-    pub fn find_deleted<E>(
+    pub fn find_deleted<V: DirectoryStateReader>(
         &self,
-        holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
-        tombstone: impl FnOnce(&ObjectId) -> Result<Option<Tombstone>, E>,
-    ) -> Result<Result<Tombstone, Rejection>, E> {
+        view: &V,
+    ) -> Result<Result<Tombstone, Rejection>, V::Error> {
         let mut found = None;
-        let object = self.find(holder, |id| {
-            found = tombstone(id)?;
+        let object = self.find_in(view, |id| {
+            found = view.tombstone(id)?;
             Ok(found.as_ref().map(|it| it.object.clone()))
         })?;
         Ok(match (object, found) {
@@ -323,6 +322,23 @@ impl ObjectSelector {
                 object: self.clone(),
             }),
         })
+    }
+
+    /// Like [`find`](Self::find), but a login name also leads to the account that has one of its [`aliases`].
+    pub fn find_in<V: DirectoryStateReader>(
+        &self,
+        view: &V,
+        mut object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
+    ) -> Result<Result<DirectoryObject, Rejection>, V::Error> {
+        let found = self.find(|key| view.unique_value_owner(key), &mut object)?;
+        if let (Err(_), Self::LoginName(name)) = (&found, self) {
+            for (alias, owner) in aliases(view, &UniqueValueKey::login_name(name))? {
+                if let Some(account) = object(&owner)?.filter(|it| it.login_name() == alias) {
+                    return Ok(Ok(account));
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Looks up the object that this selector names. Rejects objects that do not exist or are of the wrong kind.

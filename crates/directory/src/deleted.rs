@@ -27,6 +27,7 @@ use crate::rejection::Rejection;
 use crate::retention::OutcomeAndHistoryRetention;
 use crate::schema::{LOGIN_NAME, SECOND_FACTORS};
 use crate::settings::DirectorySetting;
+use crate::spelling::aliases;
 use crate::suspended::rejoin_large_group;
 use crate::view::DirectoryStateReader;
 
@@ -230,22 +231,21 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     /// Ends the reservation of a login name, so that any account can have it.
     pub(crate) fn free_name(self, name: &LoginName) -> RuleResult<V> {
         let key = UniqueValueKey::login_name(name);
-        let not_reserved = || {
-            let name = name.clone();
-            reject(Rejection::NotReserved { name })
-        };
-        let Some(owner) = self.view.unique_value_owner(&key)? else {
-            return not_reserved();
-        };
-        let reserved = LoginNameReservation { owner, key };
-        match self.view.reserved_until(&reserved)? {
-            Some(_) => {
-                let change = DirectoryWideChange::NameFreed { owner };
-                let events = end_reservation(reserved).to_vec();
-                Ok(self.directory_result(Some(change), events))
+        let exact = self.view.unique_value_owner(&key)?;
+        let exact = exact.map(|owner| (name.to_string(), owner));
+        let (mut change, mut events) = (None, Vec::new());
+        for (text, owner) in exact.into_iter().chain(aliases(self.view, &key)?) {
+            let key = key.with(&text);
+            let reserved = LoginNameReservation { owner, key };
+            if self.view.reserved_until(&reserved)?.is_some() {
+                change = Some(DirectoryWideChange::NameFreed { owner });
+                events.extend(end_reservation(reserved));
             }
-            None => not_reserved(),
         }
+        if change.is_none() {
+            return reject(Rejection::NotReserved { name: name.clone() });
+        }
+        Ok(self.directory_result(change, events))
     }
 }
 

@@ -32,6 +32,7 @@ use crate::revocation::CertificateRevocationByHolder;
 use crate::rights::{AuthorizationAction, check_rights, vouched_after};
 use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
+use crate::spelling::{respell_removals, stored_spellings};
 use crate::sso::{check_apps_of_deleted, logout_notices};
 use crate::staged::prepare_deletion;
 use crate::suspended::is_large_group;
@@ -561,8 +562,11 @@ fn edit<V: DirectoryStateReader>(
     edits: &[AttributeValuesEdit],
     next: Option<&AttributeValue>,
 ) -> Result<(), OperationExecutionError<V::Error>> {
-    let edits = resolve(view, object, edits)?;
-    let edited = object.edit(view.schema(), &edits, next);
+    let (mut edits, level) = (resolve(view, object, edits)?, view.level()?);
+    if level >= FeatureLevel::SPELLINGS {
+        respell_removals(view.schema(), object, &mut edits);
+    }
+    let edited = object.edit(view.schema(), level, &edits, next);
     edited.map_err(|(attribute, violation)| {
         OperationExecutionError::Rejected(Rejection::SchemaViolation {
             attribute: view.schema().name(attribute),
@@ -596,23 +600,27 @@ fn unique_value_events<V: DirectoryStateReader>(
             true => UniqueValueOwnershipStatus::Nobody,
             false => find_owner(view, now, after, &key)?,
         };
-        match held {
-            UniqueValueOwnershipStatus::Nobody => {}
-            UniqueValueOwnershipStatus::Same => {
-                let back = end_own_reservation(view, after, &key)?;
-                taken_back += back.iter().count();
-                taken.extend(back);
-                continue;
-            }
-            UniqueValueOwnershipStatus::Ended(events) => taken.extend(events),
-            UniqueValueOwnershipStatus::Other { id, kind, held } => {
-                return reject(Rejection::ValueTaken {
-                    attribute: schema.name(key.attribute),
-                    value: value.clone(),
-                    kind,
-                    holder: id,
-                    held,
-                });
+        if matches!(held, UniqueValueOwnershipStatus::Same) {
+            let back = end_own_reservation(view, after, &key)?;
+            taken_back += back.iter().count();
+            taken.extend(back);
+            continue;
+        }
+        let spellings = stored_spellings(view, &key)?.into_iter();
+        let others = spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
+        for held in [Ok(held)].into_iter().chain(others) {
+            match held? {
+                UniqueValueOwnershipStatus::Nobody | UniqueValueOwnershipStatus::Same => {}
+                UniqueValueOwnershipStatus::Ended(events) => taken.extend(events),
+                UniqueValueOwnershipStatus::Other { id, kind, held } => {
+                    return reject(Rejection::ValueTaken {
+                        attribute: schema.name(key.attribute),
+                        value: value.clone(),
+                        kind,
+                        holder: id,
+                        held,
+                    });
+                }
             }
         }
         let holder = after.id;
@@ -645,7 +653,7 @@ fn find_deleted<V: DirectoryStateReader>(
     view: &V,
     named: &ObjectSelector,
 ) -> Result<Tombstone, OperationExecutionError<V::Error>> {
-    let found = named.find_deleted(|key| view.unique_value_owner(key), |id| view.tombstone(id))?;
+    let found = named.find_deleted(view)?;
     found.map_err(OperationExecutionError::Rejected)
 }
 
@@ -654,7 +662,7 @@ pub(crate) fn find<V: DirectoryStateReader>(
     view: &V,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, OperationExecutionError<V::Error>> {
-    let found = named.find(|key| view.unique_value_owner(key), |id| view.object(id))?;
+    let found = named.find_in(view, |id| view.object(id))?;
     found.map_err(OperationExecutionError::Rejected)
 }
 

@@ -14,9 +14,10 @@ use crate::model::{Revision, Time};
 use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::reference::referenced_account;
 use crate::schema::{AttributeNumber, REAL_NAME, Schema};
+use crate::spelling::aliases;
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
-use crate::view::DirectoryObjectReader;
+use crate::view::{DirectoryObjectReader, DirectoryStateReader};
 pub use text::InvalidSearchFilter;
 
 /// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages into it. Comparisons
@@ -223,7 +224,15 @@ impl SearchFilter {
             Self::Equal {
                 attribute, folded, ..
             } => any(object, *attribute, |text| lower(text).eq(folded.chars())),
-            Self::Like { attribute, like } => any(object, *attribute, |text| like.matches(text)),
+            Self::Like { attribute, like } => {
+                // A pattern with a beginning may use an index, which has the stored spelling only.
+                let row = objects.schema().by_number(*attribute);
+                let row = row.filter(|_| like.begins.is_empty());
+                any(object, *attribute, |text| {
+                    let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
+                    like.matches(text) || others.any(|it| like.matches(&it))
+                })
+            }
             Self::Between {
                 attribute,
                 from,
@@ -255,8 +264,8 @@ impl SearchFilter {
     }
 
     /// Replaces login names in references by account ids, and conditions on the members of groups by the ids of the
-    /// matching groups. After that, the evaluation of an object compares ids only.
-    pub fn resolved<O: DirectoryObjectReader>(self, objects: &O) -> Result<Self, O::Error> {
+    /// matching groups. After that, the evaluation of an object compares ids only. Adds other spellings of values.
+    pub fn resolved<O: DirectoryStateReader>(self, objects: &O) -> Result<Self, O::Error> {
         let all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
             filters.collect::<Result<Vec<_>, _>>()
@@ -278,11 +287,19 @@ impl SearchFilter {
                 };
                 match id {
                     Some(id) => Self::equal(attribute, id),
-                    None => Self::Equal {
-                        attribute,
-                        value,
-                        folded,
-                    },
+                    None => {
+                        let others = Self::other_spellings(objects, attribute, &value)?;
+                        let exact = Self::Equal {
+                            attribute,
+                            value,
+                            folded,
+                        };
+                        if others.is_empty() {
+                            exact
+                        } else {
+                            Self::Or([exact].into_iter().chain(others).collect())
+                        }
+                    }
                 }
             }
             Self::HasMember {
@@ -306,6 +323,27 @@ impl SearchFilter {
             | Self::InAnyOf(_)
             | Self::Undefined => self,
         })
+    }
+
+    /// Conditions for the other spellings of a value. For a unique value they match no second object, because programs
+    /// search for a name or an address and log the person in as the result.
+    fn other_spellings<O: DirectoryStateReader>(
+        objects: &O,
+        attribute: AttributeNumber,
+        value: &AttributeValue,
+    ) -> Result<Vec<Self>, O::Error> {
+        let (Some(row), Some(text)) = (objects.schema().by_number(attribute), value.as_text())
+        else {
+            return Ok(Vec::new());
+        };
+        let equal = |text| Self::equal(attribute, AttributeValue::Text(text));
+        if !row.unique {
+            return Ok(row.syntax.respell(text).into_iter().map(equal).collect());
+        }
+        let key = row.syntax.key(value);
+        let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
+        let of_owner = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
+        Ok(aliases.into_iter().map(of_owner).collect())
     }
 
     /// A unique value that every object must have to match this filter. At most one object has it, so at most one

@@ -102,6 +102,10 @@ impl FeatureLevel {
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
     /// Feature level from which members of a group can be staged by several commands, and committed at once.
     pub const STAGED_CHANGES: Self = Self(13);
+    /// Feature level from which all spellings of a login name or a mail address have one owner, and lead to it.
+    pub const SPELLINGS: Self = Self(13);
+    /// Feature level from which objects with a POSIX number can have `.` in their names.
+    pub(crate) const POSIX_DOTS: Self = Self(13);
     /// Feature level from which accounts that a stranger has created or taken are marked.
     pub(crate) const VOUCHING: Self = Self(13);
     /// Feature level from which links for a new password end when their account loses a mail address.

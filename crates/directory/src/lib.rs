@@ -44,6 +44,7 @@ mod revocation;
 mod rights;
 mod schema;
 mod settings;
+mod spelling;
 mod sso;
 mod staged;
 mod suspended;
@@ -128,6 +129,7 @@ pub use schema::{
     UnknownAttributeError, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
+pub use spelling::aliases;
 pub use sso::{
     BackChannelLogoutNotice, LoginPageAppearance, SigningKeyRotationStep, SsoConfiguration,
     SsoSigningKey, is_app, may_open_app,

@@ -585,6 +585,13 @@ impl DirectoryStateReader for InMemoryDirectoryState {
         Ok(self.logout_notices.contains_key(&(*session, *app)))
     }
 
+    fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Infallible> {
+        let next = self.unique.range(prefix..).next();
+        Ok(next.is_some_and(|(it, _)| {
+            it.attribute == prefix.attribute && it.key.starts_with(&prefix.key)
+        }))
+    }
+
     fn level(&self) -> Result<FeatureLevel, Infallible> {
         Ok(self.level)
     }

@@ -38,6 +38,12 @@ impl LoginName {
         Ok(Self(text))
     }
 
+    /// The spelling with a plain `i` for each `İ`, which all spellings of the name share.
+    #[must_use]
+    pub fn folded(&self) -> Self {
+        Self(AttributeSyntax::LoginName.fold(&self.0))
+    }
+
     /// The login name in its normalised form.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -5,6 +5,7 @@ use std::fmt;
 
 use crate::edit::{AttributeEditAction, AttributeValuesEdit};
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::schema::{
     AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
@@ -107,6 +108,14 @@ impl UniqueValueKey {
         }
     }
 
+    /// The key of the same attribute with another text.
+    pub(crate) fn with(&self, text: &str) -> Self {
+        Self {
+            attribute: self.attribute,
+            key: text.into(),
+        }
+    }
+
     /// Whether the unique value stays assigned to its last owner forever. This applies to POSIX numbers, so that no
     /// number is assigned twice.
     pub fn is_never_reused(&self, schema: &Schema) -> bool {
@@ -163,8 +172,8 @@ pub enum SchemaViolation {
     Value,
     /// The object has a POSIX number, but its name is not valid on POSIX systems.
     #[error(
-        "an object with a POSIX number needs a name of up to 32 of the characters a-z, 0-9, `_` and `-` \
-         that begins with a letter or `_`"
+        "an object with a POSIX number needs a name of up to 32 of the characters a-z, 0-9, `_`, `-` and, \
+         from feature level 13, `.`, that begins with a letter or `_`"
     )]
     PosixName,
     /// The group to delete is the only one with access to an app. Deleting it would give everybody
@@ -180,9 +189,9 @@ pub enum SchemaViolation {
 }
 
 impl DirectoryObject {
-    /// Whether this is one of the object's mail addresses, in any case.
+    /// Whether this is one of the object's mail addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
-        let key = |value| AttributeSyntax::Mail.key(value);
+        let key = |value| AttributeSyntax::Mail.folded_key(value);
         self.values(MAIL).iter().any(|it| key(it) == key(address))
     }
 
@@ -316,7 +325,7 @@ impl DirectoryObject {
             violation.map(|violation| (*number, violation))
         };
         let broken = self.attributes.iter().find_map(of);
-        broken.or_else(|| self.check_combinations(schema))
+        broken.or_else(|| self.check_combinations(schema, FeatureLevel::SUPPORTED))
     }
 
     fn violates(
@@ -337,17 +346,22 @@ impl DirectoryObject {
 
     /// Checks the rules that concern several attributes: required attributes, and the name of an object with a POSIX
     /// number.
-    fn check_combinations(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
+    fn check_combinations(
+        &self,
+        schema: &Schema,
+        level: FeatureLevel,
+    ) -> Option<(AttributeNumber, SchemaViolation)> {
         self.missing_attribute(schema)
-            .or_else(|| self.has_no_posix_name())
+            .or_else(|| self.has_no_posix_name(level))
     }
 
-    fn has_no_posix_name(&self) -> Option<(AttributeNumber, SchemaViolation)> {
+    fn has_no_posix_name(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
         let attribute = match self.kind {
             ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
-        let fits = self.values(POSIX_NUMBER).is_empty() || is_posix_name(self.text(attribute));
+        let fits =
+            self.values(POSIX_NUMBER).is_empty() || is_posix_name(self.text(attribute), level);
         (!fits).then_some((attribute, SchemaViolation::PosixName))
     }
 
@@ -367,6 +381,7 @@ impl DirectoryObject {
     pub(crate) fn edit(
         &mut self,
         schema: &Schema,
+        level: FeatureLevel,
         edits: &[AttributeValuesEdit],
         next: Option<&AttributeValue>,
     ) -> Result<(), (AttributeNumber, SchemaViolation)> {
@@ -384,7 +399,7 @@ impl DirectoryObject {
                 self.attributes.insert(edit.attribute, values);
             }
         }
-        self.check_combinations(schema).map_or(Ok(()), Err)
+        self.check_combinations(schema, level).map_or(Ok(()), Err)
     }
 
     fn editable<'s>(
@@ -458,10 +473,16 @@ pub(crate) fn time_value(time: Time) -> AttributeValue {
     AttributeValue::Text(humantime::format_rfc3339_seconds(at).to_string())
 }
 
-fn is_posix_name(name: &str) -> bool {
+/// The rule for the first character excludes `.` and `..`, whose default home directories would be `/home` and `/`.
+fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
+    let marks = if level >= FeatureLevel::POSIX_DOTS {
+        "_-."
+    } else {
+        "_-"
+    };
     let mut characters = name.chars();
     let first = characters.next();
     first.is_some_and(|c| c.is_ascii_lowercase() || c == '_')
-        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-".contains(c))
+        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || marks.contains(c))
         && name.len() <= 32
 }

@@ -13,7 +13,7 @@ use crate::rejection::Rejection;
 use crate::schema::{AttributeNumber, Schema, SchemaAttribute};
 use crate::syntax::{AttributeSyntax, referenced};
 use crate::value::AttributeValue;
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::view::DirectoryStateReader;
 
 /// Replaces login names in the edits of reference attributes by account ids. A reference that the object already has is
 /// accepted even if its account was deleted, so that edits can keep or remove it.
@@ -76,7 +76,7 @@ pub(crate) fn resolve<'e, V: DirectoryStateReader>(
 
 /// Finds the account that a reference names, and returns its id as an attribute value; `None` if no such account
 /// exists.
-pub fn referenced_account<O: DirectoryObjectReader>(
+pub fn referenced_account<O: DirectoryStateReader>(
     objects: &O,
     value: &AttributeValue,
 ) -> Result<Option<AttributeValue>, O::Error> {
@@ -90,10 +90,7 @@ pub fn referenced_account<O: DirectoryObjectReader>(
             Err(_) => return Ok(None),
         },
     };
-    let found = named.find(
-        |key| objects.unique_value_owner(key),
-        |id| objects.object(id),
-    )?;
+    let found = named.find_in(objects, |id| objects.object(id))?;
     Ok(found
         .ok()
         .map(|found| AttributeValue::Text(found.id.to_string())))

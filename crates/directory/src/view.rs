@@ -119,6 +119,9 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     /// All tokens of an account, in the order of their token ids.
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Self::Error>;
 
+    /// Whether the index of unique values has a key that begins with this one, or equals it.
+    fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Self::Error>;
+
     /// Lowest POSIX number that the counter may assign next.
     fn next_number(&self) -> Result<u64, Self::Error>;
 

@@ -82,6 +82,11 @@ pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount
     let real_name = line.new_real_name();
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
+        && is(
+            AttributeSyntax::LoginName,
+            &line.login_name,
+            &account.login_name,
+        )
         && real_name.is_some_and(|name| is_real_name(account, &name))
         && line.attributes.iter().all(|asked| {
             has(schema, account, asked) || is_missing_reference(schema, account, asked)
@@ -161,7 +166,7 @@ pub(super) fn has_values(
             Some(account) => attribute.syntax.parse(&account.id).ok()?,
             None => value,
         };
-        Some(attribute.syntax.key(&value))
+        Some(attribute.syntax.folded_key(&value))
     };
     let keys = |values: &[String]| values.iter().map(key).collect::<BTreeSet<_>>();
     let there = there.iter().find(|there| there.name == asked.name);

@@ -91,11 +91,13 @@ impl DryRunCreatedObjects {
             let Ok(row) = self.schema.by_name(name) else {
                 continue;
             };
-            let parsed = values.iter().filter(|_| row.unique);
+            // The server has compared the values that stay, and two accounts may have spellings of one of them.
+            let is_new = row.unique && object.fields.contains(name);
+            let parsed = values.iter().filter(|_| is_new);
             for value in parsed.filter_map(|value| row.syntax.parse(value).ok()) {
                 let key = UniqueValueKey {
                     attribute: row.number,
-                    key: row.syntax.key(&value),
+                    key: row.syntax.folded_key(&value),
                 };
                 if let Some((holder, by)) = self.values.get(&key)
                     && *holder != key_name

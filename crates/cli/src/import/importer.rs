@@ -10,7 +10,10 @@ use quorid_api::{
     Account, AccountName, Attribute, Client, Error, NewAccount, Password, Read, Reason,
 };
 use quorid_directory::{AttributeSyntax, Schema};
-use quorid_server::frontend::files::account::{POSIX_NUMBER_NAME, ParsedAccount};
+use quorid_server::frontend::files::{
+    account::{POSIX_NUMBER_NAME, ParsedAccount},
+    entries::{LdifGroup, normal_name},
+};
 use uuid::Uuid;
 
 use super::{
@@ -82,6 +85,8 @@ pub(super) struct AccountImporter {
     pub(super) update: bool,
     /// Values of references whose accounts are known to exist.
     existing: Mutex<HashSet<String>>,
+    /// Login names of lines that were rejected because an account has another spelling of them.
+    namesakes: Mutex<HashSet<String>>,
     passwords: PasswordRequestLimit,
     /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
     /// is looked up first. This saves the server from hashing a password that is not needed.
@@ -101,6 +106,7 @@ impl AccountImporter {
             schema,
             update,
             existing: Mutex::default(),
+            namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(in_flight),
             last_existed: AtomicBool::new(false),
         }
@@ -197,7 +203,7 @@ impl AccountImporter {
         let exists = self
             .account(&AccountName::meant_by(&reference))
             .await?
-            .is_some();
+            .is_some_and(|it| it.login_name == reference || it.id == reference);
         self.existing.lock().extend(exists.then_some(reference));
         Ok(exists)
     }
@@ -235,6 +241,7 @@ impl AccountImporter {
             AccountName::Id,
         );
         let account = self.account(&name).await?;
+        self.check_spelling(line, account.as_ref())?;
         if let Some(account) = account.as_ref().filter(|it| self.kind_differs(it, line)) {
             return Err(other_kind(account));
         }
@@ -296,7 +303,7 @@ impl AccountImporter {
     }
 
     /// Finds the account that a line of the import file describes, by its id or else by its login name.
-    async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>, Error> {
+    async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>, CommandFailure> {
         if let Some(id) = line.id
             && let Some(account) = self.account(&AccountName::Id(id)).await?
         {
@@ -306,7 +313,44 @@ impl AccountImporter {
             return Ok(None);
         }
         let name = AccountName::Login(line.login_name.clone());
-        self.account(&name).await
+        let account = self.account(&name).await?;
+        self.check_spelling(line, account.as_ref())?;
+        Ok(account)
+    }
+
+    /// Rejects a line whose login name the account has in another spelling. Where the file comes from, `İnci` and `inci`
+    /// may be two people, and neither must get the address or the groups of the other.
+    fn check_spelling(
+        &self,
+        line: &ParsedAccount,
+        account: Option<&Account>,
+    ) -> Result<(), CommandFailure> {
+        let name = normal_name(&line.login_name);
+        let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
+        let differs = |it: &&Account| it.login_name != name && fold(&it.login_name) == fold(&name);
+        let Some(Account { id, .. }) = account.filter(differs) else {
+            return Ok(());
+        };
+        let why = format!(
+            "login name `{name}` differs from that of account {id} only in `İ` and `i`; spell it like that account, \
+             or choose another one"
+        );
+        self.namesakes.lock().insert(name);
+        Err(CommandFailure::check_failed(
+            Reason::LoginNameTaken.into(),
+            why,
+        ))
+    }
+
+    /// Marks the members as unknown whose lines were rejected for their spelling.
+    pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
+        let namesakes = self.namesakes.lock();
+        for group in groups.iter_mut().filter(|_| !namesakes.is_empty()) {
+            let is_namesake = |name: &mut String| namesakes.contains(&normal_name(name));
+            group
+                .members
+                .extend(group.line.members.extract_if(.., is_namesake));
+        }
     }
 
     pub(super) async fn account(&self, name: &AccountName) -> Result<Option<Account>, Error> {

@@ -33,6 +33,7 @@ mod rights;
 mod salvage;
 mod saved_files;
 mod site_names;
+mod spellings;
 mod ssh_keys;
 mod sso;
 mod tokens;

@@ -24,6 +24,7 @@ mod samples;
 mod services;
 mod settings;
 mod site_attributes;
+mod spellings;
 mod sso;
 mod staged;
 mod support;

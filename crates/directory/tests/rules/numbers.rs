@@ -141,7 +141,7 @@ fn an_object_with_a_posix_number_needs_a_posix_name() {
         assert_eq!(log.run(operation), Err(refused));
     }
     log.run(assign(by_login("ana"))).expect("a number");
-    let renamed = vec![set("login_name", "ana.lima")];
+    let renamed = vec![set("login_name", "ana+lima")];
     let renamed = log.run(change(by_login("ana"), renamed));
     assert!(matches!(
         renamed,
@@ -167,4 +167,29 @@ fn only_numbers_are_assigned() {
             ..
         })
     ));
+}
+
+#[test]
+fn a_posix_name_has_dots_from_level_13_but_never_begins_with_one() {
+    for (level, name, is_valid) in [
+        (13, "ana.lima", true),
+        (12, "ana.lima", false),
+        (13, ".", false),
+        (13, "..", false),
+        (13, ".ssh", false),
+    ] {
+        let mut log = crate::levels::log_at(quorid_directory::FeatureLevel(level));
+        log.run(create(1, name)).expect("created");
+        log.run(create_group(2, name)).expect("created");
+        for (target, attribute) in [
+            (by_login(name), LOGIN_NAME),
+            (by_group_name(name), GROUP_NAME),
+        ] {
+            let refused = (!is_valid).then(|| Rejection::SchemaViolation {
+                attribute: attribute.into(),
+                violation: SchemaViolation::PosixName,
+            });
+            assert_eq!(log.run(assign(target)).err(), refused, "{name} at {level}");
+        }
+    }
 }

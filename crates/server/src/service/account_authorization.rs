@@ -38,6 +38,7 @@ use quorid_directory::{
 use super::{
     ClientViewOfObject, DirectoryService, LoginCredentials, RequestedPasswordChange,
     RequestingClient, ResultWithRevision, ServiceError, audit::claimed, guard::LoginAttempt,
+    login_names::is_name_of,
 };
 use crate::{access::AccessDenied, passwords::PasswordHashPriority};
 
@@ -64,20 +65,6 @@ impl ClientAuthorizedForAccountChange {
             principal,
             is_itself: false,
         }
-    }
-}
-
-/// Returns the password of a login. None if the login is for another account or uses a token.
-fn own_password<'l>(
-    login: &'l LoginCredentials,
-    account: &DirectoryObject,
-) -> Option<&'l ClearTextPassword> {
-    match login {
-        LoginCredentials::Password {
-            login_name,
-            password,
-        } => (login_name.as_str() == account.login_name()).then_some(password),
-        LoginCredentials::Token { .. } | LoginCredentials::Verified { .. } => None,
     }
 }
 
@@ -206,9 +193,10 @@ impl DirectoryService {
         account: &DirectoryObject,
         known: bool,
     ) -> Result<Option<Principal>, ServiceError> {
-        let login = caller.login.as_ref().filter(|login| {
-            claim.current_password.is_none() && own_password(login, account).is_none()
-        });
+        let password = claim
+            .current_password
+            .or(self.own_password(caller, account)?);
+        let login = caller.login.as_ref().filter(|_| password.is_none());
         let Some(login) = login else {
             return Ok(None);
         };
@@ -235,6 +223,22 @@ impl DirectoryService {
             Err(ServiceError::Rejected { .. }) if known => Ok(Some(principal)),
             Err(refused) => Err(refused),
         }
+    }
+
+    /// Returns the password of a client's login. None if the login is for another account or uses a token.
+    fn own_password<'c>(
+        &self,
+        caller: &'c RequestingClient,
+        account: &DirectoryObject,
+    ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
+        let Some(LoginCredentials::Password {
+            login_name,
+            password,
+        }) = &caller.login
+        else {
+            return Ok(None);
+        };
+        Ok(is_name_of(&self.node.read()?, login_name, account)?.then_some(password))
     }
 
     fn load_change_target(
@@ -276,8 +280,7 @@ impl DirectoryService {
         verifier: Option<StoredPasswordHash>,
         known: bool,
     ) -> Result<(), ServiceError> {
-        let login = caller.login.as_ref();
-        let own = login.and_then(|login| own_password(login, account));
+        let own = self.own_password(caller, account)?;
         let current = claim.current_password.or(own);
         let new = match claim.change {
             RequestedPasswordChange::Set(password) if known => Some(password),

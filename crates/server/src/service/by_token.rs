@@ -14,7 +14,9 @@ use quorid_directory::{
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
-use super::{DirectoryService, LoginCredentials, RequestingClient, ServiceError};
+use super::{
+    DirectoryService, LoginCredentials, RequestingClient, ServiceError, login_names::is_name_of,
+};
 use crate::{access::AccessDenied, state::DirectoryReadView};
 
 /// Interval at which the use of the same access token is recorded again.
@@ -98,10 +100,14 @@ impl DirectoryService {
         if token.has_ended(view, now)? {
             return Ok(None);
         }
-        let account = view.object(&token.account)?.filter(|account| {
-            let meant = login_name.is_none_or(|name| name.as_str() == account.login_name());
-            meant && self.may_log_in(account)
-        });
+        let account = view
+            .object(&token.account)?
+            .filter(|it| self.may_log_in(it));
+        if let (Some(name), Some(account)) = (login_name, &account)
+            && !is_name_of(view, name, account)?
+        {
+            return Ok(None);
+        }
         Ok(account.map(|account| (token, account)))
     }
 

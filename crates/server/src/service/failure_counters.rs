@@ -16,8 +16,8 @@ use std::{
 };
 
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, DirectorySetting, ObjectSelector, PresentedToken, Revision,
-    TokenId,
+    AttributeSyntax, ClearTextPassword, DirectoryObject, DirectorySetting, ObjectSelector,
+    PresentedToken, Revision, TokenId,
 };
 use quorid_storage::Fault;
 use sha2::{Digest as _, Sha256};
@@ -74,7 +74,8 @@ impl LoginAccountOrNameKey {
         if let Some(account) = found {
             return Self::of_account(account);
         }
-        let hash = Sha256::digest(selector.to_string());
+        // The spellings of an account's name share a count, so those of an unknown name must too.
+        let hash = Sha256::digest(AttributeSyntax::LoginName.fold(&selector.to_string()));
         Self(std::array::from_fn(|byte| hash[byte]))
     }
 

@@ -5,7 +5,7 @@ use std::{collections::HashMap, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_directory::{
-    AttributeEditAction, DirectoryObject, ObjectSelector, Rejection, UniqueValueKey,
+    AttributeEditAction, DirectoryObject, FeatureLevel, ObjectSelector, Rejection, UniqueValueKey,
 };
 
 use super::{
@@ -101,7 +101,13 @@ impl DirectoryService {
         let schema = self.schema();
         let values = object.iter().flat_map(|object| object.unique_keys(&schema));
         let values = values.filter(|(key, _)| !is_assigned(key));
-        let values = values.map(|(key, value)| (key, value.to_string()));
+        let folds = self.node.read()?.level()? >= FeatureLevel::SPELLINGS;
+        let values = values.map(|(mut key, value)| {
+            if let Some(row) = schema.by_number(key.attribute).filter(|_| folds) {
+                key.key = row.syntax.folded_key(value);
+            }
+            (key, value.to_string())
+        });
         Ok((outcome, values.collect()))
     }
 

@@ -149,7 +149,7 @@ impl Visibility {
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
         let visible =
             |id: &ObjectId| Ok(view.object(id)?.filter(|it| self.shows_object(it.kind, id)));
-        named.find(|key| view.unique_value_owner(key), visible)
+        named.find_in(view, visible)
     }
 
     /// The visible groups that contain an object, directly or through other groups, with their names. The nearest

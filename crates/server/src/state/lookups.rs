@@ -150,6 +150,10 @@ macro_rules! uncached_lookups {
             token::of_account(self.rows(), account)
         }
 
+        fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Fault> {
+            Ok(!$crate::state::unique::holders_with_prefix(self.rows(), prefix, 1)?.is_empty())
+        }
+
         fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
             expirations::reserved_until(self.rows(), reserved)
         }

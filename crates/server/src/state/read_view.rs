@@ -174,7 +174,7 @@ impl DirectoryReadView {
         &self,
         named: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        named.find(|key| self.unique_value_owner(key), |id| self.object(id))
+        named.find_in(self, |id| self.object(id))
     }
 
     /// The deleted account or group that the selector names. Returns a rejection if it cannot be restored or is of the
@@ -183,7 +183,7 @@ impl DirectoryReadView {
         &self,
         named: &ObjectSelector,
     ) -> Result<Result<Tombstone, Rejection>, Fault> {
-        named.find_deleted(|key| self.unique_value_owner(key), |id| self.tombstone(id))
+        named.find_deleted(self)
     }
 
     /// One page of the deleted accounts and groups that can be restored, in the order of their ids, after the id
