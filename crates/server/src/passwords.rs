@@ -4,6 +4,7 @@
 //! on a thread that replicates, and a full queue refuses further requests instead of delaying all
 //! logins.
 
+mod jobs;
 mod queue;
 mod scheme;
 
@@ -13,19 +14,22 @@ use argon2::{
     Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, Version,
     password_hash::{Output, SaltString},
 };
+use hmac::{Hmac, Mac as _};
 use quorid_directory::{ClearTextPassword, StoredPasswordHash, WeakPasswordReason};
 use quorid_storage::{Fault, IntoStorageFault as _};
+use sha2::Sha256;
 use tokio::sync::Semaphore;
 use tracing::warn;
 
+use self::{jobs::Jobs, queue::PasswordHashQueue, scheme::ParsedPasswordHash};
 pub use self::{
+    jobs::Scope,
     queue::PasswordHashPriority,
     scheme::{
         BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
         UnsupportedPasswordHashReason, given_hash, has_hash_scheme, is_hash,
     },
 };
-use self::{queue::PasswordHashQueue, scheme::ParsedPasswordHash};
 use crate::{
     seams::{RandomByteSource, ServerWorkExecutor},
     source::{IpNetwork, RateLimitedClientAddress},
@@ -114,6 +118,8 @@ pub struct PasswordHashThreadPool {
     entropy: Arc<dyn RandomByteSource>,
     threads: Arc<dyn ServerWorkExecutor>,
     queue: Arc<PasswordHashQueue>,
+    hashes: Jobs<StoredPasswordHash>,
+    checks: Jobs<bool>,
     /// Memory that running hashes leave unused: one permit for each KiB.
     free_memory: Arc<Semaphore>,
     /// Number of all permits of `free_memory`.
@@ -163,6 +169,8 @@ impl PasswordHashThreadPool {
             entropy,
             threads,
             queue: PasswordHashQueue::new(settings.threads.max(1), settings.queue),
+            hashes: Jobs::new(),
+            checks: Jobs::new(),
             free_memory: Arc::new(Semaphore::new(concurrent_kib_max as usize)),
             concurrent_kib_max,
             server_memory_kib,
@@ -220,12 +228,17 @@ impl PasswordHashThreadPool {
         &self,
         password: ClearTextPassword,
         asker: PasswordHashPriority,
+        scope: Scope<'_>,
     ) -> Result<StoredPasswordHash, PasswordHashingError> {
+        let key = self.key(scope, "", &password);
         let params = self.params.clone();
         let salt = salt(self.entropy.as_ref());
         let job = move || hash(&params, password.expose().as_bytes(), &salt);
-        let hashed = part("password", self.on_pool(asker, self.params.m_cost(), job));
-        Ok(hashed.await??)
+        let hashed = self.on_pool(&self.hashes, key, asker, self.params.m_cost(), job);
+        let hashed = part("password", hashed).await?;
+        // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a later hash.
+        self.hashes.remove(&key);
+        Ok(hashed)
     }
 
     /// Returns true if the password matches the stored hash `verifier`.
@@ -239,6 +252,7 @@ impl PasswordHashThreadPool {
         password: ClearTextPassword,
         verifier: Option<StoredPasswordHash>,
         asker: PasswordHashPriority,
+        scope: Scope<'_>,
     ) -> Result<bool, PasswordHashingError> {
         let verifier = verifier.filter(|it| self.has_memory_for(it));
         let somebody = verifier.is_some();
@@ -246,9 +260,10 @@ impl PasswordHashThreadPool {
         let verifier = verifier.unwrap_or_else(|| nobody.clone());
         let foreign = !self.are_as_made_here(&verifier);
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
+        let key = self.key(scope, verifier.as_str(), &password);
         let fits = part(
             "password",
-            self.on_pool(asker, memory_kib, move || {
+            self.on_pool(&self.checks, key, asker, memory_kib, move || {
                 let fits = verify(password.expose().as_bytes(), &verifier)?;
                 if foreign && !fits {
                     // Verifying a cheap imported hash is faster than verifying the dummy hash for
@@ -259,7 +274,7 @@ impl PasswordHashThreadPool {
                 Ok::<_, Fault>(fits)
             }),
         );
-        Ok(fits.await?? && somebody)
+        Ok(fits.await? && somebody)
     }
 
     /// Returns true if a stored password hash has the algorithm and the parameters that this server
@@ -295,14 +310,34 @@ impl PasswordHashThreadPool {
         needed < has
     }
 
+    /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only in this process.
+    fn key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
+        let digest = Hmac::<Sha256>::new_from_slice(self.dummy_hash.as_str().as_bytes());
+        let mut digest = digest.expect("HMAC accepts keys of any length");
+        for field in [
+            scope.account,
+            verifier.as_bytes(),
+            password.expose().as_bytes(),
+        ] {
+            digest.update(&field.len().to_be_bytes());
+            digest.update(field);
+        }
+        (scope.source, digest.finalize().into_bytes().into())
+    }
+
     /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it. A job that needs more
-    /// than all concurrent hashes may use runs alone.
-    async fn on_pool<T: Send + 'static>(
+    /// than all concurrent hashes may use runs alone. If an earlier try has started the job, returns its result.
+    async fn on_pool<T: Clone + Send + Sync + 'static>(
         &self,
+        jobs: &Jobs<T>,
+        key: jobs::Key,
         asker: PasswordHashPriority,
         memory_kib: u32,
-        job: impl FnOnce() -> T + Send + 'static,
+        job: impl FnOnce() -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, PasswordHashingError> {
+        if let Some(earlier) = jobs.get(&key) {
+            return Ok(earlier.result().await?);
+        }
         let turn = self.queue.turn(asker).await;
         let turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
@@ -310,13 +345,18 @@ impl PasswordHashThreadPool {
         let memory = Arc::clone(&self.free_memory)
             .acquire_many_owned(memory_kib.min(self.concurrent_kib_max));
         let memory = memory.await.expect("the semaphore is never closed");
+        let (sender, started) = jobs.insert(key);
         // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
         // until the hash is complete.
-        let job = move || {
-            let _occupied = (turn, memory);
-            job()
-        };
-        Ok(self.threads.run_in_pool(job).await?)
+        self.threads.run(Box::new(move || {
+            let result = job();
+            drop((turn, memory));
+            sender.send_replace(Some(result));
+        }));
+        let result = started.result().await;
+        // Not reached if the request is cancelled, so the job stays for its retries.
+        jobs.remove(&key);
+        Ok(result?)
     }
 }
 
@@ -388,6 +428,11 @@ mod tests {
     use super::*;
     use crate::seams::{CallerThreadExecutor, SystemRandomByteSource};
 
+    const ANA: Scope<'_> = Scope {
+        source: None,
+        account: b"ana",
+    };
+
     fn cheap(threads: usize, queue: usize) -> PasswordHashThreadPool {
         let settings = PasswordHashAndLengthSettings {
             memory_kib: 8,
@@ -416,12 +461,12 @@ mod tests {
     async fn a_hash_matches_only_its_password() {
         let passwords = cheap(1, 8);
         let verifier = passwords
-            .hash(password("right"), PasswordHashPriority::Known)
+            .hash(password("right"), PasswordHashPriority::Known, ANA)
             .await
             .expect("hashed");
         assert!(verifier.as_str().starts_with("$argon2id$"));
         let check = |typed: &str, verifier| {
-            passwords.verify(password(typed), verifier, PasswordHashPriority::Known)
+            passwords.verify(password(typed), verifier, PasswordHashPriority::Known, ANA)
         };
         assert!(
             check("right", Some(verifier.clone()))
@@ -443,6 +488,7 @@ mod tests {
                 password("right"),
                 Some(verifier),
                 PasswordHashPriority::Known,
+                ANA,
             )
         };
         assert!(check(verifier).await.expect("checked"));
@@ -466,6 +512,7 @@ mod tests {
                 password("right"),
                 Some(verifier),
                 PasswordHashPriority::Known,
+                ANA,
             ))
         };
         let of_another_hash = passwords.free_memory.acquire_many(16).await.expect("free");
@@ -487,7 +534,8 @@ mod tests {
             .turn(PasswordHashPriority::Known)
             .await
             .expect("free");
-        let hash = |typed| Box::pin(passwords.hash(password(typed), PasswordHashPriority::Known));
+        let hash =
+            |typed| Box::pin(passwords.hash(password(typed), PasswordHashPriority::Known, ANA));
         let mut first = hash("first");
         assert!(futures_util::poll!(first.as_mut()).is_pending());
         let second = hash("second").await;

@@ -564,7 +564,9 @@ impl DirectoryService {
             return Ok((self.passwords.placeholder(), weakness));
         }
         let asker = PasswordHashPriority::at(&caller.address);
-        Ok((self.passwords.hash(password, asker).await?, weakness))
+        let account = logins.join(" ");
+        let scope = caller.scope(account.as_bytes());
+        Ok((self.passwords.hash(password, asker, scope).await?, weakness))
     }
 
     /// Proposes a command that changes an object, after [`check_before_proposal`](Self::check_before_proposal).

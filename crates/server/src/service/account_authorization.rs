@@ -337,7 +337,9 @@ impl DirectoryService {
         // hash makes both cases equally slow, even if the login of the client is cached.
         if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
             let asker = PasswordHashPriority::at(&caller.address);
-            let verified = self.passwords.verify(password.clone(), None, asker);
+            let account = claim.account.to_string();
+            let scope = caller.scope(account.as_bytes());
+            let verified = self.passwords.verify(password.clone(), None, asker, scope);
             verified.await?;
         }
         Ok(reader)

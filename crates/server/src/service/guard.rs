@@ -165,9 +165,13 @@ impl PasswordGuessThrottle {
                 return Err(self.refuse(wait));
             }
         }
+        let target = origin.target.bytes();
+        let scope = attempt.caller.scope(&target);
         for password in attempt.passwords {
             let verifier = verifier.clone();
-            let fits = self.passwords.verify((*password).clone(), verifier, asker);
+            let fits = self
+                .passwords
+                .verify((*password).clone(), verifier, asker, scope);
             if fits.await? {
                 self.guesses.lock().record_success(origin, Instant::now());
                 if let Some(node) = counts_too {

@@ -65,7 +65,11 @@ impl DirectoryService {
         };
         let verifier = self
             .passwords
-            .hash(password, PasswordHashPriority::Known)
+            .hash(
+                password,
+                PasswordHashPriority::Known,
+                caller.scope(account.id.as_bytes()),
+            )
             .await?;
         let operation = Operation::Change {
             target: ObjectSelector::AccountId(account.id),

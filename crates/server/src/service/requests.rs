@@ -11,7 +11,7 @@ use quorid_storage::Fault;
 
 use super::ServiceError;
 use crate::{
-    node::ForwardOrRefusePolicy, revoked::CertificateHolderAndIssueTime,
+    node::ForwardOrRefusePolicy, passwords::Scope, revoked::CertificateHolderAndIssueTime,
     source::RateLimitedClientAddress, state::DirectoryReadView,
 };
 
@@ -60,6 +60,12 @@ impl RequestingClient {
             state_is_current: false,
             ..self
         }
+    }
+
+    /// Returns the scope in which this client's tries share the hashing of a password for an account.
+    pub(super) fn scope<'a>(&self, account: &'a [u8]) -> Scope<'a> {
+        let source = self.source();
+        Scope { source, account }
     }
 
     /// Returns the client address to which limits apply: an IPv4 address, or the network of an IPv6

@@ -4,12 +4,15 @@ use std::{cell::RefCell, collections::HashMap, time::Duration};
 
 use futures_util::future::join_all;
 use quorid_directory::LoginName;
-use tokio::{runtime::Handle, time::sleep};
+use tokio::{
+    runtime::Handle,
+    time::{sleep, timeout},
+};
 
 use super::*;
 use crate::{
     node::ForwardOrRefusePolicy,
-    passwords::{PasswordHashAndLengthSettings, PasswordHashingError},
+    passwords::{PasswordHashAndLengthSettings, PasswordHashingError, Scope},
     seams::{ServerWorkExecutor, SystemRandomByteSource},
 };
 
@@ -20,6 +23,12 @@ const RETRY: Duration = Duration::from_millis(200);
 const GUESSERS_RETRY: Duration = Duration::from_secs(1);
 const ATTACK: Duration = Duration::from_secs(60);
 const GUESSERS: u16 = 1_000;
+const ANA: Scope<'_> = Scope {
+    source: None,
+    account: b"ana",
+};
+/// Time limit for one try of a client that does not wait for a whole hash.
+const TRY: Duration = Duration::from_millis(7);
 
 /// Simulated thread pool in which every job takes as long as a password hash.
 struct SimulatedHashThreadPool;
@@ -54,7 +63,7 @@ async fn guard() -> (PasswordGuessThrottle, StoredPasswordHash) {
     );
     let passwords = Arc::new(passwords.expect("valid settings"));
     let verifier = passwords
-        .hash(password("secret"), PasswordHashPriority::Known)
+        .hash(password("secret"), PasswordHashPriority::Known, ANA)
         .await;
     (
         PasswordGuessThrottle::new(passwords),
@@ -253,5 +262,55 @@ async fn typing_errors_before_a_login_at_a_follower_never_cause_a_delay() {
             );
         }
         tell(ReportedPasswordAttemptOutcome::Right);
+    }
+}
+
+/// Repeats a request until a try gets its answer in time.
+async fn retried<T>(request: impl AsyncFn() -> T) -> T {
+    assert!(
+        timeout(TRY, request()).await.is_err(),
+        "a hash outlasts a try"
+    );
+    for _ in 0..10 {
+        if let Ok(answer) = timeout(TRY, request()).await {
+            return answer;
+        }
+    }
+    panic!("no try got an answer");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_is_changed_although_each_hash_outlasts_a_try() {
+    let (guard, old) = &guard().await;
+    let client = SimulatedLoginClient::new(guard, 1, 0);
+    let hash = || {
+        guard
+            .passwords
+            .hash(password("new"), PasswordHashPriority::Known, ANA)
+    };
+    let change = async || {
+        assert!(client.log_in("ana", "secret", old).await.expect("checked"));
+        hash().await.expect("hashed")
+    };
+    let new = retried(change).await;
+    assert_ne!(hash().await.expect("hashed"), new, "a salt is used once");
+    for (typed, is, expected) in [
+        ("new", &new, true),
+        ("secret", &new, false),
+        ("guess", old, false),
+    ] {
+        let checked = retried(async || client.log_in("ana", typed, is).await);
+        assert_eq!(checked.await.expect("checked"), expected, "{typed}");
+    }
+    assert_eq!(guard.failed().wrong, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_check_serves_no_other_account_or_address() {
+    let (guard, is) = &guard().await;
+    for (number, name) in [(0, "ana"), (0, "ben"), (1, "ana")] {
+        let client = SimulatedLoginClient::new(guard, 1, number);
+        let checked = retried(async || client.log_in(name, "guess", is).await);
+        assert!(!checked.await.expect("checked"));
     }
 }
