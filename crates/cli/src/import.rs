@@ -83,7 +83,9 @@ Special columns:
 
 Common column names such as E-mail and First Name are recognised. The read-only columns of an export are ignored. So is
 second_factors: only a backup restores second factors. Any other column is an error without --map, --ignore or
---ignore-others. --map compares column names without regard to case and surrounding spaces.
+--ignore-others. --map compares column names without regard to case and surrounding spaces. A column whose name
+suggests that it says who must not log in needs --map to active, disabled or expires. If it means something else,
+--ignore skips it with a warning.
 
 An LDIF file has the entries of an LDAP server. Its people become accounts, and its groups become groups with their
 members. Other entries are ignored. Attributes use their LDAP names.
@@ -200,6 +202,10 @@ pub(crate) async fn import_lines(
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
         None => None,
     };
+    if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
+        context.out.warn(&format!("line {line}: {text}"));
+    }
+    columns.warnings().for_each(|it| context.out.warn(&it));
     let ledger = how
         .dry_run
         .then(|| DryRunCreatedObjects::new(schema, update));

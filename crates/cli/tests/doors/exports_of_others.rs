@@ -394,3 +394,38 @@ async fn the_last_line_of_an_account_names_its_manager() {
         directory.lookup("zoe")["id"]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_for_a_column_about_logins_keeps_out_who_has_left() {
+    let directory = CliTestCluster::start().await;
+    for (name, file, text) in [
+        (
+            "ana",
+            "a.csv",
+            "login_name,real_name,LockedOut,suspended\nana,Ana,true,false\n",
+        ),
+        (
+            "ben",
+            "b.json",
+            r#"{"login_name":"ben","real_name":"Ben","LockedOut":true,"archived":false}"#,
+        ),
+        (
+            "cleo",
+            "c.ldif",
+            "dn: uid=cleo,dc=x\ncn: Cleo\nLockedOut: FALSE\nnsAccountLock: true\n",
+        ),
+    ] {
+        let (exit, _, stderr) = directory.import_text(file, text, &[]);
+        assert!(exit != 0 && !stderr.contains("--ignore"), "{stderr}");
+        let advice = stderr.split('\'').nth(1).expect("a mapping");
+        let (exit, _, stderr) = directory.import_text(file, text, &["--map", advice]);
+        assert_eq!(exit, 0, "{stderr}");
+        assert_eq!(directory.attribute(name, "disabled"), "true", "{name}");
+    }
+    let text = "login_name,real_name,LockedOut\ndan,Dan,true\n";
+    let (exit, _, stderr) = directory.import_text("d.csv", text, &["--ignore", "LockedOut"]);
+    assert!(
+        exit == 0 && stderr.contains("`LockedOut` is ignored"),
+        "{stderr}"
+    );
+}

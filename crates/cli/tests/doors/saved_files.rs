@@ -78,6 +78,13 @@ async fn what_may_be_a_mistake_is_named() {
             7,
             "U+FFFD",
         ),
+        (
+            "c.ldif",
+            "dn: uid=bea,dc=x\ncn: Bea Ro\nsn: Ro",
+            0,
+            "line 3: the file ends without a line break",
+        ),
+        ("d.ldif", "dn: uid=dan,dc=x\ncn: Dan\ns", 2, "cut off"),
         ("d.jsonl", "\n", 2, "empty"),
         ("e.ldif", "version: 1\n", 2, "empty"),
         (

@@ -408,6 +408,10 @@ impl UploadedImportFile {
         }
         let mut state = WebConsoleImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
+        if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
+            state.remark(line, "", text);
+        }
+        columns.warnings().for_each(|it| state.remark(1, "", &it));
         for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
             let text = "this group was left out: `quorid import` imports the groups of LDIF files";
             state.remark(group.position.line, &group.line.group_name, text);

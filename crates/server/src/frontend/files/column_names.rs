@@ -15,7 +15,28 @@ const OTHER_NAMES: [(&str, &[&str]); 12] = [
     ("title", &["jobtitle", "employeetitle"]),
     ("employee_number", &["employeeid"]),
     ("manager", &["manageremail"]),
-    ("disabled", &["suspended", "inactive"]),
+    (
+        "disabled",
+        &[
+            "suspended",
+            "issuspended",
+            "inactive",
+            "archived",
+            "blocked",
+            "banned",
+            "isdisabled",
+            "accountdisabled",
+            "logindisabled",
+            "blockcredential",
+            "blocksignin(yes/no)",
+            "signinblocked",
+            "nsaccountlock",
+            "dspwpaccountdisabled",
+            "msdsuseraccountdisabled",
+            "gesperrt",
+            "deaktiviert",
+        ],
+    ),
     (
         "active",
         &[
@@ -25,6 +46,18 @@ const OTHER_NAMES: [(&str, &[&str]); 12] = [
             "status",
             "accountstatus",
             "newstatus",
+            "isenabled",
+            "enableduser",
+            "userenabled",
+            "userstatus",
+            "user.status",
+            "accountstate",
+            "inetuserstatus",
+            "zimbraaccountstatus",
+            "aktiv",
+            "actif",
+            "activo",
+            "ativo",
         ],
     ),
     ("expires", &["accountexpirationdate"]),
@@ -34,9 +67,31 @@ const OTHER_NAMES: [(&str, &[&str]); 12] = [
 pub(super) const GOOGLE_LOGIN: &str = "Email Address [Required]";
 
 /// Parts of the names of columns that may say who must not log in.
-const ABOUT_LOGINS: [&str; 11] = [
-    "activat", "active", "archiv", "delet", "disabl", "enabl", "expir", "lock", "status",
-    "suspend", "terminat",
+const ABOUT_LOGINS: [&str; 13] = [
+    "accountcontrol",
+    "activat",
+    "active",
+    "archiv",
+    "delet",
+    "deprovision",
+    "disabl",
+    "enabl",
+    "expir",
+    "lock",
+    "status",
+    "suspend",
+    "terminat",
+];
+
+/// Columns of well-known exports that have such a part, but keep nobody from logging in.
+const HARMLESS: [&str; 7] = [
+    "directorysyncenabled",
+    "dirsyncenabled",
+    "disableablecredentialtypes",
+    "onpremisessyncenabled",
+    "passwordneverexpires",
+    "statuschanged",
+    "suspensionreason",
 ];
 
 /// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name` equals `login_name`.
@@ -60,5 +115,6 @@ pub(super) fn usual_field(column: &str) -> Option<&'static str> {
 /// who have left.
 pub(in crate::frontend) fn may_limit_logins(column: &str) -> bool {
     let name = loosely(column);
-    ABOUT_LOGINS.iter().any(|part| name.contains(part))
+    matches!(usual_field(column), Some("active" | "disabled"))
+        || ABOUT_LOGINS.iter().any(|part| name.contains(part)) && !HARMLESS.contains(&name.as_str())
 }

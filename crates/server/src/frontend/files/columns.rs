@@ -87,6 +87,11 @@ impl<'s> ImportColumnAccountField<'s> {
         }
     }
 
+    /// Whether only one column may provide the field. Of several that limit logins, the strictest counts.
+    pub(super) fn has_one_column(self) -> bool {
+        self.is_single() && !["disabled", "expires"].contains(&self.name())
+    }
+
     fn named(schema: &'s Schema, name: &str) -> Option<Self> {
         Self::all(schema).find(|field| field.name() == name)
     }
@@ -143,11 +148,17 @@ impl ImportColumnMapping {
             let (name, names) = (name.escape_debug(), names(schema));
             format!("a column cannot be read as `{name}`; there are {names}")
         })?;
-        let is_active = loosely(&column) == "active" || usual_field(&column) == Some("active");
-        // A status may be true for disabled accounts as well.
-        if is_active && !loosely(&column).contains("status") && field.name() == "disabled" {
+        let loose = loosely(&column);
+        let meaning = usual_field(&column).unwrap_or(&loose);
+        let name = field.name();
+        // A status or a state may be true for disabled accounts as well.
+        if matches!(
+            (meaning, name),
+            ("active", "disabled") | ("disabled", "active")
+        ) && !loose.contains("stat")
+        {
             return Err(format!(
-                "the column `{column}` has the opposite meaning of disabled, and is read correctly without --map"
+                "the column `{column}` has the opposite meaning of {name}, and is read correctly without --map"
             ));
         }
         Ok(ResolvedImportColumnMapping { column, field })
@@ -191,7 +202,7 @@ impl<'s> ImportColumnRules<'s> {
             }
             let mut before = mappings[..index].iter();
             if let Some(other) = before.find(|other| other.field == mapping.field)
-                && mapping.field.is_single()
+                && mapping.field.has_one_column()
             {
                 return Err(two_columns(&other.column, column, mapping.field));
             }
@@ -219,6 +230,14 @@ impl<'s> ImportColumnRules<'s> {
     pub fn ignored_others(&self) -> Vec<String> {
         let others = self.others.iter().map(|it| it.lock().clone());
         others.flatten().collect()
+    }
+
+    /// Warnings for the columns that `--ignore` names although they may limit logins.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        let columns = self.ignored.iter().filter(|it| may_limit_logins(it));
+        columns.map(|it| {
+            format!("`{it}` is ignored; if it says who must not log in, these people can log in")
+        })
     }
 
     /// Whether an unknown column is ignored. One that may limit logins must be named by `--ignore`.
@@ -264,7 +283,7 @@ impl<'s> ImportColumnRules<'s> {
             let is_login = name == "login_name" && same(column, GOOGLE_LOGIN);
             (Some(name) == usual || loosely(name) == loose || is_login)
                 && *field != ImportColumnAccountField::Id
-                && !(field.is_single() && self.maps_to(*field))
+                && !(field.has_one_column() && self.maps_to(*field))
         };
         let fields: Vec<_> = ImportColumnAccountField::all(self.schema)
             .filter(is_meant)
@@ -383,7 +402,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             }
             // A column of another program's name yields to any other column for the same field.
             let is_free = |field: &ImportColumnAccountField<'s>| {
-                !field.is_single()
+                !field.has_one_column()
                     || !named.contains(field) && fields.iter().all(|(other, _)| other != field)
             };
             let usual = || {
@@ -404,7 +423,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             for field in read_as {
                 let mut before = fields.iter();
                 if let Some((_, other)) = before.find(|(other, _)| *other == field)
-                    && field.is_single()
+                    && field.has_one_column()
                 {
                     return Err(two_columns(&cells[*other], cell, field));
                 }
@@ -444,17 +463,18 @@ const OTHERS_LISTED_MAX: usize = 100;
 /// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let people in.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
-    match unknown.iter().find(|it| may_limit_logins(it)) {
-        Some(name) => format!(
-            "{names}; `{name}` may say who must not log in: read it by --map '{name}=active', '{name}=disabled' or \
-             '{name}=expires', and --ignore it only if it says none of these"
-        ),
-        None => format!(
+    let Some(name) = unknown.iter().find(|it| may_limit_logins(it)) else {
+        return format!(
             "{names}; map them (--map '{}=FIELD', with a field of `quorid schema list`) or ignore them (--ignore, \
              --ignore-others)",
             unknown[0]
-        ),
-    }
+        );
+    };
+    format!(
+        "{names}; `{name}` may say who must not log in: add --map '{name}=disabled' if true keeps a person out, --map \
+         '{name}=active' if true lets them in or it has words such as Suspended, or --map '{name}=expires' if it has \
+         dates; if it means something else, see `quorid import --help`"
+    )
 }
 
 /// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two` ``.

@@ -93,6 +93,8 @@ pub struct LdifGroupsAndIgnoredCounts {
     /// Login names of all people in the LDIF file, if the import deletes everybody else. With `None`, the import
     /// deletes no accounts and removes no group members.
     pub only: Option<HashSet<String>>,
+    /// Warning about the file as a whole, with its line number.
+    pub warning: Option<(u64, &'static str)>,
 }
 
 /// Membership of an account in the group that its `gidNumber` names.
@@ -411,6 +413,7 @@ impl<'s> LdifImportConverter<'s> {
                 primary_groups: self.first_groups,
                 passed_over: self.passed_over,
                 only: None,
+                warning: None,
             },
         })
     }

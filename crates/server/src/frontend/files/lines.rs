@@ -23,6 +23,8 @@ use super::{
 
 const NOT_UTF8: &str = "the line is not valid UTF-8; save the file as UTF-8, or convert it, such as by \
                         `iconv -f WINDOWS-1252 -t UTF-8`";
+const UNTERMINATED: &str =
+    "the file ends without a line break; check that its last entry is complete";
 const EMPTY: &str = "it is empty: has the export failed?";
 /// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
 pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
@@ -356,10 +358,12 @@ fn read_entries<R: BufRead>(
         entries.add(FileLineAndOffset { line, bytes }, content);
         is_empty = false;
     }
-    match is_empty {
-        true => Err(EMPTY.to_owned()),
-        false => entries.finish(),
+    if is_empty {
+        return Err(EMPTY.to_owned());
     }
+    let mut found = entries.finish()?;
+    found.others.warning = reader.unterminated().map(|line| (line, UNTERMINATED));
+    Ok(found)
 }
 
 /// The cells of a CSV record.

@@ -2,6 +2,8 @@
 
 use quorid_directory::{AttributeSyntax, SchemaAttribute, Time};
 
+use super::column_names::loosely;
+
 /// Words for true and false, in lower case. Spreadsheets translate `TRUE` and `FALSE` into the language of their user.
 const TRUE: [&str; 15] = [
     "true",
@@ -24,16 +26,31 @@ const FALSE: [&str; 14] = [
     "false", "no", "n", "0", "falsch", "nein", "faux", "non", "falso", "não", "onwaar", "nee",
     "fałsz", "nie",
 ];
-/// Words of a status column for accounts that may log in, and for those that may not.
-const ACTIVE: [&str; 2] = ["active", "enabled"];
-const INACTIVE: [&str; 9] = [
+/// Words of a status column for accounts that may log in, and for those that may not. People whom Okta only asks
+/// for a new password may log in.
+const ACTIVE: [&str; 7] = [
+    "active",
+    "enabled",
+    "passwordexpired",
+    "passwordreset",
+    "pendinguseraction",
+    "provisioned",
+    "recovery",
+];
+const INACTIVE: [&str; 15] = [
     "archived",
+    "banned",
     "blocked",
+    "closed",
     "deactivated",
     "deleted",
     "deprovisioned",
     "disabled",
+    "expired",
     "inactive",
+    "locked",
+    "lockedout",
+    "staged",
     "suspended",
     "terminated",
 ];
@@ -105,7 +122,7 @@ fn time(text: &str) -> Option<String> {
 
 /// Parses a value of a column such as `active` or `Status`.
 pub(super) fn is_active(text: &str) -> Result<bool, String> {
-    let word = text.trim().to_lowercase();
+    let word = loosely(text);
     let is_active = ACTIVE.contains(&word.as_str());
     let by_status = (is_active || INACTIVE.contains(&word.as_str())).then_some(is_active);
     by_status.or_else(|| flag(text)).ok_or_else(|| {

@@ -93,8 +93,14 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             })
     };
     if !names.is_empty() {
+        let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
+        let advice = if columns.iter().any(limits) {
+            ": a column may say who must not log in"
+        } else {
+            ", or ignore them"
+        };
         Some(format!(
-            "Columns not recognised: {}. Choose their fields below, or ignore them.",
+            "Columns not recognised: {}. Choose their fields below{advice}.",
             names.join(", ")
         ))
     } else if !fills("login_name") {

@@ -21,8 +21,8 @@ use crate::{
 };
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
-/// Attributes of Quorid that decide whether an account may log in.
-const LOCKS: [&str; 4] = ["disabled", "valid_from", "expires", "locked_until"];
+/// LDAP names of the attributes of Quorid that decide whether an account may log in.
+const LOCKS: [&str; 4] = ["disabled", "valid-from", "expires", "locked-until"];
 
 /// Account of an LDIF file of which some attributes have been read.
 #[derive(Default)]
@@ -34,6 +34,8 @@ struct PartiallyParsedLdifAccount<'s> {
     /// Whether an attribute of another LDAP server, such as `nsAccountLock`, disables the account.
     disabled: bool,
     expires: Option<String>,
+    /// Whether the entry has one of the `LOCKS`.
+    has_own_lock: bool,
 }
 
 impl<'s> LdifImportConverter<'s> {
@@ -105,6 +107,8 @@ impl<'s> LdifImportConverter<'s> {
         match self.names.meaning(name, kind) {
             LdapAttributeImportTarget::Fields(fields) => {
                 let texts = texts()?;
+                reading.has_own_lock |=
+                    LOCKS.contains(&name) && texts.iter().any(|it| !it.is_empty());
                 for field in fields {
                     if !reading.put(field, &texts)? {
                         self.passed_over.value(further(name));
@@ -175,11 +179,8 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
             }
             (*text).to_owned()
         });
-        if !field.is_single() {
-            let values: Vec<_> = values.collect();
-            if !values.is_empty() {
-                self.line.put(field, values)?;
-            }
+        if !field.has_one_column() {
+            values.try_for_each(|value| self.line.put(field, vec![value]))?;
             return Ok(true);
         }
         if !self.single.contains_key(field.name())
@@ -228,7 +229,7 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         let mut line = self.line;
         // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of other LDAP servers.
         // Quorid's attributes take precedence.
-        if LOCKS.iter().any(|name| self.single.contains_key(name)) {
+        if self.has_own_lock {
             return line;
         }
         if self.disabled {

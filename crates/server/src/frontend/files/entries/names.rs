@@ -3,7 +3,10 @@
 use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use crate::frontend::{
-    files::columns::{ImportColumnAccountField, ImportColumnRules},
+    files::{
+        column_names::usual_field,
+        columns::{ImportColumnAccountField, ImportColumnRules},
+    },
     ldap::{LdapValueFormat, parse_time},
 };
 
@@ -161,7 +164,16 @@ impl<'s> LdapAttributeImportMapping<'s> {
                 LdapAttributeImportTarget::Lock
             }
             "gidnumber" => LdapAttributeImportTarget::GroupNumber,
-            name => self.by_schema(name, kind),
+            name => match self.by_schema(name, kind) {
+                LdapAttributeImportTarget::Unknown => match usual_field(name).unwrap_or(name) {
+                    "active" => {
+                        LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::Active])
+                    }
+                    "disabled" => self.by_schema("disabled", kind),
+                    _ => LdapAttributeImportTarget::Unknown,
+                },
+                meaning => meaning,
+            },
         }
     }
 
@@ -171,7 +183,7 @@ impl<'s> LdapAttributeImportMapping<'s> {
             Ok(row) => {
                 let field = ImportColumnAccountField::Attribute(row);
                 // If the import option `--map` names another source for an attribute of one value, only that is read.
-                match field.is_single() && self.columns.maps_to(field) {
+                match field.has_one_column() && self.columns.maps_to(field) {
                     true => LdapAttributeImportTarget::Nothing,
                     false => LdapAttributeImportTarget::Fields(vec![field]),
                 }

@@ -5,7 +5,10 @@ use std::io::{self, BufRead, Read as _};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{HAS, LACKS, LdifEntry};
-use crate::frontend::files::text::CARRIAGE_RETURNS;
+use crate::frontend::{
+    files::{may_limit_logins, text::CARRIAGE_RETURNS},
+    ldap::LOCKED_FOR_GOOD,
+};
 
 /// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because entries may contain
 /// pictures.
@@ -23,7 +26,7 @@ pub struct LdifRecord {
 /// Error after which no further LDIF record can be read.
 #[derive(Debug, thiserror::Error)]
 pub enum LdifReadError {
-    /// The last line of the LDIF file has no line end, so the file may be truncated.
+    /// The last line of the LDIF file has no line end, and is incomplete.
     #[error("line {line}: the file ends in this line: is it cut off? If not, add a line break")]
     CutOff { line: u64 },
     /// The lines of the LDIF file end with a carriage return alone.
@@ -44,6 +47,7 @@ pub struct LdifReader<R> {
     line: u64,
     /// Line that was read too early, with its number: an empty one after a folded line, or the first of the next record.
     ahead: Option<(u64, Vec<u8>)>,
+    unterminated: Option<u64>,
 }
 
 impl<R: BufRead> LdifReader<R> {
@@ -53,12 +57,18 @@ impl<R: BufRead> LdifReader<R> {
             input,
             line: 0,
             ahead: None,
+            unterminated: None,
         }
     }
 
     /// Input from which the LDIF file is read.
     pub fn input(&self) -> &R {
         &self.input
+    }
+
+    /// Number of the last line, if it was read, has text, and no line end. Its value may be cut off.
+    pub fn unterminated(&self) -> Option<u64> {
+        self.unterminated
     }
 
     /// Returns the next LDIF record, or `None` at the end of the file.
@@ -117,6 +127,9 @@ impl<R: BufRead> LdifReader<R> {
             }
         }
         line.truncate(end);
+        if let Some(number) = self.unterminated.filter(|_| is_incomplete(&line)) {
+            return Err(LdifReadError::CutOff { line: number });
+        }
         Ok(Some(line))
     }
 
@@ -130,14 +143,18 @@ impl<R: BufRead> LdifReader<R> {
         if read == 0 && before == 0 {
             return Ok(false);
         }
-        if line.len() == before || line.pop_if(|last| *last == b'\n').is_none() {
-            return Err(match line.len() > LINE_BYTES_MAX {
-                true => LdifReadError::TooLong { line: number },
-                false if line.trim_ascii_end().contains(&b'\r') => {
-                    LdifReadError::CarriageReturns { line: number }
-                }
-                false => LdifReadError::CutOff { line: number },
-            });
+        if read == 0 {
+            // The file ends after the space that announces the rest of a folded line.
+            return Err(LdifReadError::CutOff { line: number });
+        }
+        if line.pop_if(|last| *last == b'\n').is_none() {
+            if line.len() > LINE_BYTES_MAX {
+                return Err(LdifReadError::TooLong { line: number });
+            }
+            if line.trim_ascii_end().contains(&b'\r') {
+                return Err(LdifReadError::CarriageReturns { line: number });
+            }
+            self.unterminated = (!line[before..].trim_ascii().is_empty()).then_some(number);
         }
         if line.len() > before {
             line.pop_if(|last| *last == b'\r');
@@ -161,6 +178,28 @@ impl<R: BufRead> LdifReader<R> {
         let line = self.line + 1;
         LdifReadError::Io { line, error }
     }
+}
+
+/// Whether a file that ends with this line, without a line end, is evidently cut off.
+fn is_incomplete(line: &[u8]) -> bool {
+    let line = begins(line, HAS).unwrap_or(line);
+    if line.starts_with(b"#") || line == b"-" {
+        return false;
+    }
+    let Ok((name, value)) = attribute(line) else {
+        return true;
+    };
+    // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other attributes.
+    let is_part_of = |whole: &&str| {
+        let part = whole.as_bytes().get(..value.len());
+        value.len() < whole.len() && part.is_some_and(|it| it.eq_ignore_ascii_case(&value))
+    };
+    let is_lock = may_limit_logins(&name)
+        && (value != b"0" || name.eq_ignore_ascii_case("pwdAccountLockedTime"));
+    value.is_empty()
+        || name.eq_ignore_ascii_case("dn")
+        || str::from_utf8(line).is_err_and(|it| it.error_len().is_none())
+        || is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_part_of)
 }
 
 /// Whether the LDIF line is a comment or the LDIF version.
@@ -404,11 +443,41 @@ mod tests {
     }
 
     #[test]
+    fn a_whole_last_line_needs_no_line_break() {
+        for end in [
+            "cn: A",
+            "cn: A\r",
+            "cn:: QQ==",
+            "cn: A\n b",
+            "cn: A\n# end",
+            "cn: A\n  ",
+            "accountExpires: 0",
+        ] {
+            let (records, error) = read(format!("dn: dc=a\n{end}").as_bytes());
+            assert!(
+                matches!((&records[..], error), ([(1, Ok(_))], None)),
+                "{end}"
+            );
+            assert_eq!(records, read(format!("dn: dc=a\n{end}\n").as_bytes()).0);
+        }
+    }
+
+    #[test]
     fn truncated_file_is_an_error() {
-        for text in ["dn: dc=a\n\ndn: dc=b", "dn: dc=a\n\ndn: dc=b\ncn: x\n "] {
-            let (records, error) = read(text.as_bytes());
-            assert_eq!(records.len(), 1);
-            assert!(error.is_some_and(|why| why.contains("cut off")), "{text}");
+        for end in [
+            &b""[..],
+            b"\ncn: x\n ",
+            b"\nobjectCl",
+            b"\ncn: ",
+            b"\ncn:: QW5hI",
+            b"\ncn: Jos\xc3",
+            b"\nnsAccountLock: TR",
+            b"\npwdAccountLockedTime: 0000",
+            b"\n# quorid-has: disab",
+        ] {
+            let (records, error) = read(&[b"dn: dc=a\n\ndn: dc=b", end].concat());
+            assert_eq!(records.len(), 1, "{}", end.escape_ascii());
+            assert!(error.is_some_and(|why| why.contains("cut off")));
         }
     }
 }

@@ -464,3 +464,40 @@ fn ids_are_read_for_updates_only() {
         }
     }
 }
+
+#[test]
+fn known_columns_say_who_is_disabled_in_every_format() {
+    for (column, inside, outside) in [
+        ("enabledUser", "true", "false"),
+        ("BlockCredential", "False", "True"),
+        ("archived", "false", "true"),
+        ("user.status", "PASSWORD_EXPIRED", "LOCKED_OUT"),
+        ("ds-pwp-account-disabled", "false", "true"),
+        ("Gesperrt", "nein", "ja"),
+    ] {
+        for (value, disabled) in [(inside, "false"), (outside, "true")] {
+            for (format, text) in [
+                (
+                    AccountFileFormat::Csv,
+                    format!("login_name,real_name,{column}\na,A,{value}\n"),
+                ),
+                (
+                    AccountFileFormat::Jsonl,
+                    format!(r#"{{"login_name":"a","real_name":"A","{column}":"{value}"}}"#),
+                ),
+                (
+                    AccountFileFormat::Ldif,
+                    format!("dn: uid=a\ncn: A\n{column}: {value}\n"),
+                ),
+            ] {
+                let line = read(format, text.as_bytes()).remove(0).unwrap();
+                let found = line.content.unwrap().attributes.remove(0);
+                assert_eq!(
+                    (&*found.name, &*found.values[0]),
+                    ("disabled", disabled),
+                    "{text}"
+                );
+            }
+        }
+    }
+}
