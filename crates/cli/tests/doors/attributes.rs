@@ -509,7 +509,7 @@ async fn accounts_and_groups_are_given_numbers_for_posix_systems() {
             1,
             "INVALID_VALUE",
         ),
-        (&["modify", "ben", "ben.okri"], 1, "SCHEMA_VIOLATION"),
+        (&["modify", "ben", "ben+okri"], 1, "SCHEMA_VIOLATION"),
         (&["create", "νίκος", "N", "--posix"], 1, "SCHEMA_VIOLATION"),
     ] {
         let refused = directory.refuse(words);

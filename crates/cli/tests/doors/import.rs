@@ -242,7 +242,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
          \"f y\",Fay,,,,\n\
          gil,Gil,no mail,,,\n\
          hal,Hal,,,65537,\n\
-         Ian.M,Ian,,,70001,\n\
+         Ian+M,Ian,,,70001,\n\
          jan ,Jan,,,,\n\
          cleo,Cleo,cleo@example.org,,70000,open sesame\n\
          ivy,,,,,\n",
@@ -269,7 +269,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
         "line 7 (f y): INVALID_LOGIN_NAME",
         "line 8 (gil): VALUE_LEFT_OUT: mail",
         "line 9 (hal): VALUE_TAKEN: posix number `65537` already belongs to group",
-        "line 10 (Ian.M): SCHEMA_VIOLATION",
+        "line 10 (Ian+M): SCHEMA_VIOLATION",
         "line 13 (ivy): ACCOUNT_NOT_FOUND",
     ] {
         assert!(errors.contains(line), "{line} in {errors}");
@@ -419,7 +419,7 @@ async fn numbers_for_posix_systems_come_from_the_file_or_from_the_directory() {
 
     let file = other.write_file(
         "bad.csv",
-        "login_name,real_name,posix_number\nFay.M,Fay,auto\n",
+        "login_name,real_name,posix_number\nFay+M,Fay,auto\n",
     );
     for options in [&[][..], &["--dry-run"]] {
         let (exit, summary) = other.import(&[options, &[&file]].concat());

@@ -1,15 +1,15 @@
 //! Tests of login names and mail addresses that have several spellings.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, FeatureLevel, MAIL, Operation, Rejection, Schema,
-    SearchFilter, StateChangeEvent,
+    AttributeEditAction, AttributeValuesEdit, FeatureLevel, MAIL, Operation, Rejection,
+    SearchFilter, StateChangeEvent, WildcardTextPattern,
 };
 
 use crate::{
     levels::log_at,
     support::{
         CommandExecutingTestDirectory as Log, account_id, by_login, change, command, create,
-        delete, free_name, rename, request_at, restore, set, value,
+        delete, free_name, number, rename, request_at, restore, set, value,
     },
 };
 
@@ -31,8 +31,14 @@ fn is_taken(log: &mut Log, operation: Operation) -> bool {
 
 /// Numbers of the accounts that a search finds.
 fn search(log: &Log, attribute: &str, text: &str) -> Vec<u8> {
-    let filter = SearchFilter::parse(Schema::builtin(), &format!("{attribute}={text}"));
-    let Ok(filter) = filter.expect("a filter").resolved(&log.directory);
+    matching(
+        log,
+        SearchFilter::equal(number(attribute), value(attribute, text)),
+    )
+}
+
+fn matching(log: &Log, filter: SearchFilter) -> Vec<u8> {
+    let Ok(filter) = filter.resolved(&log.directory);
     let objects = log.directory.objects().values();
     let found = objects.filter(|it| filter.matches(&log.directory, it) == Ok(true));
     found.map(|it| it.id.as_bytes()[0]).collect()
@@ -79,8 +85,14 @@ fn a_mailbox_has_one_owner_who_is_found_by_every_spelling() {
         assert!(is_taken(log, set_mail("ben", typed)), "{typed}");
         log.run(set_mail("ben", "ana@munchen.example"))
             .expect("another domain");
-        for text in [typed, "*münchen*", "*xn--mnchen-3ya*"] {
-            assert_eq!(search(log, "mail", text), [1], "{text}");
+        assert_eq!(search(log, "mail", typed), [1]);
+        for text in ["münchen", "xn--mnchen-3ya"] {
+            let (attribute, like) = (MAIL, WildcardTextPattern::new("", &[text], ""));
+            assert_eq!(
+                matching(log, SearchFilter::Like { attribute, like }),
+                [1],
+                "{text}"
+            );
         }
         let removal = AttributeValuesEdit {
             attribute: MAIL,

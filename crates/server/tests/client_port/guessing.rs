@@ -12,7 +12,11 @@ use crate::support::{TestServer, accounts, refusal, with_login};
 
 const GUESSES: [&str; 4] = ["123456", "password", "qwerty", "letmein"];
 
-async fn create(operator: &mut AccountsClient<Channel>, login_name: &str, more: &[(&str, &str)]) {
+pub(crate) async fn create(
+    operator: &mut AccountsClient<Channel>,
+    login_name: &str,
+    more: &[(&str, &str)],
+) {
     let attributes = more.iter().map(|(name, value)| Attribute {
         name: (*name).to_owned(),
         values: vec![(*value).to_owned()],

@@ -18,6 +18,7 @@ mod rights;
 mod scim;
 mod services;
 mod site_names;
+mod spellings;
 mod sso;
 mod stories;
 mod support;

@@ -164,15 +164,13 @@ impl<'s> LdapAttributeImportMapping<'s> {
                 LdapAttributeImportTarget::Lock
             }
             "gidnumber" => LdapAttributeImportTarget::GroupNumber,
-            name => match self.by_schema(name, kind) {
-                LdapAttributeImportTarget::Unknown => match usual_field(name).unwrap_or(name) {
-                    "active" => {
-                        LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::Active])
-                    }
-                    "disabled" => self.by_schema("disabled", kind),
-                    _ => LdapAttributeImportTarget::Unknown,
-                },
-                meaning => meaning,
+            name if self.schema.by_ldap_name(name).next().is_some() => self.by_schema(name, kind),
+            name => match usual_field(name).unwrap_or(name) {
+                "active" => {
+                    LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::Active])
+                }
+                "disabled" => self.by_schema("disabled", kind),
+                _ => LdapAttributeImportTarget::Unknown,
             },
         }
     }
