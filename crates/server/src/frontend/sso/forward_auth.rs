@@ -189,11 +189,13 @@ async fn finish(
     let address = state::open(request, &state).unwrap_or_else(|| target::home(callback));
     let onward = (StatusCode::FOUND, [(header::LOCATION, address)]);
     let client_id = &app.registration.client_id;
+    let expected =
+        (!state::is_legacy(request, &state, browser)).then(|| nonce(request, browser, &state));
     let code = request
         .open_code(&target.parameter("code"))
         .ok()
         .filter(|code| {
-            code.nonce == Some(nonce(request, browser, &state))
+            code.nonce == expected
                 && code
                     .check_redemption(client_id, Some(callback), None)
                     .is_ok()
