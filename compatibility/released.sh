@@ -1,54 +1,106 @@
 #!/usr/bin/env bash
-# Builds the program of the released version from this repository's history, and prints its path.
+# Builds the program of a released version from this repository's history, and prints its path.
 #
-#   released.sh          builds it, unless it is there; if $QUORID_RELEASED names a program, that is the one
-#   released.sh --deb    also makes its Debian package, by that version's own script, and prints the package's path
-#   released.sh --can    ends with 77 and the reason if there is nothing to build it from
+#   released.sh [VERSION]          builds it, unless it is there; the default is $QUORID_RELEASED, or the last release
+#   released.sh --deb [VERSION]    also makes its Debian package, by that version's own script, and prints that path
+#   released.sh --can [VERSION]    ends with 77 and the reason if there is nothing to build it from
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The last commit of the released version.
-commit=d7c6f7ed5373a1b84dae2cedaa001d75943195e9
+last=0.2.0
+declare -A commits=(
+    [0.1.0]=d7c6f7ed5373a1b84dae2cedaa001d75943195e9
+    [0.2.0]=385408f9131c2ee8405769f7934b179215f3e84f
+)
 
-if [ -n "${QUORID_RELEASED:-}" ] && [ "${1:-}" != --deb ]; then
-    realpath -e -- "$QUORID_RELEASED"
-    exit
-fi
-if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-    echo "error: this copy has no history with the released version, commit ${commit:0:7}" \
-        "(needed: a full clone, or QUORID_RELEASED=PROGRAM)" >&2
-    exit 77
-fi
-[ "${1:-}" != --can ] || exit 0
+main() {
+    local mode=''
+    case ${1:-} in --deb | --can) mode=$1 && shift ;; esac
+    if [ -n "${QUORID_RELEASED:-}" ] && [ "$mode" != --deb ] && (($# == 0)); then
+        realpath -e -- "$QUORID_RELEASED"
+        return
+    fi
+    version=${1:-$last}
+    commit=${commits[$version]:-}
+    if [ -z "$commit" ] || (($# > 1)); then
+        echo "Usage: compatibility/released.sh [--deb | --can] [VERSION], with one of: ${!commits[*]}" >&2
+        exit 2
+    fi
+    if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+        echo "error: this copy has no history with version $version, commit ${commit:0:7}" \
+            "(needed: a full clone, or QUORID_RELEASED=PROGRAM)" >&2
+        exit 77
+    fi
+    [ "$mode" != --can ] || return 0
 
-target=$(realpath -m -- "${CARGO_TARGET_DIR:-target}")
-released=$target/released/$commit
-program=$released/debug/quorid
-if [ ! -x "$program" ]; then
-    mkdir -p "$released/source"
-    git archive "$commit" | tar x -C "$released/source"
-    # Dependencies are compiled once for both versions, in one build directory. Cargo tells the crates of two workspaces
-    # apart by their paths below the workspace only, so these are one directory deeper.
-    mv "$released/source/Cargo.lock" "$released"
-    # Crates are shared only between equal profiles, so today's replace those of that version.
-    profiles='/^\[profile\./,/^\[patch/'
-    {
-        sed -E -e 's:"(crates|vendor):"source/\1:g' -e "$profiles{/^\[patch/!d}" "$released/source/Cargo.toml"
-        sed -n "$profiles{/^\[patch/!p}" Cargo.toml
-    } >"$released/Cargo.toml"
-    rm "$released/source/Cargo.toml"
-    (cd "$released" && CARGO_BUILD_BUILD_DIR=$target CARGO_TARGET_DIR=$released \
-        cargo build --locked --features quorid/as-tested >&2)
-fi
-if [ "${1:-}" != --deb ]; then
-    echo "$program"
-    exit
-fi
+    target=$(realpath -m -- "${CARGO_TARGET_DIR:-target}")
+    released=$target/released/$commit
+    mkdir -p "$released"
+    # A second caller waits for the first one's build.
+    exec 8>"$released/lock"
+    flock 8
+    work=$released/work
+    rm -rf "$work"
+    trap 'rm -rf "$work"' EXIT
+    mkdir -p "$work/source"
+    git archive "$commit" | tar x -C "$work/source"
+    [ -x "$released/quorid" ] || build >&2
+    if [ "$mode" = --deb ]; then
+        SOURCE_DATE_EPOCH=$(git log -1 --format=%ct "$commit") "$work/source/deploy/packages/build.sh" deb \
+            --profile dev --program "$released/quorid" --out "$released" >&2
+        echo "$released"/quorid_*.deb
+    else
+        echo "$released/quorid"
+    fi
+}
 
-# The script for packages needs the workspace as it was released.
-workspace=$(mktemp -d)
-trap 'rm -rf "$workspace"' EXIT
-git archive "$commit" | tar x -C "$workspace"
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct "$commit") "$workspace/deploy/packages/build.sh" deb --profile dev \
-    --program "$program" --out "$released" >&2
-echo "$released"/quorid_*.deb
+build() (
+    make_workspace
+    share_dependencies
+    cd "$work"
+    QUORID_COMMIT=${commit:0:9} CARGO_TARGET_DIR=target cargo build --workspace --example released
+    mv target/debug/examples/released "$released/quorid"
+)
+
+# Cargo reuses a compiled dependency only with the same version, features and profile. So this is today's workspace,
+# with one more member whose example is the released program. As in `make build`, an example brings in the features
+# of all dev-dependencies. Today's own crates are not compiled.
+make_workspace() {
+    ln -s "$PWD"/{crates,sim,tools,vendor} "$work"
+    # A lock file cannot have two local packages of one name and version.
+    sed -e 's/^members = \[/&"program", /' -e 's/^exclude = \[/&"source", /' -e 's/^version = .*/version = "0.0.0"/' \
+        Cargo.toml >"$work/Cargo.toml"
+    # Dependencies that only the released version has keep the versions of its lock file.
+    awk -v RS= -v ORS='\n\n' 'NR == FNR { today[$4]; print; next } $1 == "[[package]]" && !($4 in today)' \
+        Cargo.lock "$work/source/Cargo.lock" >"$work/Cargo.lock"
+    mkdir "$work/program"
+    cat >"$work/program/Cargo.toml" <<'TOML'
+[package]
+name = "released"
+edition.workspace = true
+
+[[example]]
+name = "released"
+path = "../source/crates/cli/src/main.rs"
+
+[dependencies]
+mimalloc.workspace = true
+quorid = { path = "../source/crates/cli" }
+zeroizing-alloc.workspace = true
+TOML
+}
+
+# Starts the build directory with what `make build` has compiled. In a directory of its own, this build neither changes
+# today's files nor holds their lock.
+share_dependencies() (
+    [ -d "$target/debug/deps" ] || return 0
+    mkdir -p "$work/target/debug/deps"
+    cd "$target/debug"
+    exec 7<.cargo-lock
+    flock --shared 7
+    cp -a .fingerprint build "$work/target/debug"
+    # The compiler replaces a library and never writes into it, so a hard link is as safe as a copy.
+    find deps -name 'lib*' ! -name '*.d' -exec ln -t "$work/target/debug/deps" {} +
+)
+
+main "$@"
