@@ -36,5 +36,6 @@ mod site_names;
 mod spellings;
 mod ssh_keys;
 mod sso;
+mod surface;
 mod tokens;
 mod unread;

@@ -4,7 +4,6 @@
 use std::{
     fs::{self, File},
     os::unix::fs::FileExt as _,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -18,18 +17,13 @@ use ldap3_proto::{
     },
 };
 use memchr::memmem;
-use quorid_lab::testbed::Testbed;
-use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use quorid_test_support::http::connect;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
     time::sleep,
 };
-use tokio_rustls::{
-    TlsConnector,
-    client::TlsStream,
-    rustls::{self, ClientConfig, RootCertStore},
-};
+use tokio_rustls::client::TlsStream;
 use tokio_util::codec::Encoder as _;
 
 use crate::directory::{CliTestCluster, testbed};
@@ -69,23 +63,6 @@ fn memory(process: u32) -> Vec<u8> {
 const LDAP_BASE: &str = "dc=example,dc=org";
 
 type TestClientTlsStream = TlsStream<TcpStream>;
-
-pub(crate) async fn connect(cluster: &Testbed, address: &str) -> TestClientTlsStream {
-    let mut roots = RootCertStore::empty();
-    let authority = CertificateDer::from_pem_file(cluster.authority()).expect("a certificate");
-    roots.add(authority).expect("added");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("versions of TLS")
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let (host, _) = address.rsplit_once(':').expect("host and port");
-    let name = ServerName::try_from(host.to_owned()).expect("a host");
-    let stream = TcpStream::connect(address).await.expect("connected");
-    let connector = TlsConnector::from(Arc::new(config));
-    connector.connect(name, stream).await.expect("encrypted")
-}
 
 /// Sends an LDAP bind request, and then a search for the root entry. Returns the result code of the bind.
 async fn bind(connection: &mut TestClientTlsStream, password: &str) -> u8 {

@@ -63,6 +63,11 @@ impl OperatorCliTestRunner {
         command.output().await.expect("the program can be run")
     }
 
+    /// Runs a `quorid` command that must succeed, and returns the JSON object that it prints.
+    pub(crate) async fn succeed(&self, arguments: &[&str]) -> Value {
+        self.run(arguments).await.expect("the command succeeds")
+    }
+
     /// Runs a `quorid` command and returns the JSON object that it prints, or the reason of its
     /// error.
     async fn run(&self, arguments: &[&str]) -> Result<Value, String> {

@@ -1,8 +1,10 @@
 //! Test of a cluster whose servers and clients have two versions: the released version and the one
 //! under test. One server after another is upgraded, then downgraded to the released version, and
-//! upgraded again.
+//! upgraded again, while people are logged in.
 //!
 //! `make upgrade-test` builds the released version and runs this test.
+
+mod people;
 
 use std::{
     env,
@@ -11,10 +13,13 @@ use std::{
 };
 
 use quorid_api::ServerStatus;
+use quorid_directory::FeatureLevel;
 use quorid_lab::testbed::Testbed;
+use quorid_test_support::http::Server;
 use serde_json::Value;
-use tokio::time::sleep;
+use tokio::{sync::RwLockWriteGuard, time::sleep};
 
+use self::people::People;
 use super::{
     PATIENCE, check, clients,
     commands::{BackgroundCliTestClients, OperatorCliTestRunner},
@@ -47,14 +52,19 @@ enum UpgradeTestStep {
     /// Kills a server, and restarts it when the other servers have removed log entries that it
     /// lacks, so that it receives a snapshot.
     SendSnapshot(usize),
+    /// Makes a server the leader, and has people log in, log out and be disabled.
+    LogIn(usize),
 }
-use UpgradeTestStep::{Exchange, KillLeader, SendSnapshot};
+use UpgradeTestStep::{Exchange, KillLeader, LogIn, SendSnapshot};
 
 const STEPS: &[UpgradeTestStep] = &[
+    LogIn(0),
     Exchange(0, New),
     // A leader of the released version sends a snapshot to a server of the new version.
     SendSnapshot(0),
+    LogIn(1),
     KillLeader(1),
+    LogIn(0),
     KillLeader(0),
     Exchange(1, New),
     // A leader of the new version sends a snapshot to a server of the released version.
@@ -79,6 +89,8 @@ struct ClusterUpgradeTest {
     released: PathBuf,
     workload: RunningTestWorkload,
     commands: BackgroundCliTestClients,
+    /// `None` if the released version has no single sign-on.
+    people: Option<People>,
 }
 
 /// Test of upgrades and downgrades. The environment variable `QUORID_RELEASED` has the path of the
@@ -105,14 +117,22 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
                 OperatorCliTestRunner::new(program, &cluster, PATIENCE),
             )
         });
+    let level = cluster.status(0).await.expect("its status").supported_level;
+    let people = if level >= FeatureLevel::SECOND_FACTORS.0 {
+        let operator = OperatorCliTestRunner::new(&released, &cluster, PATIENCE);
+        Some(People::set_up(&cluster, operator, STEPS.len() + 2).await)
+    } else {
+        println!("nobody logs in: the released version has no single sign-on");
+        None
+    };
     let mut upgrade = ClusterUpgradeTest {
         workload: RunningTestWorkload::start(clients(&cluster, CLIENTS), 11),
         commands: BackgroundCliTestClients::start(commands),
         versions: [Released; 3],
         cluster,
         released,
+        people,
     };
-    upgrade.work_and_verify().await;
     for step in STEPS {
         let began = Instant::now();
         upgrade.take(*step).await;
@@ -127,6 +147,18 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     upgrade.raise_level().await;
     upgrade.create_group_with_member("above").await;
     upgrade.work_and_verify().await;
+    // Logins of the old feature level end by the rules of the new one.
+    if let Some(people) = &mut upgrade.people {
+        let _calm = calm(&upgrade.workload, &upgrade.cluster).await;
+        people.log_out(Server(&upgrade.cluster, 0)).await;
+        people.disable().await;
+    }
+    upgrade.take(LogIn(0)).await;
+    upgrade.work_and_verify().await;
+    if let Some(people) = upgrade.people {
+        let _calm = upgrade.workload.pause().await;
+        people.remove().await;
+    }
 
     let accounts = upgrade.commands.finish().await;
     let told = upgrade.workload.finish().await;
@@ -138,6 +170,22 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
          versions: 0 errors, 0 lost, 0 done twice",
         STEPS.len()
     );
+}
+
+/// Pauses the clients that take all processor time, and lets every server catch up: browsers do not repeat a request that
+/// a lagging server refuses. The clients that run commands go on.
+async fn calm<'a>(
+    workload: &'a RunningTestWorkload,
+    cluster: &Testbed,
+) -> RwLockWriteGuard<'a, ()> {
+    let paused = workload.pause().await;
+    let statuses = cluster.statuses().await;
+    let newest = statuses.iter().map(|(_, it)| it.applied_index).max();
+    for server in cluster.running() {
+        let applied = cluster.wait_applied(server, newest.expect("a status"), PATIENCE);
+        applied.await.expect("it catches up");
+    }
+    paused
 }
 
 impl ClusterUpgradeTest {
@@ -162,16 +210,44 @@ impl ClusterUpgradeTest {
                 self.cluster.start(server).await.expect("started again");
             }
             SendSnapshot(server) => self.send_snapshot(server).await,
+            LogIn(leader) => {
+                self.lead(leader).await;
+                let _calm = calm(&self.workload, &self.cluster).await;
+                let [first, second] = self.route(leader).map(|it| Server(&self.cluster, it));
+                if let Some(people) = &mut self.people {
+                    people.log_in([first, second]).await;
+                    people.log_in([second, first]).await;
+                    people.log_out(second).await;
+                    people.log_in([first, second]).await;
+                    people.disable().await;
+                }
+            }
         }
     }
 
-    /// Waits until all test clients have made more changes, and compares the servers' states with
+    /// Returns this server and another one, which has the other version if any server has.
+    fn route(&self, server: usize) -> [usize; 2] {
+        let other = self
+            .versions
+            .iter()
+            .position(|it| *it != self.versions[server]);
+        [server, other.unwrap_or((server + 1) % self.versions.len())]
+    }
+
+    /// Waits until all test clients have made more changes, checks the logins, and compares the servers' states with
     /// the commands of both versions.
     async fn work_and_verify(&mut self) {
         let ready = self.cluster.wait_ready(PATIENCE).await;
-        ready.expect("all servers follow a leader");
+        let route = self.route(ready.expect("all servers follow a leader"));
         self.workload.more(100, PATIENCE).await;
-        self.commands.more(PATIENCE).await;
+        let _calm = calm(&self.workload, &self.cluster).await;
+        tokio::join!(self.commands.more(PATIENCE), async {
+            if let Some(people) = &mut self.people {
+                people
+                    .check(route.map(|it| Server(&self.cluster, it)))
+                    .await;
+            }
+        });
         for program in [&*self.released, Path::new(program())] {
             let commands = OperatorCliTestRunner::new(program, &self.cluster, PATIENCE);
             let deadline = Instant::now() + PATIENCE;

@@ -17,7 +17,11 @@ use quorid_api::{
     Account, AccountName, Client, DeleteAccount, Error, NewAccount, Read, Reason, UpdateAccount,
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    sync::{RwLock, RwLockWriteGuard},
+    task::JoinSet,
+    time::sleep,
+};
 use uuid::Uuid;
 
 /// Maximum number of accounts of one test client. When it has more, it deletes one of them.
@@ -42,6 +46,8 @@ pub(crate) struct TestClientObservations {
 /// Running test clients, and the number of their acknowledged changes.
 pub(crate) struct RunningTestWorkload {
     stop: Arc<AtomicBool>,
+    /// Each running request holds this for reading.
+    gate: Arc<RwLock<()>>,
     /// Number of changes of all test clients that were acknowledged so far.
     changes: Arc<AtomicUsize>,
     clients: JoinSet<TestClientObservations>,
@@ -52,6 +58,7 @@ impl RunningTestWorkload {
     /// timing.
     pub(crate) fn start(clients: Vec<Client>, seed: u64) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
+        let gate = Arc::default();
         let changes = Arc::new(AtomicUsize::new(0));
         let mut tasks = JoinSet::new();
         for (number, client) in clients.into_iter().enumerate() {
@@ -64,10 +71,11 @@ impl RunningTestWorkload {
                 changes: Arc::clone(&changes),
                 told: TestClientObservations::default(),
             };
-            tasks.spawn(worker.work(Arc::clone(&stop)));
+            tasks.spawn(worker.work(Arc::clone(&stop), Arc::clone(&gate)));
         }
         Self {
             stop,
+            gate,
             changes,
             clients: tasks,
         }
@@ -84,6 +92,11 @@ impl RunningTestWorkload {
             );
             sleep(Duration::from_millis(5)).await;
         }
+    }
+
+    /// Waits for the running requests, and holds back further ones until the guard is dropped.
+    pub(crate) async fn pause(&self) -> RwLockWriteGuard<'_, ()> {
+        self.gate.write().await
     }
 
     /// Stops all test clients after their current requests. Returns the acknowledged changes and
@@ -108,8 +121,13 @@ struct TestWorkloadClient {
 }
 
 impl TestWorkloadClient {
-    async fn work(mut self, stop: Arc<AtomicBool>) -> TestClientObservations {
+    async fn work(
+        mut self,
+        stop: Arc<AtomicBool>,
+        gate: Arc<RwLock<()>>,
+    ) -> TestClientObservations {
         while !stop.load(Ordering::Relaxed) && self.told.violations.is_empty() {
+            let _running = gate.read().await;
             let choice = self.random.random_range(0..10);
             let done = match choice {
                 _ if self.told.accounts.is_empty() => self.create().await,

@@ -1,8 +1,9 @@
 //! Tests that every command which sets a requirement for logins tells whom it affects.
 
+use quorid_test_support::browser::PASSWORD;
 use serde_json::{Value, json};
 
-use super::{browser::PASSWORD, json_of};
+use super::json_of;
 use crate::directory::CliTestCluster;
 
 /// Starts a server on which only ana has a second factor. The group `staff` has ana, the app `wiki` and the group

@@ -16,9 +16,9 @@ use quorid_api::NewGroup;
 use quorid_factors::RecoveryCode;
 use quorid_lab::testbed::Testbed;
 use quorid_server::service::SecondFactorError;
+use quorid_test_support::browser::EnrolledTotpApp;
 use uuid::Uuid;
 
-use super::browser::EnrolledTotpApp;
 use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(90);
