@@ -39,6 +39,9 @@ TIMING ?= --gaps 50 --calm 60
 HOSTS_TIMING ?= --gaps 10
 HOSTS_SETTINGS ?=
 
+# Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
+UPGRADE_FROM ?=
+
 # Build that `make package-test` packs: dev, or release.
 PACKAGE_PROFILE ?= dev
 
@@ -127,12 +130,12 @@ ldap-test: build ## Log in by LDAP with sssd, Apache and others, as docs/integra
 python-test: build ## Check and test the Python library against three servers that it kills (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py
 
-golden-test: build ## Open the data of released versions, and compare every answer (needs Python 3.11)
-	python3 compatibility/golden.py $(TARGET_DIR)/debug/quorid
+golden-test: build ## Open the data of released versions, and compare every answer (needs Python 3.11 and openssl)
+	python3 compatibility/golden/check.py $(TARGET_DIR)/debug/quorid
 
-upgrade-test: build ## Upgrade servers of the released version under load, and take them back (builds that version)
+upgrade-test: build ## Upgrade servers of the last release, or of UPGRADE_FROM, under load, and take them back (builds that version)
 	$(TEST) --test failures --no-run
-	released=$$(compatibility/released.sh) && QUORID_RELEASED=$$released \
+	released=$$(compatibility/released.sh $(UPGRADE_FROM)) && QUORID_RELEASED=$$released \
 		$(TEST) --test failures -- --ignored --nocapture upgrade::
 
 scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
@@ -153,7 +156,7 @@ daily-work-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/daily_work.py
 
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
-	UPDATE_SURFACE=1 $(TEST) --lib surface
+	UPDATE_SURFACE=1 $(TEST) --lib --test doors surface
 	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py tests/test_surface.py
 
 sim-build:

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# Makes the data that golden.py starts later versions on: three stopped servers with something of everything.
+# Makes the data that check.py starts later versions on: three stopped servers with something of everything.
 #
-#   make-data.sh QUORID NAME     QUORID is the released program; the archive is data/NAME.tar.xz, such as format-9
+#   make_directory.sh QUORID VERSION     QUORID is the released program; the archive is data/directory-VERSION.tar.xz
 #
 # s1 is stopped in order. So is s2, whose log is cut behind a snapshot. s3 is killed, and most of its changes are in its
-# log only. Then run `golden.py QUORID --record`. Needs curl, jq and xz, and the ports 27964 and 27965 of 127.67.9.1 to .3.
+# log only. Then run `check.py QUORID --record directory-VERSION`. Needs curl, jq and xz, and the
+# ports 27964 and 27965 of 127.67.9.1 to .3.
 set -euo pipefail
-Q=$(realpath -e -- "${1:?usage: make-data.sh QUORID NAME}")
-archive=$(realpath -m -- "$(dirname "${BASH_SOURCE[0]}")/data/${2:?usage: make-data.sh QUORID NAME}.tar.xz")
+Q=$(realpath -e -- "${1:?usage: make_directory.sh QUORID VERSION}")
+archive=$(realpath -m -- "$(dirname "${BASH_SOURCE[0]}")/../data/directory-${2:?VERSION is missing}.tar.xz")
+[ ! -e "$archive" ] || { echo "error: $archive exists already" >&2 && exit 2; }
 directory=$(mktemp -d)
 cd "$directory"
 unset "${!QUORID_@}"

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Starts a program on the data of released versions, and compares its answers with those of the released programs.
+
+The exit code is 1 if a value differs or a JSON key is missing. Keys and items that are new are no difference.
+
+Sessions, tokens and keys expire, so a preloaded library sets the program's clock to a minute after the data was made.
+The program must be linked dynamically for that.
+"""
+
+import argparse
+import contextlib
+import json
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import directory
+import logins
+from answers import Json, compare
+from cluster import Cluster, Failed
+
+HERE = Path(__file__).resolve().parent
+DATA = HERE.parent / "data"
+# Parts of the check, by the first word of an archive's name. Each gets its own copy of the data.
+PARTS = {"directory": directory.PARTS, "logins": logins.PARTS}
+# Parts mostly wait for their servers.
+PARTS_AT_ONCE = 3
+AGE_S = 60
+
+
+def main() -> None:
+    """Checks each archive in data/."""
+    names = sorted(path.name.removesuffix(".tar.xz") for path in DATA.glob("*.tar.xz"))
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=Path, metavar="QUORID")
+    parser.add_argument("--record", choices=names, help="write the answers of the program that made this archive")
+    parser.add_argument("--keep", action="store_true", help="leave the unpacked directories there")
+    arguments = parser.parse_args()
+    program = arguments.program.resolve()
+    for needed in (program, "cc", "openssl"):
+        if not shutil.which(needed):
+            parser.error(f"there is no program {needed}")
+    if arguments.record and (DATA / f"{arguments.record}.json").exists():
+        parser.error(f"the answers of {arguments.record} are recorded already")
+
+    work = Path(tempfile.mkdtemp(prefix="quorid-golden-"))
+    try:
+        answers = answers_of(program, [arguments.record] if arguments.record else names, work)
+    except Failed as error:
+        sys.exit(f"error: {error}")
+    finally:
+        if arguments.keep:
+            print(f"kept: {work}")
+        else:
+            shutil.rmtree(work)
+    if arguments.record:
+        record(arguments.record, answers[arguments.record])
+    else:
+        sys.exit(sum(report(name, items) for name, items in answers.items()) > 0)
+
+
+def answers_of(program: Path, names: list[str], work: Path) -> dict[str, Json]:
+    """The items of each of these archives."""
+    clock = work / "clock.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", clock, HERE / "clock.c", "-ldl"], check=True)
+
+    def run(job: tuple[str, Callable[[Cluster], None]]) -> tuple[str, Json]:
+        name, part = job
+        copy = work / f"{name}-{part.__name__}"
+        with tarfile.open(DATA / f"{name}.tar.xz") as archive:
+            archive.extractall(copy)
+            made = max(member.mtime for member in archive)
+        with contextlib.closing(Cluster(program, copy)) as cluster:
+            cluster.set_clock(clock, made + AGE_S)
+            try:
+                part(cluster)
+            except (Failed, subprocess.TimeoutExpired) as error:
+                raise Failed(f"{copy.name}: {error}") from error
+        return name, cluster.items
+
+    jobs = [(name, part) for name in names for part in PARTS[name.split("-")[0]]]
+    answers: dict[str, Json] = {name: {} for name in names}
+    with ThreadPoolExecutor(PARTS_AT_ONCE) as pool:
+        for name, items in pool.map(run, jobs):
+            answers[name] |= items
+    return answers
+
+
+def record(name: str, items: dict[str, Json]) -> None:
+    if failed := [f"{item}: {it}" for item, it in items.items() if str(it).startswith("failed")]:
+        sys.exit("\n".join([*failed, "error: nothing is recorded"]))
+    (DATA / f"{name}.json").write_text(json.dumps(items, indent=1, ensure_ascii=False, sort_keys=True) + "\n")
+    print(f"{name}: {len(items)} items recorded")
+
+
+def report(name: str, items: dict[str, Json]) -> int:
+    """Prints the differences from the recorded answers, and returns their number."""
+    expected = json.loads((DATA / f"{name}.json").read_text())
+    found = list(compare(expected, items, ""))
+    for line in found:
+        print(line.removeprefix("."))
+    print(f"{name}: {len(expected)} items compared, {len(found)} differences")
+    return len(found)
+
+
+if __name__ == "__main__":
+    main()
