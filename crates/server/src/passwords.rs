@@ -314,15 +314,20 @@ impl PasswordHashThreadPool {
     fn key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
         let digest = Hmac::<Sha256>::new_from_slice(self.dummy_hash.as_str().as_bytes());
         let mut digest = digest.expect("HMAC accepts keys of any length");
-        for field in [
+        let fields = [
             scope.account,
             verifier.as_bytes(),
             password.expose().as_bytes(),
-        ] {
+        ];
+        let [account, _, input] = fields.map(|field| {
             digest.update(&field.len().to_be_bytes());
             digest.update(field);
+            <[u8; 32]>::from(digest.clone().finalize().into_bytes())
+        });
+        jobs::Key {
+            scope: (scope.source, account),
+            input,
         }
-        (scope.source, digest.finalize().into_bytes().into())
     }
 
     /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it. A job that needs more

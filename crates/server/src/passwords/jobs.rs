@@ -14,6 +14,9 @@ use crate::source::RateLimitedClientAddress;
 /// Time after the start of a job for which retries can get its result.
 const KEPT_FOR: Duration = Duration::from_secs(120);
 const KEPT_MAX: usize = 1024;
+/// Number of look-ups for other passwords in its scope that a job survives. One request may bring two passwords. More
+/// would let a guesser cancel each request that gets no quick answer, so that none is counted.
+const MISSES_MAX: u32 = 2;
 
 /// Requests that may share a job. Sharing between accounts would give them the same salt, and quick answers would reveal
 /// which of them do not exist.
@@ -25,8 +28,14 @@ pub struct Scope<'a> {
     pub account: &'a [u8],
 }
 
-/// Address of the client, and a keyed digest of account, stored hash and password.
-pub(super) type Key = (Option<RateLimitedClientAddress>, [u8; 32]);
+/// Identity of a job.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Key {
+    /// Address of the client, and a keyed digest of the account.
+    pub(super) scope: (Option<RateLimitedClientAddress>, [u8; 32]),
+    /// Keyed digest of account, stored hash and password.
+    pub(super) input: [u8; 32],
+}
 
 type Outcome<T> = Option<Result<T, Fault>>;
 
@@ -35,6 +44,7 @@ type Outcome<T> = Option<Result<T, Fault>>;
 pub(super) struct Job<T> {
     outcome: watch::Receiver<Outcome<T>>,
     until: Instant,
+    misses: u32,
 }
 
 impl<T: Clone> Job<T> {
@@ -54,7 +64,14 @@ impl<T: Clone> Jobs<T> {
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<Job<T>> {
-        let job = self.0.lock().get(key).cloned();
+        let mut jobs = self.0.lock();
+        let job = jobs.get(key).cloned();
+        if job.is_none() {
+            jobs.retain(|other, job| {
+                job.misses += u32::from(other.scope == key.scope);
+                job.misses <= MISSES_MAX
+            });
+        }
         job.filter(|job| Instant::now() < job.until)
     }
 
@@ -68,7 +85,11 @@ impl<T: Clone> Jobs<T> {
         }
         let (sender, outcome) = watch::channel(None);
         let until = now + KEPT_FOR;
-        let job = Job { outcome, until };
+        let job = Job {
+            outcome,
+            until,
+            misses: 0,
+        };
         jobs.insert(key, job.clone());
         (sender, job)
     }
@@ -87,7 +108,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn jobs_are_bounded_in_number_and_age() {
         let jobs = Jobs::<bool>::new();
-        let key = |number: usize| (None, std::array::from_fn(|at| number.to_le_bytes()[at % 2]));
+        let key = |number: usize| Key {
+            scope: (None, [0; 32]),
+            input: std::array::from_fn(|at| number.to_le_bytes()[at % 2]),
+        };
         for number in 0..=KEPT_MAX {
             jobs.insert(key(number));
             advance(Duration::from_millis(1)).await;

@@ -2,11 +2,12 @@
 //!
 //! Clients send their login with each request, and checking a password takes tens of milliseconds.
 //! So the server remembers a correct login as a keyed digest, for five minutes at most, and only
-//! while the account has the same password and may log in. Wrong logins are never remembered.
+//! while the account has the same password and may log in. A wrong login is always hashed.
 //!
 //! While somebody guesses passwords of the account, the cache applies only to connections that
 //! already logged in. So their requests continue, and attackers cannot use the cache to test
-//! passwords without passing the [`guard`](super::guard).
+//! passwords without passing the [`guard`](super::guard). The guard does not see a guess that is cancelled when no quick
+//! answer comes, so the cache also counts the passwords that it is asked for.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -34,6 +35,8 @@ const REMEMBERED_MAX: usize = 16_384;
 const REMEMBERED_FOR: Duration = Duration::from_secs(300);
 /// Maximum number of connections that the login cache remembers for each account.
 const CONNECTIONS_MAX: usize = 16;
+/// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new connection.
+const MISSES_MAX: usize = 4;
 
 impl DirectoryService {
     /// Verifies a login, for interfaces with one login for each connection, such as LDAP. Returns
@@ -251,9 +254,23 @@ struct VerifiedLoginCacheEntry {
     /// Network addresses, with port, of the connections that used the cached login, in the order of
     /// their first use.
     connections: VecDeque<ClientAddress>,
+    /// The last other passwords that were looked up, each with the time of its first look-up.
+    misses: VecDeque<(LoginCredentialsDigest, Instant)>,
 }
 
 impl VerifiedLoginCacheEntry {
+    fn note_miss(&mut self, digest: LoginCredentialsDigest, now: Instant) {
+        if self.misses.iter().all(|(other, _)| *other != digest) {
+            self.misses.push_front((digest, now));
+            self.misses.truncate(MISSES_MAX);
+        }
+    }
+
+    fn is_guessed_at(&self, now: Instant) -> bool {
+        let oldest = self.misses.get(MISSES_MAX - 1);
+        oldest.is_some_and(|(_, at)| now < *at + REMEMBERED_FOR)
+    }
+
     fn note(&mut self, connection: &ClientAddress) {
         // A reverse proxy that does not report its client's port leaves it 0. Then the address does
         // not identify a connection, because many people may share it.
@@ -317,14 +334,17 @@ impl VerifiedLoginCache {
         held_up: impl FnOnce() -> bool,
     ) -> bool {
         let mut remembered = self.remembered.lock();
-        let known = remembered.get_mut(&account);
-        // Comparing the digests of logins in variable time is safe, because they are keyed and
-        // reveal nothing about passwords.
-        let Some(known) = known.filter(|it| it.digest == digest && now < it.until) else {
+        let Some(known) = remembered.get_mut(&account).filter(|it| now < it.until) else {
             return false;
         };
+        // Comparing the digests of logins in variable time is safe, because they are keyed and
+        // reveal nothing about passwords.
+        if known.digest != digest {
+            known.note_miss(digest, now);
+            return false;
+        }
         if !known.connections.contains(connection) {
-            if held_up() {
+            if known.is_guessed_at(now) || held_up() {
                 return false;
             }
             known.note(connection);
@@ -367,9 +387,11 @@ impl VerifiedLoginCache {
                 digest,
                 until,
                 connections: VecDeque::new(),
+                misses: VecDeque::new(),
             });
         if known.digest != digest {
             known.connections.clear();
+            known.misses.clear();
         }
         (known.digest, known.until) = (digest, until);
         known.note(connection);
@@ -434,6 +456,25 @@ mod tests {
 
         assert!(logins.was_right_on(&connection(2), account(1), right));
         assert!(!logins.was_right_on(&connection(3), account(1), right));
+    }
+
+    #[test]
+    fn guesses_that_are_cancelled_before_their_hash_close_the_cache_to_new_connections() {
+        let now = Instant::now();
+        let logins = VerifiedLoginCache::new(&SystemRandomByteSource);
+        let remembers = |password, port, now| {
+            logins.remembers(account(1), [password; 32], &connection(port), now, || false)
+        };
+        logins.remember(account(1), [0; 32], &connection(1), now);
+        assert!((0..10).all(|_| !remembers(1, 2, now)));
+        assert!(remembers(0, 3, now), "one outdated password is no attack");
+
+        assert!((2..5).all(|guess| !remembers(guess, 2, now)));
+        assert!(!remembers(0, 2, now) && remembers(0, 1, now));
+        let later = now + REMEMBERED_FOR / 2;
+        logins.remember(account(1), [0; 32], &connection(4), later);
+        assert!(!remembers(0, 2, later), "a login gives no new guesses");
+        assert!(remembers(0, 2, now + REMEMBERED_FOR));
     }
 
     #[test]

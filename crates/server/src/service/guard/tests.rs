@@ -314,3 +314,19 @@ async fn an_abandoned_check_serves_no_other_account_or_address() {
         assert!(!checked.await.expect("checked"));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_check_does_not_confirm_a_password_after_cancelled_guesses() {
+    let (guard, is) = &guard().await;
+    let client = SimulatedLoginClient::new(guard, 1, 0);
+    let is_quick = async |typed| timeout(TRY, client.log_in("ana", typed, is)).await.is_ok();
+    assert!(
+        retried(async || client.log_in("ana", "secret", is).await)
+            .await
+            .expect("checked")
+    );
+    assert!(is_quick("secret").await);
+    for typed in ["first", "second", "third", "secret"] {
+        assert!(!is_quick(typed).await, "{typed}");
+    }
+}
