@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use quorid_api::{Account, AccountName};
+use quorid_server::frontend::files::entries::normal_name;
 
 use super::{
     consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
@@ -31,9 +32,13 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &CliClientAndOutput) -> 
     let name = AccountName::meant_by(&args.login_name);
     let account = context.client.get_account(&name, read).await?;
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-    let keys = match may_log_in(&account, &now) {
-        true => values(&account.attributes, "ssh_public_key"),
-        false => &[],
+    // To the machine, `admin` and `admİn` are two users.
+    let is_namesake =
+        matches!(&name, AccountName::Login(it) if normal_name(it) != account.login_name);
+    let keys = if may_log_in(&account, &now) && !is_namesake {
+        values(&account.attributes, "ssh_public_key")
+    } else {
+        &[]
     };
     if context.out.is_json() {
         return context.out.json(&keys);

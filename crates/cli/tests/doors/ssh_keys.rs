@@ -22,6 +22,10 @@ async fn sshd_gets_the_keys_of_those_who_may_log_in() {
         let keys = directory.succeed(&["ssh-keys", "ana"]);
         assert_eq!(keys.trim(), expected, "{change}");
     }
+    directory.succeed(&["create", "admİn", "Some One", "--set", &key]);
+    for (name, expected) in [("ADMİN", KEY), ("admin", "")] {
+        assert_eq!(directory.succeed(&["ssh-keys", name]).trim(), expected);
+    }
     let (code, _) = directory.refuse(&["ssh-keys", "nobody"]);
     assert_eq!(code, Some(3));
 }
