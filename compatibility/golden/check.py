@@ -31,8 +31,6 @@ PARTS = {"directory": directory.PARTS, "logins": logins.PARTS}
 # Parts mostly wait for their servers.
 PARTS_AT_ONCE = 3
 AGE_S = 60
-# Today's defaults of settings that an archive does not store, where they were changed on purpose (CHANGELOG.md).
-NEW_DEFAULTS = {"logins-0.2.0": {"confirmations": 0}}
 
 
 def main() -> None:
@@ -103,7 +101,6 @@ def record(name: str, items: dict[str, Json]) -> None:
 def report(name: str, items: dict[str, Json]) -> int:
     """Prints the differences from the recorded answers, and returns their number."""
     expected = json.loads((DATA / f"{name}.json").read_text())
-    expected["settings"] |= NEW_DEFAULTS.get(name, {})
     found = list(compare(expected, items, ""))
     for line in found:
         print(line.removeprefix("."))

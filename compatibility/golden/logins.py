@@ -201,7 +201,6 @@ def others(cluster: Cluster) -> None:
         note(f"LDAP bind of {name}", ldap_bind, cluster, name, PASSWORD)
     for link in ("link", "operator link"):
         note(link, lambda it: Browser(cluster).follow(it).status, kept[link])
-    cluster.json("cluster", "settings", "--set", "confirmations=1")
     item("confirmations", "sso", "rekey")
 
 

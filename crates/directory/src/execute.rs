@@ -314,7 +314,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let mut records: BTreeMap<DirectorySetting, SettingValueBeforeAndAfter> = BTreeMap::new();
         for change in changes {
             let setting = change.setting();
-            let default = setting.recorded_default(self.view.level()?);
+            let default = setting.default_at(self.view.level()?);
             let before = self.view.stored_setting(setting)?.unwrap_or(default);
             let after = change.value().unwrap_or(default);
             let record = SettingValueBeforeAndAfter {
@@ -379,8 +379,13 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let (before, after) = (is, to);
         let change = DirectoryWideChange::LevelRaised { before, after };
         let change = raised.is_some().then_some(change);
-        let kept =
-            SettingChange::for_existing_directory(is, to).map(StateChangeEvent::SettingChanged);
+        let mut kept: Vec<_> = SettingChange::for_existing_directory(is, to).collect();
+        for former in SettingChange::former_defaults(is, to) {
+            if self.view.stored_setting(former.setting())?.is_none() {
+                kept.push(former);
+            }
+        }
+        let kept = kept.into_iter().map(StateChangeEvent::SettingChanged);
         Ok(self.directory_result(change, raised.into_iter().chain(kept).collect()))
     }
 

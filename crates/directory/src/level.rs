@@ -92,7 +92,7 @@ impl FeatureLevel {
     pub(crate) const BOUNDED_GROUP_DELETION: Self = Self(11);
     /// Feature level from which the directory has the settings `visible_attributes` and `confirmations`.
     pub(crate) const PRIVACY: Self = Self(12);
-    /// Feature level from which the history records 0 as the default of `confirmations`.
+    /// Feature level from which the default of `confirmations` is 0.
     pub(crate) const OPTIONAL_CONFIRMATIONS: Self = Self(13);
     /// Feature level from which a new custom attribute can take the name of a built-in one that is in effect.
     pub(crate) const YIELDED_NAMES: Self = Self(13);

@@ -145,10 +145,11 @@ impl DirectorySetting {
         DEFINITIONS[self as usize].default
     }
 
-    /// The default as the history records it. Servers of level 12 have another one for `confirmations`, and all servers
-    /// must store the same record.
-    pub(crate) fn recorded_default(self, level: FeatureLevel) -> u64 {
-        if self == Self::Confirmations && level < FeatureLevel::OPTIONAL_CONFIRMATIONS {
+    /// The default in a directory of this feature level. Level 12 has another one for `confirmations`.
+    pub fn default_at(self, level: FeatureLevel) -> u64 {
+        if self == Self::Confirmations
+            && (self.level()..FeatureLevel::OPTIONAL_CONFIRMATIONS).contains(&level)
+        {
             1
         } else {
             self.default_value()
@@ -156,11 +157,12 @@ impl DirectorySetting {
     }
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
-    pub fn value_at(self, level: FeatureLevel, stored: u64) -> u64 {
+    pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
         let mut kept = SettingChange::for_existing_directory(level, FeatureLevel::SUPPORTED);
         kept.find(|it| it.setting == self)
             .and_then(|it| it.value)
-            .unwrap_or(stored)
+            .or(stored)
+            .unwrap_or(self.default_at(level))
     }
 
     /// Lowest value that the setting can have.
@@ -222,7 +224,6 @@ impl SettingChange {
                 DirectorySetting::VisibleAttributes,
                 VisibleAttributes::ALL.0,
             ),
-            // This is the default, but servers of level 12 store it.
             (DirectorySetting::Confirmations, 0),
         ];
         let kept = kept
@@ -232,6 +233,23 @@ impl SettingChange {
             setting,
             value: Some(value),
         })
+    }
+
+    /// The defaults of the feature level `from` that `to` no longer has. A directory that uses them keeps them.
+    pub(crate) fn former_defaults(
+        from: FeatureLevel,
+        to: FeatureLevel,
+    ) -> impl Iterator<Item = Self> {
+        let differs = move |it: &DirectorySetting| {
+            it.level() <= from && it.default_at(from) != it.default_at(to)
+        };
+        DirectorySetting::ALL
+            .into_iter()
+            .filter(differs)
+            .map(move |setting| Self {
+                setting,
+                value: Some(setting.default_at(from)),
+            })
     }
 
     /// The setting that this change concerns.

@@ -75,7 +75,7 @@ pub use self::{
     },
     cluster::{
         LeaderAndMembersReceiver, RevocationTimesByHolder, ServerReplacementRequest,
-        ServerStateChecksums, ServerStatusWithChecksums,
+        ServerStateChecksums, ServerStatusWithChecksums, SettingValue,
     },
     deleted::{ClientViewOfDeletedObject, ReservedLoginName},
     error::ServiceError,

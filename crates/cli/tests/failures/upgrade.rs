@@ -338,7 +338,7 @@ impl ClusterUpgradeTest {
     /// command of the new version.
     async fn raise_level(&self) {
         let commands = OperatorCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
-        let output = commands.output(&["cluster", "raise-level"]).await;
+        let output = commands.output(&["cluster", "raise-level", "--yes"]).await;
         assert!(output.status.success(), "{output:?}");
         for (server, status) in self.cluster.statuses().await {
             println!(

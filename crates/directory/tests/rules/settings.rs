@@ -105,21 +105,42 @@ fn only_operators_change_settings() {
 }
 
 #[test]
-fn confirmations_are_off_until_set_although_the_history_of_level_12_has_the_default_1() {
+fn confirmations_are_off_in_a_new_directory_and_a_higher_level_never_changes_them() {
     let setting = DirectorySetting::Confirmations;
-    for (level, value, is_recorded) in
-        [(12, 0, true), (12, 1, false), (13, 0, false), (13, 1, true)]
-    {
+    for (level, set, expected) in [
+        (11, None, 0),
+        (12, None, 1),
+        (12, Some(0), 0),
+        (13, None, 0),
+        (13, Some(1), 1),
+    ] {
         let mut log = log_at(FeatureLevel(level));
-        assert_eq!(log.directory.setting(setting), Ok(0));
-        let change = SettingChange::new(setting, Some(value)).expect("within bounds");
-        log.execute(&command(
-            request_at(1, 0),
-            1,
-            Operation::Configure(vec![change]),
-        ));
-        assert_eq!(log.directory.setting(setting), Ok(value));
-        let Ok(recorded) = log.directory.recorded(Revision(1));
-        assert_eq!(recorded.is_some(), is_recorded, "{value} at level {level}");
+        if set.is_some() {
+            let change = SettingChange::new(setting, set).expect("within bounds");
+            log.execute(&command(
+                request_at(1, 0),
+                1,
+                Operation::Configure(vec![change]),
+            ));
+            let Ok(recorded) = log.directory.recorded(Revision(1));
+            assert!(
+                recorded.is_some(),
+                "it differs from the default of level {level}"
+            );
+        }
+        for (to, number) in (level..=13).map(FeatureLevel).zip(1..) {
+            let raised = log.execute(&command(
+                request_at(1, number),
+                1,
+                Operation::RaiseLevel { to },
+            ));
+            assert!(raised.result.is_ok(), "{raised:?}");
+            let Ok(stored) = log.directory.stored_setting(setting);
+            assert_eq!(
+                setting.value_at(to, stored),
+                expected,
+                "from {level} to {to}"
+            );
+        }
     }
 }

@@ -246,7 +246,7 @@ impl DirectoryService {
     pub async fn settings(
         &self,
         caller: &RequestingClient,
-    ) -> Result<ResultWithRevision<Vec<(DirectorySetting, u64)>>, ServiceError> {
+    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
         let (view, _) = self
             .authorize_reader(caller, ReadConsistency::Linearizable)
             .await?;
@@ -259,7 +259,7 @@ impl DirectoryService {
         caller: &RequestingClient,
         changes: Vec<SettingChange>,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<Vec<(DirectorySetting, u64)>>, ServiceError> {
+    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing settings of the directory";
         let principal = self.operator(caller, what).await?;
         let by = principal.actor();
@@ -387,10 +387,27 @@ fn revoked_in(
     ResultWithRevision::read_from(view, view.revoked()?)
 }
 
+/// A setting of the directory, as it applies at the directory's feature level.
+#[derive(Debug, Clone, Copy)]
+pub struct SettingValue {
+    /// The setting.
+    pub setting: DirectorySetting,
+    /// The value in effect.
+    pub value: u64,
+    /// The value after a reset.
+    pub default: u64,
+}
+
 fn settings_in(
     view: &DirectoryReadView,
-) -> Result<ResultWithRevision<Vec<(DirectorySetting, u64)>>, ServiceError> {
-    let values =
-        DirectorySetting::ALL.map(|setting| Ok((setting, view.setting_in_effect(setting)?)));
+) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+    let level = view.level()?;
+    let values = DirectorySetting::ALL.map(|setting| {
+        Ok(SettingValue {
+            setting,
+            value: view.setting_in_effect(setting)?,
+            default: setting.default_at(level),
+        })
+    });
     ResultWithRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
 }

@@ -410,7 +410,7 @@ impl DirectoryReadView {
 
     /// The value of a setting that applies now. Below the setting's feature level, that need not be its default.
     pub fn setting_in_effect(&self, setting: DirectorySetting) -> Result<u64, Fault> {
-        Ok(setting.value_at(self.level()?, self.setting(setting)?))
+        Ok(setting.value_at(self.level()?, self.stored_setting(setting)?))
     }
 
     /// The highest server id that any cluster member has or had. A new server gets a higher id.

@@ -380,8 +380,12 @@ fn revocations(all: &RevocationTimesByHolder) -> Revocations {
     }
 }
 
-fn settings(values: &[(DirectorySetting, u64)]) -> Settings {
-    let shown = |(setting, value): &(DirectorySetting, u64)| proto::Setting {
+fn settings(values: &[service::SettingValue]) -> Settings {
+    let shown = |service::SettingValue {
+                     setting,
+                     value,
+                     default,
+                 }: &_| proto::Setting {
         name: setting.as_str().to_owned(),
         value: *value,
         unit: match setting.unit() {
@@ -391,7 +395,7 @@ fn settings(values: &[(DirectorySetting, u64)]) -> Settings {
             SettingValueUnit::Categories => "categories",
         }
         .to_owned(),
-        default_value: setting.default_value(),
+        default_value: *default,
         description: setting.description().to_owned(),
     };
     Settings {
