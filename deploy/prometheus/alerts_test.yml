@@ -30,6 +30,7 @@ tests:
       - { series: 'quorid_creates_refused{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_backup_timestamp_seconds{job="quorid", instance="n1"}', values: '0+60x1500' }
       - { series: 'quorid_backup_failures_total{job="quorid", instance="n1"}', values: '0x1500' }
+      - { series: 'quorid_log_damaged_files_total{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_certificate_expires_timestamp_seconds{job="quorid", instance="n1"}', values: '9000000x1500' }
       - { series: 'quorid_public_certificate_expires_timestamp_seconds{job="quorid", instance="n1"}', values: '9000000x1500' }
       - { series: 'quorid_public_certificate_expires_timestamp_seconds{job="quorid", instance="n2"}', values: '0x1500' }

@@ -55,7 +55,8 @@ fn check(file: &LogFile, bytes: u64) -> io::Result<()> {
         return Ok(());
     }
     let handle = file.handle()?;
-    if handle.metadata()?.nlink() == 0 {
+    // Without its folder the log cannot be mended. The server notices that, and stops.
+    if handle.metadata()?.nlink() == 0 && file.folder().exists() {
         return Err(io::Error::other("it was removed"));
     }
     // The page that the next append changes stays in the cache.

@@ -231,9 +231,15 @@ async fn a_server_whose_log_ends_before_its_state_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_whose_data_directory_is_removed_or_replaced_stops() {
+    /// Renames the folder first, because the server may create files in it meanwhile.
+    fn remove(folder: &Path) {
+        let gone = folder.with_extension("gone");
+        fs::rename(folder, &gone).expect("renamed");
+        fs::remove_dir_all(gone).expect("removed");
+    }
     let takers: [fn(&Path); 4] = [
-        |data| fs::remove_dir_all(data).expect("removed"),
-        |data| fs::remove_dir_all(data.join("log")).expect("removed"),
+        remove,
+        |data| remove(&data.join("log")),
         |data| fs::remove_file(data.join("state.redb")).expect("removed"),
         |data| {
             let kept = data.with_extension("kept");
