@@ -179,7 +179,7 @@ class Cluster:
         free = {address: f"127.0.0.1:{self.reserve_port()}" for address in stored}
         for path, text in texts.items():
             path.write_text(STORED_ADDRESS.sub(lambda it: free[it[0]], text))
-        # What a client remembers names the former addresses.
+        # The client's cache has the former addresses.
         shutil.rmtree(self.directory / "xdg", ignore_errors=True)
         for name in self.names:
             if (self.directory / name).exists():

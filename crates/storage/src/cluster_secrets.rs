@@ -92,7 +92,7 @@ pub fn secret_candidates(directory: &Path) -> Vec<[u8; SECRET_BYTES]> {
             && path.is_file()
         {
             let mut content = Vec::new();
-            // What was read before an error is searched too.
+            // The bytes before a read error are searched too.
             let _ = File::open(path)
                 .and_then(|file| file.take(SEARCHED_BYTES).read_to_end(&mut content));
             all.extend(candidates(&content));

@@ -1,4 +1,4 @@
-//! Who gets in after a backup was restored, with and without ending the sessions.
+//! Tests of logins after a backup was restored, with and without ending the sessions.
 
 use std::fs::{self, File};
 
