@@ -152,7 +152,11 @@ impl RetryingRpcSender {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
             };
-            trail.note(R::NAME, &server, &failure);
+            // The call's deadline may leave its last try too little time. That must not hide what the server said before.
+            let is_cut_short = until == deadline && failure.obstacle() == Obstacle::Silent;
+            if !(is_cut_short && trail.has_answer_of(&server)) {
+                trail.note(R::NAME, &server, &failure);
+            }
             round.tried.push(server.clone());
             match failure {
                 CallTryFailure::Final(rejected) => {
@@ -328,6 +332,11 @@ impl FailedCallTries {
             Some(before) => *before = end,
             None => self.failures.push(end),
         }
+    }
+
+    fn has_answer_of(&self, server: &ServerConnectionPool) -> bool {
+        let mut ends = self.failures.iter();
+        ends.any(|end| end.server.is(server) && end.obstacle > Obstacle::Silent)
     }
 
     /// The error that the caller gets when all tries of the call have failed.

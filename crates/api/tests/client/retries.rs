@@ -339,6 +339,23 @@ async fn the_error_names_the_main_obstacle_whichever_server_was_tried_last() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_try_that_the_deadline_cuts_short_does_not_hide_the_servers_answer() {
+    let fake = FakeCluster::start();
+    let client = fake.client(1..=3).with_deadline(Duration::from_secs(1));
+    client.cluster().await.unwrap();
+    (2..=3).for_each(|id| fake.kill(id));
+    let no_quorum = FakeServerResponseOverride::Fail(refusal(Code::Unavailable, "NO_QUORUM", &[]));
+    fake.next(1, [no_quorum, FakeServerResponseOverride::Hang]);
+
+    let Err(Error::Unavailable(failed)) = client.create_account(ana()).await else {
+        panic!("no server can answer");
+    };
+
+    assert_eq!(failed.obstacle, Obstacle::NoMajority, "{failed}");
+    assert!(failed.outcome_unknown, "the last try got no answer");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_delayed_call_reports_the_obstacle_and_continues() {
     let fake = FakeCluster::start();
     fake.elect(2, 0);
