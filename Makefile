@@ -102,7 +102,7 @@ hosts-test: build ## Test cut networks, the scripts for hosts and the documentat
 
 # `make sso-test` installs Caddy and Traefik.
 balancer-test: ## Test servers behind HAProxy, nginx, and Caddy and Traefik if they are installed (needs haproxy, nginx)
-	$(TEST) --test doors -- --ignored --nocapture balancer::
+	$(TEST) --test commands -- --ignored --nocapture balancer::
 	@PATH="$(abspath $(TARGET_DIR))/programs/bin:$$PATH"; for proxy in nginx caddy traefik; do \
 		if command -v $$proxy >/dev/null; then \
 			$(TEST) --test client_port -- --ignored --nocapture $$proxy || exit 1; \
@@ -147,16 +147,16 @@ sso-test: build ## Test whom proxies let in, and have Gitea and others log someb
 console-test: console-pages-test factors-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/try.py
 
 factors-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/factors.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/factors.py
 
 daily-work-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/server/tests/console/daily_work.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/daily_work.py
 
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
-	UPDATE_SURFACE=1 $(TEST) --lib --test doors surface
+	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
 	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py tests/test_surface.py
 
 sim-build:
@@ -204,7 +204,7 @@ long-tests: ## Run the tests of `make test` with new seeds and more repetitions,
 	@echo "SEED=$(SEED)"
 	PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
 		QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100 $(MAKE) --no-print-directory test
-	$(TEST) --test doors --test client_port -- --ignored unread:: large_changes:: traces::
+	$(TEST) --test commands --test client_port -- --ignored unread:: large_changes:: traces::
 
 proof: long-tests one-machine-test sim torture hosts-torture flips old-passwords fuzz ## All of the proof, for hours: see docs/testing.md (needs root and Docker)
 

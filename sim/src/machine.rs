@@ -7,13 +7,14 @@ use std::sync::{
 
 use quorid_directory::FeatureLevel;
 use quorid_history::chance::SeededRandomGenerator;
-use quorid_server::{
+use quorid_net::{named_server::ServerNameAndAddresses, tls::ServerTls};
+use quorid_runtime::{
     access::AnonymousAccessMode,
-    config::{PasswordConfigSection, ServerSettings, TlsConfigSection, ValidatedServerConfig},
-    named_server::ServerNameAndAddresses,
     seams::{CallerThreadExecutor, InjectedServerDependencies},
+};
+use quorid_server::{
+    config::{PasswordConfigSection, ServerSettings, TlsConfigSection, ValidatedServerConfig},
     serve::RunningQuoridServer,
-    tls::ServerTls,
 };
 
 use crate::{

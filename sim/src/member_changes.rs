@@ -7,7 +7,7 @@ use quorid_api::{
     Client, Error,
     proto::{AddServerRequest, ReplaceServerRequest},
 };
-use quorid_server::state::MembershipServerIds;
+use quorid_state::MembershipServerIds;
 use tokio::time::sleep;
 
 use crate::{

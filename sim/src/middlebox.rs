@@ -13,7 +13,7 @@ use std::{
 };
 
 use futures_util::task::AtomicWaker;
-use quorid_server::seams::BoxedIo;
+use quorid_runtime::seams::BoxedIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Simulated middlebox between the servers. Clones share the same state.

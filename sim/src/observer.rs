@@ -9,7 +9,7 @@ use std::{
 use quorid_history::{
     ChangesReceivedBySubscriber, RecordedClientOperation, witness::CommittedRaftLog,
 };
-use quorid_server::state::MembershipServerIds;
+use quorid_state::MembershipServerIds;
 use quorid_storage::{RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
 
 use crate::{seams::true_time_ms, trace::note};

@@ -15,7 +15,7 @@ use futures_util::future::BoxFuture as ClientFuture;
 use quorid_api::{Connector, Endpoint};
 use quorid_directory::Time;
 use quorid_history::chance::SeededRandomGenerator;
-use quorid_server::seams::{
+use quorid_runtime::seams::{
     AcceptedSocketToStreamFn, BoxFuture, BoxedIo, Clock, ConnectionListener, Network,
     RandomByteSource,
 };

@@ -21,7 +21,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 TOP = Path(__file__).resolve().parents[2]
-TESTS = TOP / "crates/server/tests/console"
+TESTS = TOP / "crates/web/tests/browser"
 
 sys.path[:0] = [str(TOP / "tools"), str(TESTS)]
 import environment  # noqa: E402

@@ -11,14 +11,12 @@ use std::{
 use clap::{Args, Subcommand};
 use indicatif::{HumanBytes, ProgressBar};
 use quorid_api::{Code, Reason, Rejected, proto::backup_part::Part};
-use quorid_server::{
-    backup::{
-        BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter,
-        VerifiedBackupSummary, check,
-    },
-    node::BackupError,
-    state::DirectoryStateStore,
+use quorid_node::BackupError;
+use quorid_server::backup::{
+    BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
+    check,
 };
+use quorid_state::DirectoryStateStore;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use quorid_server::certs::{
+use quorid_net::certs::{
     self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, CertificateDetails,
     CertificateFileError, DAYS_MAX, LEAF_DAYS,
 };
@@ -250,7 +250,7 @@ fn to_text(facts: &CertificateDetails, now: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorid_server::certs::CertificatePurpose;
+    use quorid_net::certs::CertificatePurpose;
 
     use super::*;
 

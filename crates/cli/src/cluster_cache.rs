@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorid_api::Endpoint;
-use quorid_server::hex;
+use quorid_runtime::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_server::atomic_file::{AtomicFileError, AtomicFileWriter, written_at};
+use quorid_runtime::atomic_file::{AtomicFileError, AtomicFileWriter, written_at};
 use tokio::task::spawn_blocking;
 
 use super::{

@@ -6,12 +6,13 @@ pub(crate) mod hints;
 use std::{collections::BTreeMap, fmt, io};
 
 use quorid_api::{Code, Error, InvalidServer, Reason, Rejected, TlsError, Unavailable};
+use quorid_frontend::metrics::code_name;
 use quorid_lab::{DemoOrLoadTestError, testbed::TestbedError};
-use quorid_server::{certs::CertificateFileError, config::ServerConfigError, metrics::code_name};
+use quorid_net::certs::CertificateFileError;
+use quorid_server::config::ServerConfigError;
 use serde_json::{Value, json};
 
 use super::terminal;
-
 pub(crate) use cause::CliFailureReasonCode;
 
 /// Exit codes of the `quorid` process. docs/reference/command-line.md lists them.

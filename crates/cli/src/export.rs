@@ -11,7 +11,7 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
-use quorid_server::frontend::files::{is_read_only_attribute, with_text_mark};
+use quorid_formats::{is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
 use super::{

@@ -31,10 +31,10 @@ use std::{
 use clap::Args;
 use futures_util::{Stream, StreamExt as _};
 use quorid_directory::{LoginName, Schema};
-pub(crate) use quorid_server::frontend::files::{
+pub(crate) use quorid_formats::{
     AccountFileFormat, FileLineAndOffset, lines::AccountImportFileReader,
 };
-use quorid_server::frontend::files::{
+use quorid_formats::{
     columns::{ImportColumnMapping, ImportColumnRules, mapping},
     lines::{ImportReadError, ParsedImportLine},
 };

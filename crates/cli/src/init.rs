@@ -2,13 +2,13 @@
 
 use clap::Args;
 use quorid_api::{Client, ClientConfig, ClientTlsFiles, proto::SharedSettings, tls};
-use quorid_server::{
-    access::AnonymousAccessMode,
-    certs::{self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, LEAF_DAYS},
-    config::RaftTimingPreset,
-    first_server::begin_cluster,
-    frontend::ldap::LdapTreeLayout,
+use quorid_ldap::LdapTreeLayout;
+use quorid_net::certs::{
+    self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, LEAF_DAYS,
 };
+use quorid_node::RaftTimingPreset;
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_server::first_server::begin_cluster;
 use serde_json::json;
 use tokio::runtime::Runtime;
 

@@ -15,11 +15,11 @@ use std::{
 };
 
 use clap::Args;
-use quorid_server::{
+use quorid_net::{
     certs::{CertificateAndKeyPaths, write_file},
-    first_server::is_in_use,
     named_server::ServerNameAndAddresses,
 };
+use quorid_server::first_server::is_in_use;
 
 pub(crate) use self::start::InstalledServerLaunchMethod;
 use self::user::UnixUidAndGid;

@@ -13,7 +13,7 @@ use quorid_api::{
     AddServerRequest, ClusterView, Error, Reason, ReplaceServerRequest,
     proto::{InvitedRequest, invitation::Invited, invited_answer::Refusal},
 };
-use quorid_server::certs::{self, DAYS_MAX, LEAF_DAYS, NewCertificateSubject};
+use quorid_net::certs::{self, DAYS_MAX, LEAF_DAYS, NewCertificateSubject};
 use serde_json::json;
 
 pub(crate) use self::inviter::host_of;

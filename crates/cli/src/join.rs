@@ -17,7 +17,7 @@ use quorid_api::{
     tls::Remedy,
 };
 use quorid_lab::interrupted;
-use quorid_server::{
+use quorid_net::{
     certs::{self, CertificateFileError, NewCertificateSubject, write_file},
     named_server::ServerNameAndAddresses,
 };
@@ -90,7 +90,7 @@ fn read_token() -> Result<String, CommandFailure> {
         return Err(CommandFailure::usage("the token is missing")
             .hint("quorid cluster invite NAME, as an operator; it prints the token"));
     }
-    quorid_server::frontend::files::text::read_text(io::stdin())
+    quorid_formats::text::read_text(io::stdin())
         .or_failure(CommandFailure::input, "cannot read the token")
 }
 

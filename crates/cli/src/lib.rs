@@ -274,7 +274,7 @@ fn parse() -> Result<QuoridCommandLine, clap::Error> {
 
 /// Parses the command line, runs the command and returns the exit code of the process.
 pub fn main() -> ExitCode {
-    quorid_server::build::set_commit(env!("QUORID_COMMIT"));
+    quorid_runtime::build::set_commit(env!("QUORID_COMMIT"));
     let cli = match parse() {
         Ok(cli) => cli,
         Err(error) => return usage(&error),

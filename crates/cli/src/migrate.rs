@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use quorid_api::Password;
-use quorid_server::frontend::files::entries::{LdifImportConverter, LdifLoginNamesError};
+use quorid_formats::entries::{LdifImportConverter, LdifLoginNamesError};
 
 use super::{
     ClusterClientCommandArgs,

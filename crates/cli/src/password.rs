@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use quorid_api::Password;
 use quorid_directory::PresentedToken;
-use quorid_server::frontend::files::text::read_text;
+use quorid_formats::text::read_text;
 
 use super::{
     errors::{CommandFailure, IntoCommandFailure as _},

@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use prost_types::Timestamp;
 use quorid_api::{Account, Attribute, proto::ReferencedAccount};
 use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema};
-pub(crate) use quorid_server::frontend::files::{
-    COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes,
-};
-use quorid_server::seams::{Clock as _, SystemClock};
+pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes};
+use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
 
 use super::{

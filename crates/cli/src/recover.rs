@@ -7,12 +7,10 @@ use std::{
 };
 
 use clap::Args;
-use quorid_server::{
-    addresses::set_addresses,
-    named_server::ServerNameAndAddresses,
-    recover::{
-        ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, look, recover,
-    },
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::addresses::set_addresses;
+use quorid_server::recover::{
+    ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, look, recover,
 };
 use serde_json::json;
 

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorid_directory::FeatureLevel;
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::secrets::ADVICE;
+use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_server::{
     config::{ServeArgs, ServerSettings, ValidatedServerConfig},
-    named_server::ServerNameAndAddresses,
     restore::{AccountWithNonCanonicalLoginName, BackupRestoreSummary, restore},
-    seams::{Clock as _, SystemClock},
-    secrets::ADVICE,
 };
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use quorid_api::AccountName;
-pub(super) use quorid_server::frontend::files::parse_uuid;
+pub(super) use quorid_formats::parse_uuid;
 use uuid::Uuid;
 
 use super::{

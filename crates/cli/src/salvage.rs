@@ -14,10 +14,8 @@ use quorid_api::{
     proto::change::{Done, Password},
 };
 use quorid_directory::Revision;
-use quorid_server::{
-    frontend::grpc::change_message,
-    salvage::{DirectoryCopy, DirectoryCopyError},
-};
+use quorid_grpc::change_message;
+use quorid_server::salvage::{DirectoryCopy, DirectoryCopyError};
 
 use super::{
     changes,

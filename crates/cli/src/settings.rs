@@ -10,7 +10,8 @@ use std::{
 };
 
 use quorid_api::{Endpoint, Password};
-use quorid_server::{config::describe_toml_error, frontend::files::text::read_text};
+use quorid_formats::text::read_text;
+use quorid_server::config::describe_toml_error;
 use serde::Deserialize;
 
 use super::{

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use quorid_api::{Account, AccountName};
-use quorid_server::frontend::files::entries::normal_name;
+use quorid_formats::entries::normal_name;
 
 use super::{
     consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,

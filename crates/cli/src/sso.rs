@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::ExitCode};
 use clap::{Args, Subcommand};
 use quorid_api::{ChangeSsoRequest, Error, SsoConfiguration, proto::SsoSigningKey};
 use quorid_directory::FeatureLevel;
-use quorid_server::secrets::ADVICE;
+use quorid_node::secrets::ADVICE;
 use serde::Serialize;
 
 use super::{

@@ -12,7 +12,7 @@ use std::{
 
 use quorid_api::{AccountName, NewAccount, Read};
 use quorid_lab::testbed::{Testbed, TestbedBuilder, TestbedError};
-use quorid_server::config::RaftTimingPreset;
+use quorid_node::RaftTimingPreset;
 use rustix::process::{Pid, Signal, kill_process};
 
 const PATIENCE: Duration = Duration::from_secs(90);

@@ -15,7 +15,8 @@ mod writers;
 use std::{env, path::PathBuf, time::Duration};
 
 use clap::Args;
-use quorid_server::{access::AnonymousAccessMode, config::RaftTimingPreset};
+use quorid_node::RaftTimingPreset;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::{
     error::{IoErrorContextExt as _, LabResult},

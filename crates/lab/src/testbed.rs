@@ -50,6 +50,7 @@ use std::{
 };
 
 use quorid_api::Client;
+use quorid_net::certs::CertificateAndKeyPaths;
 use rustix::process::Signal;
 
 pub use self::{
@@ -63,7 +64,6 @@ use self::{
     error::IntoTestbedIoError, server::TestbedServerDescription, stage::RemoteTestbedServers,
     this_machine::LocalTestbedServers, wait::ConditionWait,
 };
-use quorid_server::certs::CertificateAndKeyPaths;
 
 /// Time limit for a started cluster to become ready.
 const START_TIMEOUT: Duration = Duration::from_secs(90);

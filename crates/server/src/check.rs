@@ -5,6 +5,9 @@ mod secrets;
 use std::{path::Path, sync::Arc};
 
 use quorid_directory::FeatureLevel;
+use quorid_node::{ServerStartError, ServerStartRefusalReason};
+use quorid_state::{DirectoryStateStore, PartlyDecodedLogCommand};
+pub use quorid_storage::RaftLogPosition;
 use quorid_storage::{
     AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
     RaftLogAndStateConsistency, RaftLogEntryPayload, RaftLogFilesSummary, RaftLogSummary,
@@ -12,13 +15,6 @@ use quorid_storage::{
     remedy,
 };
 use serde::Serialize;
-
-pub use quorid_storage::RaftLogPosition;
-
-use crate::{
-    node::{ServerStartError, ServerStartRefusalReason},
-    state::{DirectoryStateStore, PartlyDecodedLogCommand},
-};
 
 /// Result of verifying a data directory: a summary of its content, and the problems that were
 /// found.

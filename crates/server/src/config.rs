@@ -11,32 +11,39 @@ mod settings;
 use std::path::PathBuf;
 
 use quorid_directory::FeatureLevel;
-use serde::Deserialize;
-
-use self::checks::{
-    advertised, backup, check_initial_servers, check_timing, console_address, http, ldap, mail,
-    missing, of, parse_all, password, server_threads, tls, traces, within,
-};
-pub use self::error::ServerConfigError;
-pub use self::file::{describe_toml_error, parse};
-use self::settings::MergeableSettingsLayer as _;
-pub use self::settings::{
-    BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection, ServeArgs,
-    ServerSettings, SsoConfigSection, TlsConfigSection,
-};
-pub use crate::node::RaftHeartbeatAndElectionTiming;
-use crate::{
-    access::AnonymousAccessMode,
-    audit::AuditLogDestination,
-    backup::BackupPublicKey,
-    frontend::ldap::LdapTreeLayout,
-    mail::MailSettings,
+use quorid_frontend::ClusterWideSettings;
+use quorid_ldap::LdapListenerSettings;
+use quorid_net::{
     named_server::{ServerNameAndAddresses, check_address, check_name},
-    passwords::PasswordHashAndLengthSettings,
-    source::IpNetwork,
+    ports::ReverseProxyPortSettings,
     tls::ServerTlsFilePaths,
+};
+pub use quorid_node::RaftHeartbeatAndElectionTiming;
+use quorid_outbound::mail::MailSettings;
+use quorid_passwords::PasswordHashAndLengthSettings;
+use quorid_runtime::{
+    access::AnonymousAccessMode, audit::AuditLogDestination, source::IpNetwork,
     traces::TraceExportSettings,
 };
+use quorid_web::SsoSettings;
+use serde::Deserialize;
+
+use self::{
+    checks::{
+        advertised, backup, check_initial_servers, check_timing, console_address, http, ldap, mail,
+        missing, of, parse_all, password, server_threads, tls, traces, within,
+    },
+    settings::MergeableSettingsLayer as _,
+};
+pub use self::{
+    error::ServerConfigError,
+    file::{describe_toml_error, parse},
+    settings::{
+        BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection,
+        ServeArgs, ServerSettings, SsoConfigSection, TlsConfigSection,
+    },
+};
+use crate::backup::BackupPublicKey;
 
 /// Maximum number of servers that can form a new cluster.
 pub const INITIAL_SERVERS_MAX: usize = 7;
@@ -46,43 +53,6 @@ const PEER_LISTEN: &str = "0.0.0.0:7401";
 const MEBIBYTE: u64 = 1 << 20;
 const GIBIBYTE: u64 = 1 << 30;
 const TEBIBYTE: u64 = 1 << 40;
-
-/// Preset for the Raft heartbeat interval and election time-outs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub enum RaftTimingPreset {
-    /// Raft timing for servers in one location, with latencies of a few milliseconds.
-    #[default]
-    Lan,
-    /// Raft timing for servers in several regions, with high latencies.
-    Wan,
-    /// Raft timing for servers in one location whose machines may stall for a second or two.
-    Busy,
-}
-
-impl RaftTimingPreset {
-    /// Returns the Raft heartbeat interval and election time-outs of this preset.
-    #[must_use]
-    pub fn timing(self) -> RaftHeartbeatAndElectionTiming {
-        match self {
-            Self::Lan => RaftHeartbeatAndElectionTiming {
-                heartbeat_ms: 40,
-                election_min_ms: 150,
-                election_max_ms: 350,
-            },
-            Self::Wan => RaftHeartbeatAndElectionTiming {
-                heartbeat_ms: 500,
-                election_min_ms: 2000,
-                election_max_ms: 4000,
-            },
-            Self::Busy => RaftHeartbeatAndElectionTiming {
-                heartbeat_ms: 200,
-                election_min_ms: 700,
-                election_max_ms: 2500,
-            },
-        }
-    }
-}
 
 /// Output format of the server's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
@@ -106,64 +76,6 @@ pub struct ScheduledBackupSettings {
     pub keep: usize,
     /// Public keys for which backups are encrypted. If there are none, backups are not encrypted.
     pub recipients: Vec<BackupPublicKey>,
-}
-
-/// Settings of the LDAP interface.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LdapListenerSettings {
-    /// Addresses on which the server listens for LDAP, as `host:port`. At least one.
-    pub listen: Vec<String>,
-    /// Names of the LDAP entries below the configured base DN.
-    pub tree: LdapTreeLayout,
-    /// True if the server accepts LDAP requests and passwords on connections without TLS.
-    pub without_tls: bool,
-    /// True if LDAP clients are answered from this server's own state while the cluster has no
-    /// leader. That state may be stale.
-    pub stale_reads: bool,
-}
-
-/// Settings of this server's endpoints for single sign-on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SsoSettings {
-    /// True if userinfo and introspection requests are answered from this server's own state while
-    /// it knows no leader. That state may be stale.
-    pub stale_reads: bool,
-}
-
-/// Settings of the port for reverse proxies, which speaks HTTP without TLS.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReverseProxyPortSettings {
-    /// Address on which the server listens for reverse proxies, as `host:port`.
-    pub listen: String,
-    /// Networks of the reverse proxies. They report the addresses of their clients. At least one.
-    pub proxies: Vec<IpNetwork>,
-}
-
-/// Settings that should be equal on all servers of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterWideSettings {
-    /// Access mode of the directory: whether clients without a login may read and change it.
-    pub access: AnonymousAccessMode,
-    /// True if accounts without a role may change their own login names in a closed directory.
-    pub self_rename: bool,
-    /// Heartbeat interval and election time-outs of Raft.
-    pub timing: RaftHeartbeatAndElectionTiming,
-    /// Base DN of the LDAP entries; empty if LDAP is disabled.
-    pub ldap_base: String,
-    /// Port numbers of the LDAP interface.
-    pub ldap_ports: Vec<u32>,
-    /// Minimum length of a new password, in characters.
-    pub password_length_min: usize,
-    /// Whether new passwords follow NIST SP 800-63B-4.
-    pub password_nist: bool,
-    /// Address at which this server listens for clients. A new server derives its own from it.
-    pub client_listen: String,
-    /// Address at which this server listens for other servers.
-    pub peer_listen: String,
-    /// Addresses at which this server listens for LDAP.
-    pub ldap_listen: Vec<String>,
-    /// Port for reverse proxies; none if it is disabled.
-    pub http: Option<ReverseProxyPortSettings>,
 }
 
 /// Validated settings of a server. The page docs/reference/configuration.md explains each setting.

@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
+use quorid_node::new_cluster_id;
+use quorid_runtime::seams::SystemRandomByteSource;
 use quorid_storage::{
     DIRECTORY_FORMATS, DataDirectory, DataDirectoryError, ReadOnlyDataDirectory,
     ServerIdentityFileContent, ServerStorageBackend as _, remedy,
 };
-
-use crate::{node::new_cluster_id, seams::SystemRandomByteSource};
 
 /// Prepares an empty data directory for the only server of a new cluster. Returns the cluster id.
 ///

@@ -8,17 +8,14 @@ use std::{
 };
 
 use quorid_directory::{FeatureLevel, Time};
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::{apply_entries, begin_new_cluster, sole_member};
+use quorid_runtime::seams::SystemRandomByteSource;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{
     DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
     LogTail, RaftLogAndStateConsistency, RaftLogPosition, RaftLogStorageOptions,
     ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
-};
-
-use crate::{
-    named_server::ServerNameAndAddresses,
-    node::{apply_entries, begin_new_cluster, sole_member},
-    seams::SystemRandomByteSource,
-    state::DirectoryStateStore,
 };
 
 const READING: &str = "reading the log";

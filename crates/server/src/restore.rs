@@ -12,6 +12,10 @@ use std::{
 };
 
 use quorid_directory::{FeatureLevel, Time};
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::{begin_new_cluster, secrets};
+use quorid_runtime::seams::SystemRandomByteSource;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{
     DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
     RaftLogStorageOptions, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
@@ -19,14 +23,7 @@ use quorid_storage::{
 };
 use rustix::fs::fstatvfs;
 
-use crate::{
-    backup::{BackupDecryptionKeys, BackupFileError, BackupReader, check},
-    named_server::ServerNameAndAddresses,
-    node::begin_new_cluster,
-    seams::SystemRandomByteSource,
-    secrets,
-    state::DirectoryStateStore,
-};
+use crate::backup::{BackupDecryptionKeys, BackupFileError, BackupReader, check};
 pub use format_one::AccountWithNonCanonicalLoginName;
 
 /// Size of the cache for pages of the state during a restore, in bytes. A smaller cache makes the

@@ -4,18 +4,15 @@
 use std::{path::Path, sync::Arc};
 
 use quorid_directory::{
-    Command, DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind,
-    Operation, Principal, RequestId, Revision, Schema, StagedChangePhase, StoredPasswordHash,
+    DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind, Revision, Schema,
+    StoredPasswordHash,
 };
+use quorid_node::apply_entries;
+use quorid_service::ClientViewOfChange;
+use quorid_state::{DirectoryReadView, DirectoryStateStore, settle_committed_changes};
 use quorid_storage::{
-    DataDirectoryError, Fault, IntoStorageFault as _, RaftLogPosition, ReadOnlyDataDirectory,
+    DataDirectoryError, Fault, IntoStorageFault as _, ReadOnlyDataDirectory,
     ServerStorageBackend as _, StateStoreOptions,
-};
-
-use crate::{
-    node::apply_entries,
-    service::ClientViewOfChange,
-    state::{DirectoryReadView, DirectoryStateStore, encode_command},
 };
 
 /// The directory of accounts and groups, as read from the files of one stopped server.
@@ -109,31 +106,5 @@ impl DirectoryCopy {
     /// The password hash of an account.
     pub fn password_hash(&self, account: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
         self.view.verifier(account)
-    }
-}
-
-/// Writes, in memory, the history records that committed large changes of a group's members still lack. Otherwise
-/// `quorid salvage` would redo only a part of such a change.
-fn settle_committed_changes(state: &DirectoryStateStore) -> Result<(), Fault> {
-    loop {
-        let view = state.read()?;
-        let mut changes = view.staged_changes()?.into_iter();
-        let change = changes.find(|it| it.phase == StagedChangePhase::Committed);
-        let (Some(change), Some(last)) = (change, view.position()?.applied) else {
-            return Ok(());
-        };
-        let command = encode_command(&Command {
-            request: RequestId::new(Revision(last.index), change.id.0),
-            time: view.last_time()?,
-            client: change.stamp.client,
-            principal: Principal::Unauthenticated,
-            operation: Operation::FinishStaged { change: change.id },
-        });
-        let at = RaftLogPosition {
-            index: last.index + 1,
-            ..last
-        };
-        let reply = state.write(|batch| batch.command(at, &command))?;
-        reply.outcome.result.or_fault("settling a staged change")?;
     }
 }

@@ -3,7 +3,6 @@
 mod backups;
 mod certificates;
 mod client_ports;
-pub(crate) mod peer;
 mod server;
 mod service_manager;
 mod signals;
@@ -16,6 +15,12 @@ use std::{
 };
 
 use anyhow::Context as _;
+use quorid_net::tls::ServerTls;
+use quorid_node::{ObservedLeaderAndMembers, ServerStartError, is_panic};
+use quorid_runtime::seams::{
+    InjectedServerDependencies, SystemClock, SystemRandomByteSource, SystemThreadExecutor,
+    TcpNetwork,
+};
 use quorid_storage::{
     DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, Fault, ServerStorageBackend,
 };
@@ -34,12 +39,6 @@ use self::{
 use crate::{
     config::{ServeArgs, ValidatedServerConfig},
     logging,
-    node::{ObservedLeaderAndMembers, ServerStartError, is_panic},
-    seams::{
-        InjectedServerDependencies, SystemClock, SystemRandomByteSource, SystemThreadExecutor,
-        TcpNetwork,
-    },
-    tls::ServerTls,
 };
 
 /// Maximum duration of a server's shutdown. After that, the process ends without completing the

@@ -1,5 +1,5 @@
-//! Tests of the architecture: dependencies in Cargo.toml, imports between layers of the server, and the documented log
-//! events.
+//! Rules of the architecture that Cargo does not enforce: the dependencies that a manifest must not get, the use of the
+//! standard library, and the documented log events.
 
 use std::{
     collections::BTreeSet,
@@ -22,69 +22,70 @@ fn dependencies(manifest: &Path) -> Vec<String> {
     shipped.map(|(name, _)| name.clone()).collect()
 }
 
-#[test]
-fn crates_depend_on_those_below_them_only() {
-    for (name, below) in [
-        ("directory", vec![]),
-        ("oidc", vec![]),
-        ("factors", vec![]),
-        ("storage", vec![]),
-        ("api", vec![]),
-        (
-            "server",
-            vec!["api", "directory", "factors", "oidc", "storage"],
-        ),
-        ("lab", vec!["api", "server"]),
-        ("cli", vec!["api", "directory", "lab", "server"]),
-    ] {
+/// Crates without I/O, clock or randomness.
+const PURE: [&str; 3] = ["directory", "oidc", "factors"];
+/// The client interfaces, and the crate that they share.
+const INTERFACES: [&str; 5] = ["frontend", "grpc", "ldap", "scim", "web"];
+
+/// Returns the names of the crates with this dependency.
+fn dependents(dependency: &str) -> Vec<String> {
+    let folders = fs::read_dir(crates()).expect("a folder");
+    let names = folders.map(|it| it.expect("an entry").file_name().display().to_string());
+    let depends = |name: &String| {
         let all = dependencies(&crates().join(name).join("Cargo.toml"));
-        let ours: Vec<_> = all
-            .iter()
-            .filter_map(|name| name.strip_prefix("quorid-"))
-            .collect();
-        assert_eq!(ours, below, "crates/{name}");
-    }
+        all.iter().any(|it| it == dependency)
+    };
+    names.filter(depends).collect()
 }
 
 #[test]
 fn each_engine_is_a_dependency_of_one_crate_only() {
-    for (engine, owner) in [("openraft", "server"), ("redb", "storage")] {
-        for name in [
-            "directory",
-            "oidc",
-            "factors",
-            "storage",
-            "api",
-            "server",
-            "lab",
-            "cli",
-        ] {
-            let all = dependencies(&crates().join(name).join("Cargo.toml"));
-            let knows = all.iter().any(|dependency| dependency == engine);
-            assert_eq!(knows, name == owner, "{engine} in crates/{name}");
+    assert_eq!(dependents("openraft"), ["node"]);
+    assert_eq!(dependents("redb"), ["storage"]);
+}
+
+/// Cargo refuses a dependency on a higher layer, because it would close a circle. These would not.
+#[test]
+fn no_crate_bypasses_a_layer() {
+    for (names, forbidden) in [
+        (
+            &INTERFACES[..],
+            &["quorid-node", "quorid-state", "quorid-storage"][..],
+        ),
+        (&["service"], &["tonic", "prost", "axum", "rustls"]),
+        (&["service", "node", "state"], &["quorid-api"]),
+        (&PURE, &["tokio", "quorid-api", "quorid-storage"]),
+        (&["api", "storage"], &["quorid-directory"]),
+    ] {
+        for dependency in forbidden {
+            let dependents = dependents(dependency);
+            assert!(!dependents.is_empty(), "{dependency} has another name");
+            for name in dependents {
+                assert!(!names.contains(&&*name), "{name} depends on {dependency}");
+            }
         }
     }
 }
 
 #[test]
-fn the_simulation_links_the_server_and_not_the_command_line() {
-    let sim = crates().with_file_name("sim");
-    for manifest in ["Cargo.toml", "history/Cargo.toml", "torture/Cargo.toml"] {
-        let all = dependencies(&sim.join(manifest));
-        assert!(all.iter().any(|name| name == "quorid-server"), "{manifest}");
-        assert!(!all.iter().any(|name| name == "quorid"), "{manifest}");
+fn the_ban_on_clocks_covers_every_crate_of_the_server() {
+    let parts = dependencies(&crates().join("server/Cargo.toml"));
+    let parts = parts.iter().filter_map(|it| it.strip_prefix("quorid-"));
+    for name in parts.filter(|it| !["api", "storage"].contains(it)) {
+        let rules = fs::read_to_string(crates().join(name).join("clippy.toml"));
+        assert!(rules.is_ok_and(|it| it.contains("SystemTime")), "{name}");
     }
 }
 
 /// A source file, with the modules and crates that it imports.
-struct LayeringTestSourceFile {
+struct Source {
     path: String,
     text: String,
-    /// Full paths of the modules and items that the file imports, such as `crate::node::RunningRaftNode`.
+    /// Full paths of the modules and items that the file imports, such as `std::fs::File`.
     imports: Vec<String>,
 }
 
-impl LayeringTestSourceFile {
+impl Source {
     fn read(root: &Path, path: &Path) -> Self {
         let text = fs::read_to_string(path).expect("a file of source");
         let code = text.lines().filter(|line| !line.trim().starts_with("//"));
@@ -104,8 +105,8 @@ impl LayeringTestSourceFile {
         }
     }
 
-    /// Returns true if the source file uses a module such as `crate::node`, or a crate such as
-    /// `openraft`.
+    /// Returns true if the source file uses a module such as `std::fs`, or a crate such as
+    /// `axum`.
     fn names(&self, module: &str) -> bool {
         let inside = format!("{module}::");
         let imported = |path: &String| path == module || path.starts_with(&inside);
@@ -189,15 +190,16 @@ fn files(folder: PathBuf) -> Vec<PathBuf> {
 }
 
 /// Returns the source files of a crate, without its tests.
-fn sources(name: &str) -> Vec<LayeringTestSourceFile> {
+fn sources(name: &str) -> Vec<Source> {
     let root = crates().join(name).join("src");
     let files = files(root.clone());
     let mut sources: Vec<_> = files
         .iter()
-        .map(|path| LayeringTestSourceFile::read(&root, path))
+        .filter(|path| path.extension().is_some_and(|end| end == "rs"))
+        .map(|path| Source::read(&root, path))
         .collect();
     sources.retain(|source| !source.path.contains("tests"));
-    assert!(sources.len() > 10, "{} files in {name}", sources.len());
+    assert!(!sources.is_empty(), "no files in {name}");
     sources
 }
 
@@ -234,79 +236,40 @@ fn modules_are_laid_out_in_one_way() {
 const FILES: [&str; 3] = ["std::fs", "tokio::fs", "rustix::fs"];
 
 #[test]
-fn the_rules_and_the_api_open_no_files() {
-    for source in ["directory", "oidc", "factors", "api"]
-        .into_iter()
-        .flat_map(sources)
-    {
-        // The PEM reader is the only file of the crate that may open files, because it reads
-        // certificates and keys.
-        let opens = source.path == "pem.rs";
+fn the_path_of_a_request_opens_no_files() {
+    let names = [
+        &PURE[..],
+        &INTERFACES,
+        &["api", "formats", "service", "node", "state"],
+    ];
+    let all = names.concat().into_iter().flat_map(sources).chain(ports());
+    // The client library reads certificates and keys.
+    for source in all.filter(|it| it.path != "pem.rs") {
         for module in FILES {
-            let names = source.names(module);
-            assert!(!names || opens, "{} names {module}", source.path);
-        }
-    }
-    for source in ["directory", "oidc", "factors"]
-        .into_iter()
-        .flat_map(sources)
-    {
-        for module in ["std::net", "std::thread", "std::env", "std::process"] {
             assert!(!source.names(module), "{} names {module}", source.path);
         }
     }
 }
 
 #[test]
-fn layers_name_only_those_below_them() {
-    let sources = sources("server");
-    for (layer, above, never) in [
-        (
-            "frontend",
-            &["serve", "node", "state"][..],
-            &["quorid_storage"][..],
-        ),
-        (
-            "service",
-            &["serve", "frontend"],
-            &["quorid_api", "tonic", "prost", "axum", "rustls"],
-        ),
-        (
-            "node",
-            &["serve", "frontend", "service"],
-            &["quorid_api", "axum"],
-        ),
-        (
-            "ports",
-            &["serve", "frontend", "service", "node", "state"],
-            &["quorid_api", "quorid_storage", "tonic"],
-        ),
-        (
-            "state",
-            &["serve", "frontend", "service", "node"],
-            &["quorid_api", "axum", "rustls"],
-        ),
-    ] {
-        let files: Vec<_> = sources
-            .iter()
-            .filter(|source| is_in(&source.path, layer))
-            .collect();
-        assert!(!files.is_empty(), "{layer} is somewhere else");
-        let modules = above.iter().map(|module| format!("crate::{module}"));
-        let never = FILES.iter().chain(never).map(ToString::to_string);
-        for module in modules.chain(never) {
-            for source in &files {
-                assert!(!source.names(&module), "{} names {module}", source.path);
-            }
+fn the_pure_crates_do_not_reach_the_operating_system() {
+    for source in PURE.into_iter().flat_map(sources) {
+        for module in ["std::net", "std::thread", "std::env", "std::process"] {
+            assert!(!source.names(module), "{} names {module}", source.path);
         }
     }
 }
 
+fn ports() -> Vec<Source> {
+    let mut sources = sources("net");
+    sources.retain(|source| is_in(&source.path, "ports"));
+    sources
+}
+
 #[test]
 fn only_one_module_of_the_ports_knows_http() {
-    let mut ports = sources("server");
-    ports.retain(|source| is_in(&source.path, "ports"));
-    let knows = |source: &LayeringTestSourceFile| {
+    let ports = ports();
+    let knows = |source: &Source| {
         let libraries = ["axum", "http_body", "hyper", "hyper_util"];
         libraries.iter().any(|library| source.names(library))
     };
@@ -318,20 +281,10 @@ fn only_one_module_of_the_ports_knows_http() {
 }
 
 #[test]
-fn only_the_node_names_the_consensus_engine() {
-    let (node, others): (Vec<_>, Vec<_>) = sources("server")
-        .into_iter()
-        .partition(|source| is_in(&source.path, "node"));
-    assert!(node.iter().any(|source| source.names("openraft")));
-    for source in others {
-        assert!(!source.names("openraft"), "{}", source.path);
-    }
-}
-
-#[test]
 fn every_log_event_is_in_the_table_of_the_documentation() {
     let mut source = String::new();
-    for name in ["server", "storage"] {
+    let logging = dependents("tracing");
+    for name in logging.iter().filter(|it| *it != "cli") {
         for path in files(crates().join(name).join("src")) {
             source += &fs::read_to_string(path).expect("a file of source");
         }

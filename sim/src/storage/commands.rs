@@ -12,11 +12,10 @@ use quorid_directory::{
     SettingChange, StoredPasswordHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
     TokenSecretDigest, TokenSelector, ValidatedGroupName,
 };
-use quorid_server::state::encode_command;
+use quorid_history::chance::SeededRandomGenerator;
+use quorid_state::encode_command;
 use quorid_storage::RaftLogEntryPayload;
 use uuid::Uuid;
-
-use quorid_history::chance::SeededRandomGenerator;
 
 use super::{
     app_logins::RandomSsoCommandGenerator, second_factors::SecondFactorCommandGenerator,

@@ -8,7 +8,7 @@ mod opening;
 use std::{io, sync::Arc};
 
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport};
-use quorid_server::state::DirectoryStateStore;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{
     DataDirectory, DurableRaftLog, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions,
     StateStoreOptions,

@@ -6,7 +6,7 @@ use quorid_directory::{
     CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
     DirectoryStateReader as _, InMemoryDirectoryState, Operation, Revision,
 };
-use quorid_server::state::{DirectoryStateStore, decode_command};
+use quorid_state::{DirectoryStateStore, decode_command};
 use quorid_storage::{Fault, RaftLogEntryPayload, RaftLogPosition, RaftLogSummary};
 
 use super::{second_factors, staged_changes};

@@ -130,7 +130,7 @@ mod tests {
         AccountOrGroupSeenByTestClient, RecordedClientOperation, TestClientRequest,
         TestClientResponse, chance::SeededRandomGenerator, witness,
     };
-    use quorid_server::state::encode_command;
+    use quorid_state::encode_command;
     use quorid_storage::StoredRaftVote;
 
     use super::*;

@@ -21,7 +21,7 @@ sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[2]
-FOLDERS = ["tools", "tools/integrations", "tools/integrations/sso", "crates/server/tests/console"]
+FOLDERS = ["tools", "tools/integrations", "tools/integrations/sso", "crates/web/tests/browser"]
 sys.path[:0] = [str(HERE), *(str(TOP / folder) for folder in FOLDERS)]
 import environment  # noqa: E402
 import programs  # noqa: E402

@@ -14,7 +14,7 @@ from typing import Any
 
 import environment
 
-CONSOLE_TESTS = Path(__file__).resolve().parents[3] / "crates/server/tests/console"
+CONSOLE_TESTS = Path(__file__).resolve().parents[3] / "crates/web/tests/browser"
 # Size of the page in the film, in pixels.
 PICTURE = (1264, 572)
 # Height of the window's parts that are not the page.

@@ -7,7 +7,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use quorid_api::{Revocation, pem, proto::revocation::Holder};
-use quorid_server::tls;
+use quorid_net::tls;
 use serde_json::json;
 
 use crate::{

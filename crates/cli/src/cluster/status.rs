@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path};
 use clap::Args;
 use futures_util::future::join_all;
 use quorid_api::{ClusterView, Error, Reason, Server, ServerRole, ServerStatus};
-use quorid_server::certs::CertificateAndKeyPaths;
+use quorid_net::certs::CertificateAndKeyPaths;
 use serde_json::{Value, json};
 
 use super::digest::{self, DirectoryDigestsByServer};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use quorid_api::{Code, Error, Obstacle, Reason, Rejected, Unavailable};
-use quorid_server::metrics::code_name;
+use quorid_frontend::metrics::code_name;
 
 macro_rules! causes {
     ($($(#[$doc:meta])+ $cause:ident = $text:literal,)+) => {

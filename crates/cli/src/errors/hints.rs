@@ -1,7 +1,7 @@
 //! Hints for failed commands, in terms of the commands and options of this program.
 
 use quorid_api::{Endpoint, Obstacle, Reason, Rejected, TlsError, tls::Remedy};
-use quorid_server::secrets::ADVICE;
+use quorid_node::secrets::ADVICE;
 
 const REACH: &str = "check that the servers run and that --servers names their client addresses";
 const STATUS: &str = "quorid cluster status shows which servers answer";

@@ -8,10 +8,12 @@ use std::{
 use futures_util::StreamExt as _;
 use quorid_api::{Account, AccountName, Client, Error, Read, Reason};
 use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
-use quorid_server::frontend::{
-    files::{groups::ParsedGroup, ldif::LdifWriter},
-    ldap::{LdapDistinguishedName, LdapTreeLayout, LdapValueFormat},
+use quorid_formats::{
+    groups::ParsedGroup,
+    ldap::{LdapValueFormat, dn::LdapDistinguishedName},
+    ldif::LdifWriter,
 };
+use quorid_ldap::LdapTreeLayout;
 
 use crate::{
     destination::CliOutputDestination, errors::CommandFailure, group::with_members, record::SERVICE,

@@ -8,14 +8,11 @@ use quorid_api::proto::{
     Invitation, InvitedAnswer, InvitedRequest, SharedSettings, invitation::Invited,
     invited_answer::Refusal,
 };
-use quorid_server::{
-    certs::{
-        self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificatePurpose, NewCertificateSubject,
-        facts,
-    },
-    config::{self, ValidatedServerConfig},
-    fuzzing::seed,
+use quorid_net::certs::{
+    self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificatePurpose, NewCertificateSubject, facts,
 };
+use quorid_runtime::fuzzing::seed;
+use quorid_server::config::{self, ValidatedServerConfig};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tempfile::TempDir;
 

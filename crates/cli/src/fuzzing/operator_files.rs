@@ -4,12 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use quorid_api::{Endpoint, fuzzing::assert_endpoint};
-use quorid_server::{
+use quorid_net::{
     certs::{self, CertificateCreationOptions, CertificatePurpose, facts},
-    config::{self, ValidatedServerConfig},
     named_server::ServerNameAndAddresses,
     tls::{TlsCertificateHolderRole, holder_of},
 };
+use quorid_server::config::{self, ValidatedServerConfig};
 use quorid_storage::ServerIdentityFileContent;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 

@@ -7,7 +7,7 @@ use prost::{DecodeError, Message as _};
 use quorid_api::{Account, ClusterView, ServerStatus, fuzzing as client, proto::ReferencedAccount};
 use quorid_directory::Schema;
 use quorid_lab::terminal::acts_on_terminals;
-use quorid_server::fuzzing::{seed, sequence};
+use quorid_runtime::fuzzing::{seed, sequence};
 use serde::Serialize;
 
 use crate::{

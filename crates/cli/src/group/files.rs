@@ -5,7 +5,7 @@ use std::pin::pin;
 use futures_util::StreamExt as _;
 use quorid_api::{Client, Error, Group, GroupName, Read, Reason};
 use quorid_directory::Schema;
-use quorid_server::frontend::files::groups::{ImportColumnGroupField, ParsedGroup};
+use quorid_formats::groups::{ImportColumnGroupField, ParsedGroup};
 
 use crate::{
     context::CliClientAndOutput,

@@ -7,10 +7,8 @@ use http::{Request, StatusCode, header::HOST};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use quorid_server::{
-    config::ValidatedServerConfig,
-    tls::{ServerTls, peer_server_name},
-};
+use quorid_net::tls::{ServerTls, peer_server_name};
+use quorid_server::config::ValidatedServerConfig;
 use rustls_pki_types::ServerName;
 use tokio::{
     net::{TcpStream, lookup_host},

@@ -1,6 +1,6 @@
 //! Rejected lines of an import file, with the reason from the file's parser or from a server.
 
-use quorid_server::frontend::files::lines;
+use quorid_formats::lines;
 
 use crate::errors::{CliFailureReasonCode, CommandFailure};
 

@@ -7,7 +7,7 @@ use quorid_api::{
     proto::ReferencedAccount,
 };
 use quorid_directory::{AttributeSyntax, Schema};
-use quorid_server::frontend::files::account::{POSIX_NUMBER_NAME, ParsedAccount};
+use quorid_formats::account::{POSIX_NUMBER_NAME, ParsedAccount};
 
 use crate::record::SERVICE;
 

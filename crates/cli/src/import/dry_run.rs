@@ -8,7 +8,7 @@ use std::{
 
 use quorid_api::{Attribute, Reason};
 use quorid_directory::{LOGIN_NAME, Schema, UniqueValueKey};
-use quorid_server::frontend::files::entries::normal_name;
+use quorid_formats::entries::normal_name;
 
 use super::{
     bad_line::RejectedLineWithReason,

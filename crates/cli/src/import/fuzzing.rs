@@ -4,7 +4,7 @@
 use std::io::{BufRead, BufReader};
 
 use quorid_directory::Schema;
-use quorid_server::frontend::files::{
+use quorid_formats::{
     AccountFileFormat,
     account::ParsedAccount,
     columns::{ImportColumnRules, mapping},

@@ -10,7 +10,7 @@ use quorid_api::{
     MemberName, NewGroup, Read, Reason, UpdateGroup,
 };
 use quorid_directory::Schema;
-use quorid_server::frontend::files::{
+use quorid_formats::{
     account::{POSIX_NUMBER_NAME, is_automatic_number},
     columns::ImportColumnRules,
     entries::{LdifGroup, normal_name},

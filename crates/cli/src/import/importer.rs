@@ -10,7 +10,7 @@ use quorid_api::{
     Account, AccountName, Attribute, Client, Error, NewAccount, Password, Read, Reason,
 };
 use quorid_directory::{AttributeSyntax, Schema};
-use quorid_server::frontend::files::{
+use quorid_formats::{
     account::{POSIX_NUMBER_NAME, ParsedAccount},
     entries::{LdifGroup, normal_name},
 };
@@ -22,8 +22,10 @@ use super::{
     dry_run::content_hash,
     pace::PasswordRequestLimit,
 };
-use crate::errors::{CliFailureReasonCode, CommandFailure};
-use crate::record::SERVICE;
+use crate::{
+    errors::{CliFailureReasonCode, CommandFailure},
+    record::SERVICE,
+};
 
 /// Maximum number of attempts to import a line whose account is changed by other clients at the same time.
 const TRIES: usize = 8;

@@ -7,7 +7,7 @@ use std::{
 
 use futures_util::StreamExt as _;
 use quorid_api::{Client, Read};
-use quorid_server::frontend::files::{
+use quorid_formats::{
     account::{POSIX_NUMBER_NAME, left_out},
     entries::{IgnoredLdifItemCounts, LdifGroup, PrimaryGroupMembership},
     groups::ParsedGroup,

@@ -5,7 +5,7 @@ use std::pin::pin;
 
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{AccountName, Attribute, AttributeEdit, UpdateAccount};
-use quorid_server::frontend::files::account::left_out;
+use quorid_formats::account::left_out;
 
 use super::{
     FileLineAndOffset, LocksByLoginName,

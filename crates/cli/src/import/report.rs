@@ -3,10 +3,9 @@
 use std::{fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use quorid_formats::entries::IgnoredLdifItemCounts;
 use serde::Serialize;
 use serde_json::{Value, json};
-
-use quorid_server::frontend::files::entries::IgnoredLdifItemCounts;
 
 use super::{
     FileLineAndOffset, ImportSourceNameAndSize,

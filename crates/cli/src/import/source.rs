@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use quorid_server::frontend::files::{format_of, text::TextDecodingReader};
+use quorid_formats::{format_of, text::TextDecodingReader};
 
 use super::AccountFileFormat;
 use crate::errors::{CommandFailure, IntoCommandFailure as _};

@@ -6,7 +6,7 @@
 
 use std::{fs::File, io, os::unix::fs::FileExt as _};
 
-use quorid_server::frontend::files::entries::ImportBlockStorage;
+use quorid_formats::entries::ImportBlockStorage;
 use ring::{
     aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
     rand::{SystemRandom, generate},

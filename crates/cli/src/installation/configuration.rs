@@ -2,11 +2,10 @@
 
 use clap::ValueEnum as _;
 use quorid_api::proto::SharedSettings;
-use quorid_server::{
-    config::{RaftHeartbeatAndElectionTiming, RaftTimingPreset},
-    named_server::ServerNameAndAddresses,
-    passwords::{NIST_LENGTH_MIN, PasswordHashAndLengthSettings},
-};
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::RaftTimingPreset;
+use quorid_passwords::{NIST_LENGTH_MIN, PasswordHashAndLengthSettings};
+use quorid_server::config::RaftHeartbeatAndElectionTiming;
 
 use super::{LocalServerInstallation, ServerInstallOptions, listen::ListenAddresses};
 use crate::options::value_name;

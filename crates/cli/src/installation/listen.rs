@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
-use quorid_server::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::ServerNameAndAddresses;
 
 /// The hosts at which this machine can listen.
 pub(super) struct ListenAddresses {

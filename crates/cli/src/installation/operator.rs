@@ -3,7 +3,7 @@
 use std::{env, path::PathBuf};
 
 use clap::Args;
-use quorid_server::certs::{CertificateAndKeyPaths, write_file};
+use quorid_net::certs::{CertificateAndKeyPaths, write_file};
 
 use crate::{
     errors::{CommandFailure, CommandResult},

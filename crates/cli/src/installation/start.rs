@@ -12,7 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorid_server::{certs::write_file, first_server::is_in_use};
+use quorid_net::certs::write_file;
+use quorid_server::first_server::is_in_use;
 use rustix::thread::{
     CapabilitiesSecureBits, CapabilitySet, capabilities, configure_capability_in_ambient_set,
     set_capabilities, set_capabilities_secure_bits,

@@ -12,7 +12,7 @@ use quorid_api::{
         invited_answer::Refusal,
     },
 };
-use quorid_server::{
+use quorid_net::{
     certs::{self, CertificateFileError, NewCertificateSubject},
     named_server::ServerNameAndAddresses,
 };

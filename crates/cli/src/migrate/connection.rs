@@ -17,7 +17,7 @@ use ldap3_proto::{
     },
 };
 use quorid_api::{BoxedIo, pem};
-use quorid_server::frontend::files::ldif::LdifEntry;
+use quorid_formats::ldif::LdifEntry;
 use rustls_pki_types::ServerName;
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{

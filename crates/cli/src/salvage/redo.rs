@@ -8,7 +8,8 @@ use quorid_api::{
     PasswordChange, Read, Reason, TokenName, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{ObjectId, RequestId, Revision};
-use quorid_server::{frontend::files::account::POSIX_NUMBER_NAME, salvage::DirectoryCopy};
+use quorid_formats::account::POSIX_NUMBER_NAME;
+use quorid_server::salvage::DirectoryCopy;
 use uuid::Uuid;
 
 use super::{

@@ -10,7 +10,7 @@ mod protocol;
 mod settings;
 
 use quorid_api::Reason;
-use quorid_server::{frontend, metrics::Metrics};
+use quorid_frontend::metrics::Metrics;
 use quorid_test_support::snapshot::{PublicApiSnapshotLines, assert_kept};
 
 #[test]
@@ -53,7 +53,7 @@ fn metrics_stay() {
 
 #[test]
 fn http_routes_stay() {
-    let routes = frontend::routes().map(|(method, path)| format!("{method} {path}"));
+    let routes = quorid_server::routes::all().map(|(method, path)| format!("{method} {path}"));
     assert_kept(
         "http.txt",
         &routes.collect(),
@@ -75,7 +75,7 @@ fn client_api_stays() {
 fn stored_messages_stay() {
     assert_kept(
         "stored-messages.txt",
-        &protocol::facts_with_reserved(quorid_server::FILE_DESCRIPTOR_SET, "quorid.state.v1"),
+        &protocol::facts_with_reserved(quorid_node::FILE_DESCRIPTOR_SET, "quorid.state.v1"),
         "Data directories and backups of earlier versions are misread. Keep the field; if no supported version \
          writes it, declare its number `reserved`.",
     );
@@ -85,7 +85,7 @@ fn stored_messages_stay() {
 fn peer_messages_stay() {
     assert_kept(
         "peer-messages.txt",
-        &protocol::facts_with_reserved(quorid_server::FILE_DESCRIPTOR_SET, "quorid.peer.v1"),
+        &protocol::facts_with_reserved(quorid_node::FILE_DESCRIPTOR_SET, "quorid.peer.v1"),
         "Servers of two versions cannot form one cluster during an upgrade. Keep the field; if no supported version \
          reads it, declare its number `reserved`.",
     );

@@ -20,7 +20,7 @@ use std::{
 
 use quorid_api::{AccountName, Client, ClientConfig, Error, NewAccount, Read, Reason};
 use quorid_lab::testbed::{Testbed, TestbedBuilder};
-use quorid_server::config::RaftTimingPreset;
+use quorid_node::RaftTimingPreset;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::time::sleep;
 

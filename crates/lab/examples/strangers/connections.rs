@@ -18,7 +18,7 @@ use quorid_api::{
         exchange_request::Request as Asked,
     },
 };
-use quorid_server::seams::BoxFuture;
+use quorid_runtime::seams::BoxFuture;
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::{

@@ -7,11 +7,10 @@ use std::{
     time::Duration,
 };
 
-use crate::testbed::{ParsedServerLogLine, Testbed, TestbedBuilder};
 use futures_util::TryStreamExt as _;
 use prost_types::Timestamp;
 use quorid_api::{GroupName, Read};
-use quorid_server::service::INVITED_LOGIN_NAME_PREFIX;
+use quorid_directory::INVITED_LOGIN_NAME_PREFIX;
 use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -23,6 +22,7 @@ use crate::{
     error::{DemoOrLoadTestError, LabResult},
     interrupted,
     terminal::{STRONG, TextOrJsonPrinter, escape},
+    testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
 };
 
 /// Interval at which the demonstration reads new lines from the servers' log files.

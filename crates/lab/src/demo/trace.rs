@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorid_api::{Client, NewAccount};
-use quorid_server::config::RaftTimingPreset;
+use quorid_node::RaftTimingPreset;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

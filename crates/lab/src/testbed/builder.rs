@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum as _;
-use quorid_server::config::RaftTimingPreset;
+use quorid_node::RaftTimingPreset;
 
 use super::{
     LocalOrRemoteTestbedServers, Testbed, TestbedResult,

@@ -11,12 +11,12 @@ use quorid_api::{
     Account, BoxedIo, Client, ClientConfig, ClientTlsFiles, Connector, Endpoint, Read,
     ServerStatus, SettingChange, TcpConnector, tls,
 };
+use quorid_net::certs::CertificateAndKeyPaths;
 
 use super::{
     ConditionWait, LocalOrRemoteTestbedServers, Testbed, TestbedError, TestbedResult,
     server::TestbedServerDescription,
 };
-use quorid_server::certs::CertificateAndKeyPaths;
 
 /// Time limit for one request to one server, after which the testbed may repeat the request.
 const QUESTION: Duration = Duration::from_secs(5);

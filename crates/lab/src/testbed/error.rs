@@ -2,8 +2,9 @@
 
 use std::{io, path::PathBuf, process::ExitStatus, time::Duration};
 
+use quorid_net::certs::CertificateFileError;
+
 use super::{log_events, server::TestbedServerDescription};
-use quorid_server::certs::CertificateFileError;
 
 /// Result of an operation of a testbed.
 pub type TestbedResult<T = ()> = Result<T, TestbedError>;

@@ -12,18 +12,18 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use tempfile::TempDir;
-
-use super::{
-    IntoTestbedIoError as _, TestbedError, TestbedResult, free_ports, ports::ReservedLoopbackPorts,
-    server::TestbedServerDescription,
-};
-use quorid_server::{
+use quorid_net::{
     certs::{
         AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, make_ca, make_operator,
         make_server,
     },
     named_server::ServerNameAndAddresses,
+};
+use tempfile::TempDir;
+
+use super::{
+    IntoTestbedIoError as _, TestbedError, TestbedResult, free_ports, ports::ReservedLoopbackPorts,
+    server::TestbedServerDescription,
 };
 
 const OPERATOR: &str = "operator";

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use quorid_server::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::ServerNameAndAddresses;
 
 /// Name, addresses and log file of a server in a testbed.
 #[derive(Debug, Clone)]

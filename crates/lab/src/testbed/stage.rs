@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use quorid_net::{certs::CertificateAndKeyPaths, named_server::ServerNameAndAddresses};
 use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::{
@@ -21,7 +22,6 @@ use super::{
     IntoTestbedIoError as _, TestbedError, TestbedResult, layout::temporary_directory,
     server::TestbedServerDescription,
 };
-use quorid_server::{certs::CertificateAndKeyPaths, named_server::ServerNameAndAddresses};
 
 /// Time limit for a command of the driver program, which controls the hosts or containers of the
 /// servers. It is longer than the time that a server needs to stop.

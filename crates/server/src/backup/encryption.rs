@@ -10,8 +10,7 @@
 use std::{fmt, io, path::Path, str::FromStr};
 
 use age::{Encryptor, IdentityFile};
-
-use crate::frontend::files::text::read_text;
+use quorid_formats::text::read_text;
 
 /// Public key for which a backup is encrypted, as printed by `age-keygen`.
 #[derive(Clone)]

@@ -8,13 +8,14 @@ use quorid_api::proto::{BackupHead, BackupPart, BackupTail, backup_part::Part};
 use quorid_directory::{
     AttributeValuesEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName,
 };
+use quorid_grpc::backup::rows_of;
+use quorid_state::{DirectoryStateStore, encode_command, fuzzing::log_entries::command};
 use quorid_storage::{
     ROW_FORMATS, RaftLogPosition, SnapshotRowCountAndChecksum, StateStoreOptions,
     fuzzing::InMemoryFuzzDisk,
 };
 
-use super::{BackupDecryptionKeys, BackupReader, MAGIC, check as check_backup, rows_of};
-use crate::state::{DirectoryStateStore, encode_command, fuzzing::log_entries::command};
+use super::{BackupDecryptionKeys, BackupReader, MAGIC, check as check_backup};
 
 /// Bit of the first byte of a fuzz input: the rest is the uncompressed content of a backup file.
 const WITHIN: u8 = 1;

@@ -8,11 +8,13 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, backup_part::Part};
 use quorid_directory::FeatureLevel;
+use quorid_grpc::backup::chunk_of;
+use quorid_runtime::hex;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotRowCountAndChecksum};
 use zstd::Decoder;
 
-use super::{BackupDecryptionKeys, MAGIC, PART_BYTES_MAX, chunk_of};
-use crate::{hex, state::DirectoryStateStore};
+use super::{BackupDecryptionKeys, MAGIC, PART_BYTES_MAX};
 
 /// First bytes of a file that the program age encrypted.
 const AGE: &[u8; 22] = b"age-encryption.org/v1\n";

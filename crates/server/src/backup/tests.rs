@@ -6,23 +6,22 @@ use std::{
 };
 
 use age::secrecy::ExposeSecret as _;
+use quorid_api::proto::{BackupHead, BackupPart, BackupSecret, BackupTail, backup_part::Part};
 use quorid_directory::{
     AttributeValuesEdit, ClientAddress, Command, CommonName, FeatureLevel, LoginName, ObjectId,
     ObjectKind, Operation, Principal, RealName, RequestId, Revision, StoredPasswordHash, Time,
 };
+use quorid_grpc::backup::rows_of;
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_state::{DirectoryStateStore, encode_command};
 use quorid_storage::{
-    DataDirectory, RaftLogPosition, ServerStorageBackend as _, SnapshotRowCountAndChecksum,
-    SnapshotTotalsBuilder, StateStoreOptions,
+    DataDirectory, ROW_FORMATS, RaftLogPosition, ServerStorageBackend as _, SnapshotChunk,
+    SnapshotRowCountAndChecksum, SnapshotTotalsBuilder, StateStoreOptions,
 };
 use tempfile::TempDir;
 
 use super::*;
-use crate::{
-    named_server::ServerNameAndAddresses,
-    recover::recover,
-    restore::restore,
-    state::{DirectoryStateStore, encode_command},
-};
+use crate::{recover::recover, restore::restore};
 
 /// Creates a directory state with this number of accounts.
 pub(crate) fn filled(folder: &TempDir, accounts: u64) -> DirectoryStateStore {

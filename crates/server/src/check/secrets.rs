@@ -2,10 +2,10 @@
 
 use std::{io::ErrorKind, path::Path};
 
+use quorid_node::secrets::{ADVICE, find};
 use quorid_storage::{ServerStorageBackend, remedy, secret_candidates};
 
 use super::DataDirectoryProblem;
-use crate::secrets::{ADVICE, find};
 
 const START: &str =
     "start the server: it finds the secret, writes the file anew and keeps a damaged one";

@@ -2,22 +2,22 @@
 
 use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr};
 
-use super::{
-    BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, LdapListenerSettings,
-    MailConfigSection, PasswordConfigSection, RaftHeartbeatAndElectionTiming,
-    ReverseProxyPortSettings, ScheduledBackupSettings, ServerConfigError, TlsConfigSection,
-    settings::variable_of,
-};
-use crate::{
-    frontend::ldap::LdapTreeLayout,
-    mail::MailSettings,
+use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
+use quorid_net::{
     named_server::{ServerNameAndAddresses, check_address, check_reachable},
-    passwords::{
-        ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX,
-        PasswordHashAndLengthSettings,
-    },
+    ports::ReverseProxyPortSettings,
     tls::{PubliclyTrustedCertificatePaths, ServerTlsFilePaths},
-    traces::TraceExportSettings,
+};
+use quorid_outbound::mail::MailSettings;
+use quorid_passwords::{
+    ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordHashAndLengthSettings,
+};
+use quorid_runtime::traces::TraceExportSettings;
+
+use super::{
+    BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, MailConfigSection,
+    PasswordConfigSection, RaftHeartbeatAndElectionTiming, ScheduledBackupSettings,
+    ServerConfigError, TlsConfigSection, settings::variable_of,
 };
 
 /// Reverse proxies that are trusted by default: those on the server's own machine.
@@ -81,7 +81,7 @@ pub(super) fn console_address(
     let address = given.unwrap_or_else(|| client_address.to_owned());
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
     check_reachable(host).map_err(of("console_address"))?;
-    if !path.is_empty() && !crate::frontend::console::is_plain_path(path) {
+    if !path.is_empty() && !quorid_web::is_plain_path(path) {
         let why = format!("`{path}` is not a path such as /id: use letters, digits and `-._~`");
         return Err(of("console_address")(why));
     }

@@ -3,11 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
+use quorid_formats::text::read_text;
+
 use super::{
     BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection,
     ServerConfigError, ServerSettings, SsoConfigSection, TlsConfigSection,
 };
-use crate::frontend::files::text::read_text;
 
 /// Reads the settings in a configuration file. Relative paths in the file are resolved against its
 /// folder.

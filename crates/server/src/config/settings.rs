@@ -3,13 +3,13 @@
 
 use std::path::PathBuf;
 
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::RaftTimingPreset;
+use quorid_outbound::mail::MailTlsMode;
+use quorid_runtime::{access::AnonymousAccessMode, audit::AuditLogDestination};
 use serde::Deserialize;
 
-use super::{LogMessageFormat, RaftTimingPreset};
-use crate::{
-    access::AnonymousAccessMode, audit::AuditLogDestination, mail::MailTlsMode,
-    named_server::ServerNameAndAddresses,
-};
+use super::LogMessageFormat;
 
 /// Run a server.
 ///

@@ -4,9 +4,10 @@
 use std::path::Path;
 
 use clap::Parser;
+use quorid_net::tls::PubliclyTrustedCertificatePaths;
+use quorid_node::RaftTimingPreset;
 
 use super::*;
-use crate::tls::PubliclyTrustedCertificatePaths;
 
 #[derive(Parser)]
 struct ServeArgsTestParser {

@@ -16,6 +16,8 @@ use quorid_directory::{
     InvalidClientAddress, LOGIN_NAME, LoginName, ObjectId, ObjectKind, REAL_NAME, Revision, Schema,
     SettingChange, StateChangeEvent, StoredPasswordHash, Time,
 };
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_state::StateWriteBatch;
 use quorid_storage::{
     DataDirectoryReplacement, Fault, FormatV1DataDirectory, IntoStorageFault as _, RaftLogPosition,
     StateTable, StateTableDefinitions, StateTableReader, TableDigestCoverage, TableKeyValueTypes,
@@ -25,7 +27,6 @@ use super::{
     BackupRestoreError, BackupRestoreSummary, RestoredDirectorySummary, check_no_server,
     check_room, make,
 };
-use crate::{named_server::ServerNameAndAddresses, state::StateWriteBatch};
 
 /// Table of named values, such as the clock and the cluster membership, in format version 1.
 const META: StateTable = StateTable {

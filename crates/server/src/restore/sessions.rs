@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{Time, end_sessions};
+use quorid_state::DirectoryStateStore;
 use quorid_storage::Fault;
-
-use crate::state::DirectoryStateStore;
 
 /// Number of tokens whose accounts share a transaction.
 const PAGE_TOKENS: usize = 1024;

@@ -11,18 +11,20 @@ use std::{
 
 use futures_util::{StreamExt as _, pin_mut};
 use quorid_directory::Time;
+use quorid_frontend::metrics::Metrics;
+use quorid_grpc::backup::parts;
+use quorid_node::{BackupError, RunningRaftNode, secrets::ADVICE};
+use quorid_runtime::{
+    atomic_file::{AtomicFileError, AtomicFileWriter},
+    seams::{Clock, ServerWorkExecutor},
+};
 use quorid_storage::Fault;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
 use crate::{
-    atomic_file::{AtomicFileError, AtomicFileWriter},
-    backup::{BackupFileError, BackupWriter, VerifiedBackupSummary, check, parts},
+    backup::{BackupFileError, BackupWriter, VerifiedBackupSummary, check},
     config::ScheduledBackupSettings,
-    metrics::Metrics,
-    node::{BackupError, RunningRaftNode},
-    seams::{Clock, ServerWorkExecutor},
-    secrets::ADVICE,
 };
 
 /// Pause before a failed scheduled backup is repeated, unless the next one is due earlier.

@@ -3,18 +3,17 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorid_net::{
+    named_server::ServerNameAndAddresses,
+    tls::{CertificateExpiryMonitor, ServerTls, TlsSetupError},
+};
+use quorid_runtime::seams::ServerWorkExecutor;
 use quorid_storage::Fault;
 use tokio::{
     signal::unix::Signal,
     time::{Instant, sleep},
 };
 use tracing::{info, warn};
-
-use crate::{
-    named_server::ServerNameAndAddresses,
-    seams::ServerWorkExecutor,
-    tls::{CertificateExpiryMonitor, ServerTls, TlsSetupError},
-};
 
 /// Interval at which the server reads its certificate files. The signal SIGHUP triggers it
 /// immediately.

@@ -3,22 +3,20 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use axum::Router;
-use rustls::ServerConfig;
-use tokio::{sync::watch, task::JoinHandle};
-use tracing::info;
-
-use crate::{
-    config::{LdapListenerSettings, ReverseProxyPortSettings},
-    frontend::{SharedFrontendServices, ldap},
-    metrics::Metrics,
-    ports::{
-        self, ConnectionSlotPool, ListeningPortConfig, PortProtocolConfig, ReverseProxyPortConfig,
-        ShutdownPhase,
-    },
+use quorid_frontend::{SharedFrontendServices, metrics::Metrics};
+use quorid_ldap::LdapListenerSettings;
+use quorid_net::ports::{
+    self, ConnectionSlotPool, ListeningPortConfig, PortProtocolConfig, ReverseProxyPortConfig,
+    ReverseProxyPortSettings, ShutdownPhase,
+};
+use quorid_runtime::{
     revoked::CertificateRevocationList,
     seams::{ConnectionListener, Network, ServerWorkExecutor},
     source::IpNetwork,
 };
+use rustls::ServerConfig;
+use tokio::{sync::watch, task::JoinHandle};
+use tracing::info;
 
 /// Shared settings and state with which a server opens its ports for clients.
 pub(super) struct ClientPortOpener {
@@ -69,7 +67,7 @@ impl ClientPortOpener {
         for address in &settings.listen {
             let (listener, port) = bind(&*self.network, "ldap.listen", address).await?;
             info!(event = "listening", ldap = %port, "listening for LDAP on {port}");
-            let protocol = ldap::protocol(Arc::clone(frontend), settings.clone());
+            let protocol = quorid_ldap::protocol(Arc::clone(frontend), settings.clone());
             ports.push(self.serve("ldap", listener, tls.clone(), protocol));
         }
         Ok(ports)

@@ -4,7 +4,30 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorid_directory::Revision;
+use quorid_frontend::{ClusterStatusReportCache, SharedFrontendServices, metrics::Metrics};
+use quorid_net::{
+    ports::{
+        self, ConcurrentLargeResponseLimit, ConnectionSlotPool, ListeningPortConfig,
+        PortProtocolConfig, ShutdownPhase,
+    },
+    tls::ServerTls,
+};
+use quorid_node::{
+    ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, StartingClusterNode, peer_port,
+};
+use quorid_outbound::{
+    logout_notices::LogoutNoticeSender,
+    mail::{self, MailClient},
+};
+use quorid_passwords::PasswordHashThreadPool;
+use quorid_runtime::{
+    audit::{AuditLine, AuditLineQueue},
+    seams::{CallerThreadExecutor, InjectedServerDependencies},
+    traces::RequestTracer,
+};
+use quorid_service::DirectoryService;
 use quorid_storage::{Fault, RaftLogStorageOptions, StateStoreOptions};
+use quorid_web::Web;
 use tokio::{
     sync::watch,
     task::JoinHandle,
@@ -15,29 +38,10 @@ use tracing::info;
 use super::{
     backups::ScheduledBackupTask,
     client_ports::{ClientPortOpener, bind},
-    peer,
 };
 use crate::{
-    audit::{AuditLine, AuditLineQueue},
     config::ValidatedServerConfig,
-    frontend::{
-        ClusterStatusReportCache, SharedFrontendServices,
-        console::{OpenLivePageCountsByAccount, WebConsoleImportsByAccount},
-        http::LateInitializedHttpRouter,
-    },
-    logout_notices::LogoutNoticeSender,
-    mail::{self, MailClient},
-    metrics::Metrics,
-    node::{ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, StartingClusterNode},
-    passwords::PasswordHashThreadPool,
-    ports::{
-        self, ConcurrentLargeResponseLimit, ConnectionSlotPool, ListeningPortConfig,
-        LogMessageRateLimiter, PortProtocolConfig, ShutdownPhase,
-    },
-    seams::{CallerThreadExecutor, InjectedServerDependencies},
-    service::DirectoryService,
-    tls::ServerTls,
-    traces::RequestTracer,
+    routes::{self, LateInitializedHttpRouter},
 };
 
 /// Time that open client connections get during a server's shutdown to end by themselves.
@@ -129,7 +133,7 @@ impl RunningQuoridServer {
             listener: peer_listener,
             tls: tls.server_config_peers(),
             revoked: tls.revoked().clone(),
-            protocol: peer::protocol(&starting.peer_service()),
+            protocol: peer_port::protocol(&starting.peer_service()),
             threads: Arc::new(CallerThreadExecutor),
             // The port for other servers stays open until the last phase of the shutdown, because
             // the next leader must be able to connect to this server during the handover of
@@ -217,10 +221,8 @@ impl RunningQuoridServer {
         let frontend = Arc::new(SharedFrontendServices {
             name: config.own.name.clone(),
             shared: config.shared(),
-            console: config.console,
             console_address: config.console_address.clone(),
             has_default_console_address: config.console_address == config.own.client_address,
-            sso: config.sso,
             service,
             mail,
             metrics: Arc::clone(&metrics),
@@ -228,19 +230,18 @@ impl RunningQuoridServer {
             expiry,
             phase: phases,
             long_answers: ConcurrentLargeResponseLimit::default(),
-            refused_apps: LogMessageRateLimiter::default(),
             started,
             backup_directory: config
                 .backup
                 .as_ref()
                 .map_or_else(String::new, |it| it.directory.display().to_string()),
             servers: ClusterStatusReportCache::default(),
-            imports: WebConsoleImportsByAccount::default(),
-            live_pages: OpenLivePageCountsByAccount::default(),
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
-        door.open(frontend.router());
+        let web = Arc::new(Web::new(Arc::clone(&frontend), config.console, config.sso));
+        let router = || routes::router(&frontend, &web);
+        door.open(router());
         // The LDAP and reverse proxy ports open last, when the server can answer requests. Their
         // clients try the next server if a port is closed, but not if it does not respond.
         let mut other_ports = match &config.ldap {
@@ -251,7 +252,7 @@ impl RunningQuoridServer {
             None => Vec::new(),
         };
         if let Some(settings) = config.http.clone() {
-            other_ports.push(ports.open_http(settings, frontend.router()).await?);
+            other_ports.push(ports.open_http(settings, router()).await?);
         }
         let cluster = node.cluster();
         let service = Arc::clone(&frontend.service);

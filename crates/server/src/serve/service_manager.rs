@@ -3,11 +3,10 @@
 
 use std::sync::Arc;
 
+use quorid_node::ObservedLeaderAndMembers;
 use sd_notify::NotifyState;
 use tokio::{sync::watch, time::sleep};
 use tracing::warn;
-
-use crate::node::ObservedLeaderAndMembers;
 
 /// Reports to the service manager that the server is ready, as soon as its ports are open. The
 /// report must not wait for a leader: if servers are started one after the other, the first server

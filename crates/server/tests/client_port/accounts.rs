@@ -11,7 +11,7 @@ use quorid_api::proto::{
     accounts_client::AccountsClient, requests_client::RequestsClient,
     validate_request::Request as Change, validate_response::Result as Validated,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, Request, Streaming, client::Grpc, transport::Channel};
 use tonic_prost::ProstCodec;
 

@@ -18,7 +18,7 @@ use quorid_api::{
         schema_client::SchemaClient,
     },
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::{task::JoinSet, time::sleep};
 use tonic::{Code, Request, metadata::MetadataValue, transport::Channel};
 

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     Account, AttributeEdit, CheckPasswordRequest, CreateAccountRequest, CreateGroupRequest, Group,
     UpdateAccountRequest, attribute_edit::Action, groups_client::GroupsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value, json};
 use tonic::{Code, Request};
 

@@ -10,7 +10,7 @@ use quorid_api::proto::{
     Account, AddServerRequest, CreateAccountRequest, GetAccountRequest, GetClusterRequest,
     ListAccountsRequest, ReadOptions, ReplaceServerRequest, UpdateAccountRequest,
 };
-use quorid_server::{
+use quorid_runtime::{
     access::AnonymousAccessMode,
     seams::{Clock as _, SystemClock},
 };

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::SystemTime};
 
-use quorid_server::tls::{OPERATOR_UNIT, SERVER_UNIT, ServerTlsFilePaths, peer_server_name};
+use quorid_net::tls::{OPERATOR_UNIT, SERVER_UNIT, ServerTlsFilePaths, peer_server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
 };

@@ -14,7 +14,8 @@ use quorid_api::proto::{
     groups_client::GroupsClient,
 };
 use quorid_directory::{Principal, Revision};
-use quorid_server::{access::AnonymousAccessMode, service::ChangePageLimits};
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_service::ChangePageLimits;
 use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{

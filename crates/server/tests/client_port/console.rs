@@ -11,7 +11,7 @@ mod rights;
 use std::time::Duration;
 
 use quorid_api::proto::{Account, groups_client::GroupsClient};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::{
     io::AsyncReadExt as _,
     time::{sleep, timeout},

@@ -11,7 +11,7 @@ use quorid_api::{
         requests_client::RequestsClient,
     },
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Code, Status, Streaming, transport::Channel};

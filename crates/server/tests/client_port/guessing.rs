@@ -5,7 +5,7 @@ use quorid_api::proto::{
     Account, Attribute, CheckPasswordRequest, CreateAccountRequest, GetAccountRequest,
     accounts_client::AccountsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, with_login};

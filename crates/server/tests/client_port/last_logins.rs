@@ -1,7 +1,7 @@
 //! Tests of the day of the last login: the logins that store it, and the callers that see it.
 
 use quorid_api::proto::{CheckPasswordRequest, GetAccountRequest, ListAccountsRequest};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::transport::Channel;
 
 use crate::{

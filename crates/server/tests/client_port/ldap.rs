@@ -24,7 +24,7 @@ use quorid_api::proto::{
     CreateTokenRequest, RevokeTokensRequest, revoke_tokens_request::Tokens as Revoked,
     tokens_client::TokensClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::net::TcpStream;
 
 use self::client::{LdapTestClient, filled, search, values};

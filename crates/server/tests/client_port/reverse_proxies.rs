@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use rustls_pki_types::CertificateDer;
 use tempfile::TempDir;
 use tokio::{

@@ -11,7 +11,7 @@ use quorid_api::proto::{
     CreateGroupRequest, DeleteAccountRequest, GetAccountRequest, Group, ListAccountsRequest,
     UpdateAccountRequest, attribute_edit::Action, groups_client::GroupsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, Status, transport::Channel};
 
 use self::asking::{AuthorizationTestGrpcClient, TestGrpcCallMode};

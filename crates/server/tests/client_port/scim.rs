@@ -12,7 +12,8 @@ use quorid_api::proto::{
     Account, AddAttributeRequest, AttributeDefinition, CreateAccountRequest, CreateTokenRequest,
     groups_client::GroupsClient, schema_client::SchemaClient, tokens_client::TokensClient,
 };
-use quorid_server::{access::AnonymousAccessMode, tls::ServerTlsFilePaths};
+use quorid_net::tls::ServerTlsFilePaths;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
 
 use crate::{

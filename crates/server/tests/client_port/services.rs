@@ -7,7 +7,7 @@ use quorid_api::proto::{
     Account, CreateAccountRequest, GetClusterRequest, GetServerRequest, ListAccountsRequest,
     RemoveServerRequest, WatchClusterRequest,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 use tonic_reflection::pb::v1::{

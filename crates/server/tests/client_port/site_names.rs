@@ -6,7 +6,7 @@ use quorid_api::proto::{
     schema_client::SchemaClient,
 };
 use quorid_directory::FeatureLevel;
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::transport::Channel;
 
 use crate::{

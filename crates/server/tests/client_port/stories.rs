@@ -14,7 +14,7 @@ use quorid_api::proto::{
     Account, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest, GetAccountRequest,
     ListAccountsRequest, UpdateAccountRequest, accounts_client::AccountsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Request, Response, Status, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, request_id, revision, with_login};

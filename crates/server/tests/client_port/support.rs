@@ -21,22 +21,27 @@ use quorid_api::proto::{
     exchange_response::Answer as Answered, requests_client::RequestsClient,
 };
 use quorid_directory::{ClientAddress, CommonName, FeatureLevel, RequestId, Revision, Time};
-use quorid_server::{
+use quorid_net::{
+    named_server::ServerNameAndAddresses,
+    tls::{ServerTls, ServerTlsFilePaths},
+};
+use quorid_node::RaftTimingPreset;
+use quorid_runtime::{
     access::AnonymousAccessMode,
     audit::AuditLogDestination,
-    config::{
-        LdapConfigSection, PasswordConfigSection, RaftTimingPreset, ServerSettings,
-        TlsConfigSection, ValidatedServerConfig,
-    },
-    named_server::ServerNameAndAddresses,
     seams::{
         BoxFuture, BoxedIo, Clock, ConnectionListener, InjectedServerDependencies, Network,
         SystemClock, SystemRandomByteSource, SystemThreadExecutor, TcpNetwork,
     },
-    serve::RunningQuoridServer,
-    service::{ForwardOrRefusePolicy, RequestingClient},
-    tls::{ServerTls, ServerTlsFilePaths},
 };
+use quorid_server::{
+    config::{
+        LdapConfigSection, PasswordConfigSection, ServerSettings, TlsConfigSection,
+        ValidatedServerConfig,
+    },
+    serve::RunningQuoridServer,
+};
+use quorid_service::{ForwardOrRefusePolicy, RequestingClient};
 use quorid_storage::{DataDirectory, DataDirectoryError};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _};

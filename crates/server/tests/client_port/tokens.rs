@@ -4,7 +4,7 @@ use quorid_api::proto::{
     Account, CreateAccountRequest, CreateTokenRequest, GetAccountRequest, ListTokensRequest,
     RevokeTokensRequest, revoke_tokens_request::Tokens as Revoked, tokens_client::TokensClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, Request, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, request_id, with_login};

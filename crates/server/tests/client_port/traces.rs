@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prost::Message as _;
 use quorid_api::proto::{Account, CreateAccountRequest, GetAccountRequest};
-use quorid_server::{
+use quorid_runtime::{
     access::AnonymousAccessMode,
     traces::proto::{ExportTraceServiceRequest, Span},
 };

@@ -8,7 +8,7 @@ use quorid_directory::{
     ObjectOrDirectoryChangeSummary, Rejection, RequestId, Revision, StateChangeEvent, TokenId,
     UniqueValueKey, decide,
 };
-use quorid_server::state::{decode_command, level_of_membership};
+use quorid_state::{decode_command, level_of_membership};
 use quorid_storage::RaftLogEntryPayload;
 
 use super::{CommittedLogCheckReport, CommittedRaftLog, kept::DeletedObjectRetentionModel, shown};

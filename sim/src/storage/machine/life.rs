@@ -1,7 +1,7 @@
 //! Random operations on Raft log and state, as a server executes them between two power cuts.
 
 use quorid_directory::{CommandOutcomeWithObject, FeatureLevel};
-use quorid_server::state::DirectoryStateStore;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{
     AppliedPositionAndMembership, Fault, RaftLogEntryPayload, RaftLogPosition, StoredRaftVote,
 };

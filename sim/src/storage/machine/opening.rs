@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorid_server::state::DirectoryStateStore;
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{DataDirectory, ServerStorageBackend as _};
 
 use super::{ServerStorageUnderTest, SimStorageStopReason, StorageSimulationHarness};

@@ -33,7 +33,7 @@ pub fn assert_kept(file: &str, present: &PublicApiSnapshotLines, advice: &str) {
     assert!(
         is_recording || added.is_empty(),
         "\ncompatibility/surface/{file}: these are new and not recorded, so that no later check would protect them:\n\n\
-         {}\nRecord them, and commit the file:\n\n    {RECORD}=1 cargo test --workspace --lib --test doors surface\n",
+         {}\nRecord them, and commit the file:\n\n    {RECORD}=1 cargo test --workspace --lib --test commands surface\n",
         lines(&added, "    "),
     );
 }

@@ -10,6 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use quorid_directory::{DirectoryObjectReader as _, DirectoryStateReader as _};
+use quorid_state::DirectoryStateStore;
 use quorid_storage::{
     DataDirectory, DataDirectoryError, RaftLogEntryPayload, RaftLogStorageOptions,
     ServerStorageBackend as _, StateStoreOptions,
@@ -18,7 +19,7 @@ use serde_json::Value as Json;
 use tempfile::TempDir;
 
 use super::*;
-use crate::{backup::BackupDecryptionKeys, state::DirectoryStateStore};
+use crate::backup::BackupDecryptionKeys;
 
 const IDENTITY: &str = include_str!("../../../tests/format_one/identity.json");
 const STATE: &[u8] = include_bytes!("../../../tests/format_one/state.redb.zst");

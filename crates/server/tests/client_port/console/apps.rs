@@ -4,7 +4,7 @@ use quorid_api::proto::{
     ChangeSettingsRequest, ChangeSsoRequest, SettingChange, cluster_client::ClusterClient,
     groups_client::GroupsClient, sso_client::SsoClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{

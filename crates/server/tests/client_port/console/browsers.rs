@@ -1,6 +1,6 @@
 //! Tests of the web console in text browsers, and below a path of a reverse proxy.
 
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::{OWN, create_ana, header, log_in, set, status};
 use crate::{

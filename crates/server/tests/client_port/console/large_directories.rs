@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorid_api::proto::groups_client::GroupsClient;
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
 use super::{create_ana, log_in, set};

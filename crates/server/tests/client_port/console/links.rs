@@ -6,7 +6,7 @@ use quorid_api::proto::{
     CreatePasswordLinkRequest, GetAccountRequest, ListHistoryRequest,
     changes_client::ChangesClient, groups_client::GroupsClient, tokens_client::TokensClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::{Code, Request};
 
 use super::{OWN, create_ana, header, hidden, log_in, status};

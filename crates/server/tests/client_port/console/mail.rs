@@ -7,7 +7,9 @@ use std::{
 };
 
 use quorid_api::proto::{Account, Attribute, CreateAccountRequest, groups_client::GroupsClient};
-use quorid_server::{access::AnonymousAccessMode, config::TlsConfigSection, mail::MailTlsMode};
+use quorid_outbound::mail::MailTlsMode;
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_server::config::TlsConfigSection;
 use rustls::ServerConfig;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tokio::{

@@ -7,7 +7,7 @@ use ldap3_proto::proto::{
 use quorid_api::proto::{
     Account, CreateAccountRequest, UpdateAccountRequest, groups_client::GroupsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::json;
 use tonic::Status;
 

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     ListAccountsRequest, ListDeletedRequest, ListGroupsRequest, deleted_client::DeletedClient,
     deleted_object::Object, groups_client::GroupsClient,
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::transport::Channel;
 
 use super::{OWN, header, hidden, log_in_as, status};

@@ -14,7 +14,7 @@ use ldap3_proto::{
         LdapPasswordModifyRequest, LdapResultCode, LdapSearchScope,
     },
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::{
     ANA, STAFF,

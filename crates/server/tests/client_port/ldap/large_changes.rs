@@ -11,12 +11,10 @@ use quorid_directory::{
     DirectoryLimit, GroupMemberEdits, LoginName, ObjectSelector, Rejection, Revision,
     ValidatedGroupName,
 };
-use quorid_server::{
-    access::AnonymousAccessMode,
-    service::{
-        DirectoryService, ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency,
-        RequestingClient, ServiceError,
-    },
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_service::{
+    DirectoryService, ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency,
+    RequestingClient, ServiceError,
 };
 use serde_json::json;
 

@@ -5,7 +5,7 @@ use ldap3_proto::{
     control::LdapControl,
     proto::{LdapCompareRequest, LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope},
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::client::{LdapTestClient, filled, search, values};
 use crate::support::{LDAP_BASE, TestServer};

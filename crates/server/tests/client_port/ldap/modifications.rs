@@ -13,7 +13,7 @@ use ldap3_proto::{
         LdapSearchScope,
     },
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::{
     ANA, STAFF,

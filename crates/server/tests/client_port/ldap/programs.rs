@@ -8,7 +8,7 @@ use ldap3_proto::{
         LdapSearchScope, OID_PASSWORD_MODIFY, SaslCredentials,
     },
 };
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::codec::Encoder as _;
 

@@ -1,7 +1,7 @@
 //! Tests of authorization over LDAP, which must follow the same rules as the gRPC API.
 
 use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 
 use super::client::LdapTestClient;
 use crate::{

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{

@@ -12,7 +12,7 @@ use quorid_api::proto::{
     schema_client::SchemaClient, tokens_client::TokensClient,
 };
 use quorid_directory::{FeatureLevel, VisibleAttributes};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::transport::Channel;
 
 use super::{group, join, person};

@@ -1,6 +1,6 @@
 //! Tests of changes over SCIM: etags, and the errors of refused requests.
 
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled};

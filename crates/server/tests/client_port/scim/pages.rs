@@ -1,7 +1,7 @@
 //! Tests of SCIM lists that are read page by page while the directory changes.
 
 use quorid_api::proto::{RestoreRequest, deleted_client::DeletedClient};
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
 
 use super::ScimTestClient;

@@ -1,6 +1,6 @@
 //! Tests of unusual and invalid values that identity providers send by SCIM.
 
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filtered};

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled, filtered, with_program};

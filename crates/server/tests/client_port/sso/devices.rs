@@ -1,7 +1,8 @@
 //! Logins of devices without a browser (RFC 8628).
 
 use quorid_directory::FeatureLevel;
-use quorid_server::{access::AnonymousAccessMode, config::ServerSettings};
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_server::config::ServerSettings;
 use serde_json::Value;
 
 use super::testbed::{ISSUER, SsoTestbed, encoded};

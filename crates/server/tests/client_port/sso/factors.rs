@@ -12,7 +12,7 @@ mod restore;
 mod step_up;
 
 use quorid_factors::{TestAuthenticator, TotpSeed};
-use quorid_server::seams::Clock as _;
+use quorid_runtime::seams::Clock as _;
 
 use super::{
     browser::{SsoTestBrowser, TestBrowserRedirectEnd, between},

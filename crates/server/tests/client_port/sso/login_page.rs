@@ -2,7 +2,7 @@
 
 use http::header;
 use quorid_api::proto::{ChangeSettingsRequest, SettingChange};
-use quorid_server::mail::MailTlsMode;
+use quorid_outbound::mail::MailTlsMode;
 
 use super::{browser::between, testbed::SsoTestbed};
 use crate::{console::mail, support::cluster};

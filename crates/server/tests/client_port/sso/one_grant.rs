@@ -9,7 +9,7 @@ use futures_util::{
     stream,
 };
 use quorid_directory::{ClientAddress, PresentedToken, TokenId, TokenSecret};
-use quorid_server::service::{
+use quorid_service::{
     AuthorizationCodeRedemption, ForwardOrRefusePolicy, RequestingClient, WebConsoleUser,
 };
 use serde_json::{Value, json};

@@ -3,7 +3,8 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorid_server::{access::AnonymousAccessMode, config::ServerSettings};
+use quorid_runtime::access::AnonymousAccessMode;
+use quorid_server::config::ServerSettings;
 use serde_json::Value;
 
 use super::testbed::{SsoTestbed, document, encoded};

@@ -13,11 +13,11 @@ use quorid_api::proto::{
     Account, Attribute, ChangeSsoRequest, CreateAccountRequest, CreateTokenRequest,
     groups_client::GroupsClient, sso_client::SsoClient, tokens_client::TokensClient,
 };
-use quorid_server::{
+use quorid_runtime::{
     access::AnonymousAccessMode,
     seams::{ServerWorkExecutor, SystemThreadExecutor},
-    service::SsoAvailability,
 };
+use quorid_service::SsoAvailability;
 use ring::signature::{
     ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents, UnparsedPublicKey,
 };

@@ -6,7 +6,8 @@ use quorid_api::proto::{
     validate_request::Request as Change, validate_response::Result as Validated,
 };
 use quorid_factors::TestAuthenticator;
-use quorid_server::{access::AnonymousAccessMode, mail::MailTlsMode};
+use quorid_outbound::mail::MailTlsMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::Code;
 
 use super::{

@@ -6,7 +6,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::FeatureLevel;
 use quorid_factors::TestAuthenticator;
-use quorid_server::access::AnonymousAccessMode;
+use quorid_runtime::access::AnonymousAccessMode;
 use tonic::transport::Channel;
 
 use super::{LOGIN, add_passkey};

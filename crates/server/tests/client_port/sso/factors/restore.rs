@@ -4,7 +4,8 @@ use std::fs::{self, File};
 
 use quorid_api::proto::{BackupRequest, cluster_client::ClusterClient};
 use quorid_directory::FeatureLevel;
-use quorid_server::{backup::BackupWriter, check::check, restore::restore, seams::Clock as _};
+use quorid_runtime::seams::Clock as _;
+use quorid_server::{backup::BackupWriter, check::check, restore::restore};
 
 use super::{LOGIN, ana_with_totp, assert_logged_in, enter_code, second_page, step_up::link};
 use crate::{

@@ -2,7 +2,7 @@
 
 use quorid_api::proto::{CreatePasswordLinkRequest, tokens_client::TokensClient};
 use quorid_factors::TestAuthenticator;
-use quorid_server::mail::MailTlsMode;
+use quorid_outbound::mail::MailTlsMode;
 use serde_json::{Value, json};
 
 use super::{

@@ -1,0 +1,266 @@
+//! Account that a line of an import file describes.
+
+use quorid_api::Attribute;
+use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
+use quorid_passwords::is_hash;
+use uuid::Uuid;
+
+use super::{PERSON, SERVICE, columns::ImportColumnAccountField, parse_uuid, values};
+
+/// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server for the next free
+/// number.
+pub const POSIX_NUMBER_NAME: &str = "posix_number";
+
+/// Whether an attribute of an import file is the POSIX number `auto`.
+#[must_use]
+pub fn is_automatic_number(attribute: &Attribute) -> bool {
+    attribute.name == POSIX_NUMBER_NAME
+        && matches!(attribute.values.as_slice(), [value] if value.trim().eq_ignore_ascii_case("auto"))
+}
+
+/// Account that was parsed from a line of an import file.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct ParsedAccount {
+    /// Id of an existing account that the import updates.
+    pub id: Option<Uuid>,
+    /// Login name of the account. Empty if the line of the import file has none.
+    pub login_name: String,
+    /// Real name of the account. `None` if the line of the import file has none.
+    pub real_name: Option<String>,
+    /// Whether the account is a service account. `None` if the line of the import file does not state the kind of
+    /// account.
+    pub service: Option<bool>,
+    /// Attributes of the account other than the login name and the real name.
+    pub attributes: Vec<Attribute>,
+    /// Whether the server assigns the next free POSIX number, if the account has none.
+    pub assign_posix_number: bool,
+    /// Clear-text password of the imported account.
+    pub password: Option<String>,
+    /// Password hash that another program computed, instead of a clear-text password.
+    pub password_hash: Option<String>,
+    /// Whether the import replaces the password of an account that already has one.
+    pub replaces_password: bool,
+    /// Names of groups that get the account as a member.
+    pub groups: Vec<String>,
+    /// For each invalid value that the account is imported without, a message that names it.
+    pub left_out: Vec<String>,
+}
+
+impl ParsedAccount {
+    /// Checks an imported account after its last field was added. Fails if the account has both a password and a
+    /// password hash. Converts the POSIX number `auto` to `assign_posix_number`.
+    pub fn whole(mut self) -> Result<Self, String> {
+        if self.password.is_some() && self.password_hash.is_some() {
+            return Err("password and password_hash are both given; give one of them".to_owned());
+        }
+        let before = self.attributes.len();
+        self.attributes
+            .retain(|attribute| !is_automatic_number(attribute));
+        self.assign_posix_number = self.attributes.len() < before;
+        Ok(self)
+    }
+
+    /// Adds the values of a field to an imported account. Several columns can provide values of one attribute. Fails if
+    /// a field that can have only one value gets a second one.
+    pub fn put(
+        &mut self,
+        field: ImportColumnAccountField<'_>,
+        values: Vec<String>,
+    ) -> Result<(), String> {
+        let single = |values: Vec<String>| match <[String; 1]>::try_from(values) {
+            Ok([value]) => Ok(value),
+            Err(values) => Err(format!(
+                "{} has {} values instead of one",
+                field.name(),
+                values.len()
+            )),
+        };
+        let twice = || Err(format!("{} is given twice", field.name()));
+        let values = if let ImportColumnAccountField::Attribute(attribute) = field {
+            self.usable(attribute, values)
+        } else {
+            values
+        };
+        match field {
+            ImportColumnAccountField::Attribute(_) if values.is_empty() => {}
+            ImportColumnAccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
+                if !self.login_name.is_empty() {
+                    return twice();
+                }
+                self.login_name = single(values)?;
+            }
+            ImportColumnAccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
+                if self.real_name.replace(single(values)?).is_some() {
+                    return twice();
+                }
+            }
+            ImportColumnAccountField::Attribute(attribute)
+                if attribute.name == "disabled" || attribute.name == "expires" =>
+            {
+                self.limit_logins(&attribute.name, single(values)?);
+            }
+            ImportColumnAccountField::Attribute(attribute) => {
+                let mut known = self.attributes.iter_mut();
+                match known.find(|known| known.name == attribute.name) {
+                    Some(_) if field.is_single() => return twice(),
+                    Some(known) => known.values.extend(values),
+                    None => self.attributes.push(Attribute {
+                        name: attribute.name.to_string(),
+                        values,
+                    }),
+                }
+            }
+            ImportColumnAccountField::Id => {
+                let id = parse_uuid(&single(values)?).map_err(|why| format!("id: {why}"))?;
+                if self.id.replace(id).is_some() {
+                    return twice();
+                }
+            }
+            ImportColumnAccountField::Kind => {
+                let kind = single(values)?;
+                self.service = match kind.trim().to_lowercase().as_str() {
+                    PERSON => Some(false),
+                    SERVICE => Some(true),
+                    _ => {
+                        return Err(format!(
+                            "`{kind}` is not a kind of account; use {PERSON} or {SERVICE}"
+                        ));
+                    }
+                };
+            }
+            ImportColumnAccountField::Groups => {
+                let names = values
+                    .iter()
+                    .map(|it| it.trim())
+                    .filter(|it| !it.is_empty());
+                self.groups.extend(names.map(str::to_owned));
+            }
+            ImportColumnAccountField::Active => {
+                for value in values {
+                    self.limit_logins("disabled", (!values::is_active(&value)?).to_string());
+                }
+            }
+            ImportColumnAccountField::UserAccountControl => {
+                if values::is_disabled_by_account_control(&single(values)?)? {
+                    self.limit_logins("disabled", true.to_string());
+                }
+            }
+            ImportColumnAccountField::AccountExpires => {
+                if let Some(expires) = values::account_expires(&single(values)?)? {
+                    self.limit_logins("expires", expires);
+                }
+            }
+            ImportColumnAccountField::PasswordHash => {
+                let hash = single(values)?.trim().to_owned();
+                if self.password_hash.replace(hash).is_some() {
+                    return twice();
+                }
+            }
+            ImportColumnAccountField::Password => {
+                // Many programs keep the hash under this name. As a password, it would admit every reader of the file.
+                let text = single(values)?;
+                let earlier = if is_hash(&text) {
+                    self.password_hash.replace(text.trim().to_owned())
+                } else {
+                    self.password.replace(text)
+                };
+                if earlier.is_some() {
+                    return twice();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Converts the values of an attribute from the spellings of files. Invalid values of a descriptive attribute are
+    /// left out; the server refuses those of others, and with them the account.
+    fn usable(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
+        let mut usable = Vec::new();
+        for text in texts.iter().map(|text| values::usual(attribute, text)) {
+            // A reference can be checked only when all accounts are known.
+            let is_checked =
+                attribute.is_descriptive() && attribute.syntax != AttributeSyntax::Reference;
+            match is_checked.then(|| attribute.syntax.parse(&text)) {
+                Some(Err(_)) if text.is_empty() => {}
+                Some(Err(why)) => self.left_out.push(left_out(&attribute.name, &text, why)),
+                Some(Ok(_)) | None => usable.push(text),
+            }
+        }
+        usable
+    }
+
+    /// Sets the attribute `disabled` or `expires`. Of several columns, the stricter one counts. An invalid value counts
+    /// before all, so that the server refuses it.
+    pub(super) fn limit_logins(&mut self, name: &str, value: String) {
+        let leniency = |text: &str| {
+            let value = Schema::builtin()
+                .by_name(name)
+                .ok()?
+                .syntax
+                .parse(text)
+                .ok()?
+                .to_string();
+            Some((value != "true", value))
+        };
+        match self.attributes.iter_mut().find(|it| it.name == name) {
+            Some(there)
+                if there
+                    .values
+                    .iter()
+                    .all(|it| leniency(it) <= leniency(&value)) => {}
+            Some(there) => there.values = vec![value],
+            None => self.attributes.push(Attribute {
+                name: name.to_owned(),
+                values: vec![value],
+            }),
+        }
+    }
+
+    /// Returns a warning if the line is valid, but has something that people seldom intend and that is easy to overlook.
+    pub fn warning(&self) -> Option<&'static str> {
+        let name = &self.login_name;
+        if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
+            return Some(
+                "the single quotes are a part of the login name; only double quotes enclose values",
+            );
+        }
+        // Generated passwords have this form too, so the line is not refused.
+        let is_digest = |text: &String| {
+            [32, 40, 64, 128].contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit())
+        };
+        if self.password.as_ref().is_some_and(is_digest) {
+            return Some(
+                "the password looks like a hexadecimal hash, but is taken as clear text; password_hash needs a scheme",
+            );
+        }
+        let is_padded = self.password.as_ref().is_some_and(|it| it.trim() != it);
+        is_padded.then_some("the password begins or ends with a space, which is a part of it")
+    }
+
+    /// Whether the import creates a service account for this line if the account does not exist.
+    pub fn is_new_service(&self) -> bool {
+        self.service.unwrap_or_default()
+    }
+
+    /// Real name with which the import creates the account. If the line of the file has none, the given name and family
+    /// name are joined.
+    pub fn new_real_name(&self) -> Option<String> {
+        let of = |name: &str| {
+            let attribute = self.attributes.iter().find(|it| it.name == name)?;
+            attribute.values.first().map(|value| value.trim())
+        };
+        if self.is_new_service() {
+            return self.real_name.clone().or(Some(String::new()));
+        }
+        let parts = [of("given_name"), of("family_name")];
+        let parts: Vec<_> = parts.into_iter().flatten().collect();
+        let made = (!parts.is_empty()).then(|| parts.join(" "));
+        self.real_name.clone().or(made)
+    }
+}
+
+/// Message for a value that an account is imported without. A long value is shortened.
+pub fn left_out(attribute: &str, value: &str, why: impl std::fmt::Display) -> String {
+    let shown: String = value.chars().take(80).collect();
+    format!("{attribute} `{shown}` was left out: {why}")
+}

@@ -1,0 +1,120 @@
+//! Names that people and other programs give to the columns of files with accounts.
+
+/// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and others, by the field
+/// that they provide. They are written as [`loosely`] returns them.
+const OTHER_NAMES: [(&str, &[&str]); 12] = [
+    (
+        "login_name",
+        &["username", "samaccountname", "userprincipalname"],
+    ),
+    ("real_name", &["displayname", "fullname"]),
+    ("given_name", &["firstname"]),
+    ("family_name", &["lastname", "surname"]),
+    ("mail", &["email", "emailaddress"]),
+    ("phone", &["telephonenumber", "workphone", "officephone"]),
+    ("title", &["jobtitle", "employeetitle"]),
+    ("employee_number", &["employeeid"]),
+    ("manager", &["manageremail"]),
+    (
+        "disabled",
+        &[
+            "suspended",
+            "issuspended",
+            "inactive",
+            "archived",
+            "blocked",
+            "banned",
+            "isdisabled",
+            "accountdisabled",
+            "logindisabled",
+            "blockcredential",
+            "blocksignin(yes/no)",
+            "signinblocked",
+            "nsaccountlock",
+            "dspwpaccountdisabled",
+            "msdsuseraccountdisabled",
+            "gesperrt",
+            "deaktiviert",
+        ],
+    ),
+    (
+        "active",
+        &[
+            "enabled",
+            "accountenabled",
+            "isactive",
+            "status",
+            "accountstatus",
+            "newstatus",
+            "isenabled",
+            "enableduser",
+            "userenabled",
+            "userstatus",
+            "user.status",
+            "accountstate",
+            "inetuserstatus",
+            "zimbraaccountstatus",
+            "aktiv",
+            "actif",
+            "activo",
+            "ativo",
+        ],
+    ),
+    ("expires", &["accountexpirationdate"]),
+];
+
+/// Column of Google Workspace with the address that is also the login name.
+pub(super) const GOOGLE_LOGIN: &str = "Email Address [Required]";
+
+/// Parts of the names of columns that may say who must not log in.
+const ABOUT_LOGINS: [&str; 13] = [
+    "accountcontrol",
+    "activat",
+    "active",
+    "archiv",
+    "delet",
+    "deprovision",
+    "disabl",
+    "enabl",
+    "expir",
+    "lock",
+    "status",
+    "suspend",
+    "terminat",
+];
+
+/// Columns of well-known exports that have such a part, but keep nobody from logging in.
+const HARMLESS: [&str; 7] = [
+    "directorysyncenabled",
+    "dirsyncenabled",
+    "disableablecredentialtypes",
+    "onpremisessyncenabled",
+    "passwordneverexpires",
+    "statuschanged",
+    "suspensionreason",
+];
+
+/// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name` equals `login_name`.
+pub(super) fn loosely(name: &str) -> String {
+    let kept = name
+        .chars()
+        .filter(|it| !it.is_whitespace() && !"-_".contains(*it));
+    kept.flat_map(char::to_lowercase).collect()
+}
+
+/// Returns the name of the field that other programs mean by a column. A remark such as `[READ ONLY]` is ignored.
+pub(super) fn usual_field(column: &str) -> Option<&'static str> {
+    let name = loosely(column.split('[').next().unwrap_or_default());
+    let found = OTHER_NAMES
+        .iter()
+        .find(|(_, names)| names.contains(&name.as_str()));
+    found.map(|(field, _)| *field)
+}
+
+/// Whether the name of a column suggests that it says who must not log in. Ignoring such a column could let in people
+/// who have left.
+pub fn may_limit_logins(column: &str) -> bool {
+    let name = loosely(column);
+    matches!(usual_field(column), Some("active" | "disabled"))
+        || ABOUT_LOGINS.iter().any(|part| name.contains(part)) && !HARMLESS.contains(&name.as_str())
+}

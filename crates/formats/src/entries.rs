@@ -1,0 +1,486 @@
+//! Conversion of the entries of an LDIF import file to accounts and groups.
+
+mod account;
+mod compressed_lines;
+mod dn_index;
+mod names;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
+
+use super::{
+    FileLineAndOffset,
+    account::ParsedAccount,
+    columns::{ImportColumnRules, unknown_names},
+    groups::ParsedGroup,
+    ldif::LdifEntry,
+    lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
+};
+use crate::ldap::{dn::LdapDistinguishedName, usual_attribute_name};
+use compressed_lines::CompressedImportLines;
+pub use compressed_lines::{ImportBlockStorage, ImportBlocksInMemory};
+use dn_index::{LdifDnIndex, NameDigest, ObjectNamedByDn, digest};
+use names::{LdapAttributeImportMapping, LdapAttributeImportTarget};
+
+/// LDAP object classes of groups, in lower case.
+const GROUPS: [&str; 8] = [
+    "groupofnames",
+    "groupofuniquenames",
+    "groupofmembers",
+    "groupofentries",
+    "posixgroup",
+    "nestedgroup",
+    "ipausergroup",
+    "group",
+];
+/// LDAP object classes of people, in lower case.
+const PEOPLE: [&str; 4] = [
+    "person",
+    "organizationalperson",
+    "inetorgperson",
+    "posixaccount",
+];
+
+/// Converter from the entries of an LDIF file to accounts and groups. Entries refer to each other in any order, so
+/// references are resolved after the last entry.
+pub struct LdifImportConverter<'s> {
+    names: LdapAttributeImportMapping<'s>,
+    accounts: CompressedImportLines,
+    groups: Vec<LdifGroup>,
+    dns: LdifDnIndex,
+    /// For each account with a POSIX number (`uidNumber`), the key that its private group would have.
+    private_groups: HashSet<NameDigest>,
+    /// Primary groups of the accounts of the LDIF file, except private groups of their own.
+    first_groups: Vec<PrimaryGroupMembership>,
+    passed_over: IgnoredLdifItemCounts,
+    unknown: BTreeSet<String>,
+}
+
+/// Accounts and groups of an LDIF import file.
+pub struct LdifAccountsAndGroups {
+    pub(super) accounts: LdifAccounts,
+    pub(super) others: LdifGroupsAndIgnoredCounts,
+}
+
+/// Accounts of an LDIF import file. Their references are resolved as they are read.
+pub(super) struct LdifAccounts {
+    lines: CompressedImportLines,
+    dns: LdifDnIndex,
+    /// Names of the attributes whose values refer to accounts.
+    references: Vec<String>,
+    replace_passwords: bool,
+}
+
+/// Error while listing the login names of an LDIF file.
+#[derive(Debug)]
+pub enum LdifLoginNamesError {
+    /// The invalid entry at this line has no readable login name, so it could belong to anybody.
+    Nameless(u64),
+    /// The stored accounts cannot be read.
+    Unreadable(ImportReadError),
+}
+
+/// Content of an LDIF import file apart from its accounts.
+#[derive(Default)]
+pub struct LdifGroupsAndIgnoredCounts {
+    /// Groups of the LDIF file.
+    pub groups: Vec<LdifGroup>,
+    /// Primary groups of accounts that the LDIF file has no entry for. The directory may have them.
+    pub primary_groups: Vec<PrimaryGroupMembership>,
+    /// Numbers of ignored LDIF entries and values.
+    pub passed_over: IgnoredLdifItemCounts,
+    /// Login names of all people in the LDIF file, if the import deletes everybody else. With `None`, the import
+    /// deletes no accounts and removes no group members.
+    pub only: Option<HashSet<String>>,
+    /// Warning about the file as a whole, with its line number.
+    pub warning: Option<(u64, &'static str)>,
+}
+
+/// Membership of an account in the group that its `gidNumber` names.
+pub struct PrimaryGroupMembership {
+    /// Position of the account's entry in the import file.
+    pub position: FileLineAndOffset,
+    /// POSIX number of the group.
+    pub number: String,
+    /// Login name of the account.
+    pub login_name: String,
+}
+
+impl LdifAccountsAndGroups {
+    /// Makes the import replace existing passwords by the passwords in the LDIF file.
+    pub fn replace_passwords(&mut self) {
+        self.accounts.replace_passwords = true;
+    }
+
+    /// Makes the import delete all people who are not in the LDIF file.
+    pub fn delete_others(&mut self) -> Result<(), LdifLoginNamesError> {
+        let (mut names, mut nameless) = (HashSet::new(), None);
+        let read = self.accounts.lines.for_each(|line| match &line.content {
+            Err(bad) if bad.login_name.is_empty() => nameless = nameless.or(Some(line.number)),
+            Err(InvalidImportLine { login_name, .. }) | Ok(ParsedAccount { login_name, .. }) => {
+                names.insert(normal_name(login_name));
+            }
+        });
+        read.map_err(LdifLoginNamesError::Unreadable)?;
+        if let Some(line) = nameless {
+            return Err(LdifLoginNamesError::Nameless(line));
+        }
+        self.others.only = Some(names);
+        Ok(())
+    }
+}
+
+impl LdifAccounts {
+    /// Returns the accounts, with login names instead of DNs in their references. DNs of unknown accounts stay, and the
+    /// import leaves them out.
+    pub(super) fn into_lines(
+        self,
+    ) -> impl Iterator<Item = Result<ParsedImportLine, ImportReadError>> + Send {
+        self.lines.into_lines().map(move |line| {
+            let mut line = line?;
+            if let Ok(account) = &mut line.content {
+                account.replaces_password |= self.replace_passwords;
+                let attributes = account.attributes.iter_mut();
+                let references = attributes.filter(|it| self.references.contains(&it.name));
+                for value in references.flat_map(|it| &mut it.values) {
+                    if let Some(ObjectNamedByDn::Account(name)) = self.dns.resolve(value) {
+                        *value = name;
+                    }
+                }
+            }
+            Ok(line)
+        })
+    }
+}
+
+/// Converts a login name to the form in which accounts store it. An invalid name is returned unchanged.
+#[must_use]
+pub fn normal_name(name: &str) -> String {
+    LoginName::parse(name).map_or_else(|_| name.to_owned(), |it| it.as_str().to_owned())
+}
+
+/// Group of an import file. The members of an LDIF group are DNs, which must be resolved first.
+pub struct LdifGroup {
+    /// Position of the group's line or entry in the import file.
+    pub position: FileLineAndOffset,
+    /// Name, attributes and members of the group.
+    pub line: ParsedGroup,
+    /// DNs of an LDIF group's members. After `LdifImportConverter::finish`, only DNs that refer to no account or group. Empty
+    /// for groups of CSV and JSON files.
+    pub members: Vec<String>,
+}
+
+/// Key of the private group of an account: a group with the account's name and POSIX number.
+fn private_group_key(name: &str, number: &str) -> NameDigest {
+    digest(&format!("{number} {}", name.to_ascii_lowercase()))
+}
+
+/// Numbers of LDIF entries and values that an import ignores.
+#[derive(Debug, Default)]
+pub struct IgnoredLdifItemCounts {
+    /// Number of ignored LDIF entries that are neither accounts nor groups.
+    pub entries: u64,
+    /// Number of ignored LDIF values of accounts and groups, by a description such as "further values of cn".
+    pub values: BTreeMap<String, u64>,
+}
+
+impl IgnoredLdifItemCounts {
+    /// Counts a value that the import ignores.
+    pub fn value(&mut self, what: impl Into<String>) {
+        *self.values.entry(what.into()).or_default() += 1;
+    }
+}
+
+/// Entry of an LDIF file, with attribute names in lower case.
+struct ParsedLdifEntry<'e> {
+    dn: &'e str,
+    /// First component of the entry's DN as a pair of attribute and value. `None` if the DN is invalid.
+    own: Option<(String, String)>,
+    below: Vec<(String, String)>,
+    values: Vec<(String, Vec<&'e [u8]>)>,
+}
+
+impl<'e> ParsedLdifEntry<'e> {
+    fn by(entry: &'e LdifEntry) -> Self {
+        let parts =
+            LdapDistinguishedName::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| parts(&dn));
+        let mut parts = parts.into_iter();
+        let own = parts.next();
+        let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
+        for (name, value) in &entry.attributes {
+            let name = usual_attribute_name(name).to_ascii_lowercase();
+            match values.iter_mut().find(|(there, _)| *there == name) {
+                Some((_, there)) => there.push(value),
+                None => values.push((name, vec![value])),
+            }
+        }
+        Self {
+            dn: &entry.dn,
+            own,
+            below: parts.collect(),
+            values,
+        }
+    }
+
+    fn texts(&self, name: &str) -> impl Iterator<Item = &'e str> {
+        let values = self.values.iter().find(|(there, _)| there == name);
+        let values = values.map_or(&[][..], |(_, values)| values.as_slice());
+        values.iter().filter_map(|value| str::from_utf8(value).ok())
+    }
+
+    fn has_class(&self, classes: &[&str]) -> bool {
+        let mut own = self.texts("objectclass");
+        own.any(|own| classes.iter().any(|it| own.trim().eq_ignore_ascii_case(it)))
+    }
+
+    /// Whether the LDIF entry is a service account. Some LDAP servers use the object class `account` for people too, so
+    /// the entry must also be below `ou=services`.
+    fn is_service(&self) -> bool {
+        let is_unit = |(attribute, value): &(String, String)| {
+            attribute == "ou" && value.eq_ignore_ascii_case("services")
+        };
+        let people = &PEOPLE[..3];
+        self.has_class(&["account"]) && !self.has_class(people) && self.below.iter().any(is_unit)
+    }
+
+    /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this attribute, its value
+    /// comes first.
+    fn named_by(&self, name: &str) -> Vec<&str> {
+        let own = self.own.iter().filter(|(attribute, _)| attribute == name);
+        let own = own.map(|(_, value)| value.as_str());
+        own.chain(self.texts(name)).collect()
+    }
+}
+
+fn parts(dn: &LdapDistinguishedName) -> Vec<(String, String)> {
+    let parts = dn.parts().iter();
+    parts
+        .map(|part| (part.attribute.clone(), part.value.clone()))
+        .collect()
+}
+
+impl<'s> LdifImportConverter<'s> {
+    /// Creates a converter without any LDIF entries. Accounts wait in `storage` until the last entry was added.
+    #[must_use]
+    pub fn new(columns: ImportColumnRules<'s>, storage: Box<dyn ImportBlockStorage>) -> Self {
+        Self {
+            names: LdapAttributeImportMapping::new(columns),
+            accounts: CompressedImportLines::new(storage),
+            groups: Vec::new(),
+            dns: LdifDnIndex::default(),
+            private_groups: HashSet::new(),
+            first_groups: Vec::new(),
+            passed_over: IgnoredLdifItemCounts::default(),
+            unknown: BTreeSet::new(),
+        }
+    }
+
+    /// Adds an LDIF entry to the converter, or the syntax error of an invalid entry.
+    pub fn add(&mut self, position: FileLineAndOffset, entry: Result<LdifEntry, String>) {
+        let entry = match entry {
+            Ok(entry) => entry,
+            Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
+        };
+        let said = ParsedLdifEntry::by(&entry);
+        // The computers of Active Directory are of the class `person`, too.
+        if said.has_class(&["computer"]) {
+            self.passed_over.entries += 1;
+            return;
+        }
+        if said.has_class(&GROUPS) {
+            return self.group(position, &said);
+        }
+        let kind = match said.is_service() {
+            true => ObjectKind::Service,
+            false => ObjectKind::Person,
+        };
+        if self.has_login_name(&said) {
+            let account = self.read_account(position, &said, kind);
+            return self.account(position, account);
+        }
+        if said.has_class(&PEOPLE) {
+            let why = format!(
+                "`{}` has no uid, which would be its login name; to use another attribute, add for example --map \
+                 mail=login_name",
+                said.dn
+            );
+            return self.account(position, Err(InvalidImportLine::invalid("", why)));
+        }
+        self.passed_over.entries += 1;
+    }
+
+    fn account(
+        &mut self,
+        position: FileLineAndOffset,
+        content: Result<ParsedAccount, InvalidImportLine>,
+    ) {
+        self.accounts.push(ParsedImportLine {
+            number: position.line,
+            bytes: position.bytes,
+            content,
+        });
+    }
+
+    fn group(&mut self, position: FileLineAndOffset, said: &ParsedLdifEntry<'_>) {
+        let names = said.named_by("cn");
+        let Some(name) = names.first().map(|name| (*name).to_owned()) else {
+            let why = format!("the group `{}` has no cn, which would be its name", said.dn);
+            return self.account(position, Err(InvalidImportLine::invalid("", why)));
+        };
+        if let Err(why) = self
+            .dns
+            .claim(said.dn, ObjectNamedByDn::Group(name.clone()))
+        {
+            let name = format!("group:{name}");
+            return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
+        }
+        let mut line = ParsedGroup {
+            group_name: name,
+            ..ParsedGroup::default()
+        };
+        let mut members = Vec::new();
+        for (attribute, values) in &said.values {
+            let texts = values
+                .iter()
+                .map(|it| String::from_utf8_lossy(it).into_owned());
+            match attribute.as_str() {
+                "cn" => {}
+                "member" | "uniquemember" => members.extend(texts.filter(|dn| !dn.is_empty())),
+                "memberuid" => line.members.extend(texts),
+                _ => self.group_attribute(&mut line, attribute, texts.collect()),
+            }
+        }
+        // If an LDIF group has both `memberUid` and DNs of members, both lists contain the same people. Only the DNs
+        // are used, because they can also refer to groups.
+        if !members.is_empty() {
+            line.members.clear();
+        }
+        self.groups.push(LdifGroup {
+            position,
+            line,
+            members,
+        });
+    }
+
+    fn group_attribute(&mut self, line: &mut ParsedGroup, name: &str, texts: Vec<String>) {
+        if self.names.is_ignored(name) {
+            return;
+        }
+        match self.names.attribute(name, ObjectKind::Group) {
+            Ok(row) => {
+                let values = texts.iter().map(|text| names::value(row, text));
+                let values: Vec<_> = values.take(row.values_max).collect();
+                if values.len() < texts.len() {
+                    self.passed_over.value(further(name));
+                }
+                line.attributes.insert(row.name.to_string(), values);
+            }
+            Err(LdapAttributeImportTarget::Unknown) if !self.names.is_of_accounts(name) => {
+                self.unknown(name)
+            }
+            Err(_) => self.passed_over.value(format!("{name} of groups")),
+        }
+    }
+
+    fn unknown(&mut self, attribute: &str) {
+        if !self.names.ignores_unknown(attribute) {
+            self.unknown.insert(attribute.to_owned());
+        }
+    }
+
+    /// Resolves the members of groups after the last entry. Fails if the file has unknown attributes, and names them
+    /// all.
+    pub fn finish(mut self) -> Result<LdifAccountsAndGroups, String> {
+        if !self.unknown.is_empty() {
+            let unknown: Vec<_> = self.unknown.iter().map(String::as_str).collect();
+            return Err(unknown_names("attribute", &unknown));
+        }
+        self.resolve_members();
+        self.add_primary_group_members();
+        self.name_members_once();
+        let rows = self.names.schema.rows().iter();
+        let references = rows.filter(|row| row.syntax == AttributeSyntax::Reference);
+        Ok(LdifAccountsAndGroups {
+            accounts: LdifAccounts {
+                lines: self.accounts,
+                dns: self.dns,
+                references: references.map(|row| row.name.to_string()).collect(),
+                replace_passwords: false,
+            },
+            others: LdifGroupsAndIgnoredCounts {
+                groups: self.groups,
+                primary_groups: self.first_groups,
+                passed_over: self.passed_over,
+                only: None,
+                warning: None,
+            },
+        })
+    }
+
+    fn resolve_members(&mut self) {
+        for group in &mut self.groups {
+            let members = std::mem::take(&mut group.members);
+            for member in members {
+                match self.dns.resolve(&member) {
+                    Some(ObjectNamedByDn::Account(name)) => group.line.members.push(name),
+                    Some(ObjectNamedByDn::Group(name)) => group.line.member_groups.push(name),
+                    None => group.members.push(member),
+                }
+            }
+        }
+    }
+
+    /// Adds accounts to their primary groups, whose LDIF entries do not list them as members. Private groups, which
+    /// have the name and number of their only member, are dropped, because Quorid stores that number with the account.
+    fn add_primary_group_members(&mut self) {
+        let number = |group: &LdifGroup| {
+            group
+                .line
+                .attributes
+                .get(names::POSIX_NUMBER)?
+                .first()
+                .cloned()
+        };
+        let before = self.groups.len();
+        self.groups.retain(|group| {
+            let line = &group.line;
+            let key = number(group).map(|number| private_group_key(&line.group_name, &number));
+            let is_owner = |name: &String| name.eq_ignore_ascii_case(&line.group_name);
+            let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
+            !(only_owner && key.is_some_and(|key| self.private_groups.contains(&key)))
+        });
+        for _ in self.groups.len()..before {
+            self.passed_over.value("private groups of accounts");
+        }
+        let numbered = self.groups.iter().enumerate();
+        let numbered = numbered.filter_map(|(index, group)| Some((number(group)?, index)));
+        let numbered: HashMap<_, _> = numbered.collect();
+        self.first_groups.retain(|membership| {
+            let index = numbered.get(&membership.number);
+            if let Some(index) = index {
+                self.groups[*index]
+                    .line
+                    .members
+                    .push(membership.login_name.clone());
+            }
+            index.is_none()
+        });
+    }
+
+    fn name_members_once(&mut self) {
+        for line in self.groups.iter_mut().map(|group| &mut group.line) {
+            for names in [&mut line.members, &mut line.member_groups] {
+                let mut there = BTreeSet::new();
+                names.retain(|name| there.insert(name.to_lowercase()));
+            }
+        }
+    }
+}
+
+fn further(attribute: &str) -> String {
+    format!("further values of {attribute}")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,238 @@
+//! Conversion of an LDIF entry to an account.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{LOGIN_NAME, ObjectKind, Time};
+use quorid_passwords::{has_hash_scheme, is_hash};
+
+use super::{
+    LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, PrimaryGroupMembership, further,
+    names::{self, LdapAttributeImportTarget, POSIX_NUMBER},
+    private_group_key,
+};
+use crate::{
+    FileLineAndOffset, account::ParsedAccount, columns::ImportColumnAccountField,
+    ldap::LOCKED_FOR_GOOD, lines::InvalidImportLine,
+};
+
+const DAY_MS: u64 = 24 * 3_600 * 1_000;
+/// LDAP names of the attributes of Quorid that decide whether an account may log in.
+const LOCKS: [&str; 4] = ["disabled", "valid-from", "expires", "locked-until"];
+
+/// Account of an LDIF file of which some attributes have been read.
+#[derive(Default)]
+struct PartiallyParsedLdifAccount<'s> {
+    line: ParsedAccount,
+    /// Values of account fields that can have only one value, by field name.
+    single: BTreeMap<&'s str, String>,
+    first_group: Option<String>,
+    /// Whether an attribute of another LDAP server, such as `nsAccountLock`, disables the account.
+    disabled: bool,
+    expires: Option<String>,
+    /// Whether the entry has one of the `LOCKS`.
+    has_own_lock: bool,
+}
+
+impl<'s> LdifImportConverter<'s> {
+    /// Whether the LDIF entry has an attribute that provides the login name.
+    pub(super) fn has_login_name(&self, said: &ParsedLdifEntry<'_>) -> bool {
+        let own = said.own.iter().map(|(name, _)| name);
+        let mut names = own.chain(said.values.iter().map(|(name, _)| name));
+        names.any(|name| {
+            let fields = match self.names.meaning(name, ObjectKind::Person) {
+                LdapAttributeImportTarget::Fields(fields) => fields,
+                LdapAttributeImportTarget::GroupNumber
+                | LdapAttributeImportTarget::Password
+                | LdapAttributeImportTarget::Lock
+                | LdapAttributeImportTarget::ReadOnly
+                | LdapAttributeImportTarget::Dropped
+                | LdapAttributeImportTarget::Nothing
+                | LdapAttributeImportTarget::OfAnotherKind
+                | LdapAttributeImportTarget::Unknown => Vec::new(),
+            };
+            let is_it =
+                |it: &ImportColumnAccountField<'_>| matches!(it, ImportColumnAccountField::Attribute(row) if row.number == LOGIN_NAME);
+            fields.iter().any(is_it)
+        })
+    }
+
+    pub(super) fn read_account(
+        &mut self,
+        position: FileLineAndOffset,
+        said: &ParsedLdifEntry<'_>,
+        kind: ObjectKind,
+    ) -> Result<ParsedAccount, InvalidImportLine> {
+        let mut reading = PartiallyParsedLdifAccount::default();
+        reading.line.service = Some(kind == ObjectKind::Service);
+        let own = said.own.iter();
+        let own = own.map(|(name, value)| (name.as_str(), vec![value.as_bytes()]));
+        let all = said.values.iter();
+        let all = all.map(|(name, values)| (name.as_str(), values.clone()));
+        let mut attributes: Vec<_> = own.chain(all).collect();
+        // In LDIF accounts, `displayName` is read first, because only the first value becomes the real name. For the
+        // same reason `sAMAccountName` is read after `uid`.
+        attributes.sort_by_key(|(name, _)| (*name != "displayname", *name == "samaccountname"));
+        for (name, values) in attributes {
+            let taken = self.add_attribute(&mut reading, name, &values, kind);
+            taken.map_err(|why| InvalidImportLine::invalid(&reading.line.login_name, why))?;
+        }
+        let first_group = reading.first_group.take();
+        let line = reading.done();
+        let claimed = self
+            .dns
+            .claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
+        claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
+        self.remember_numbers(position, &line, first_group);
+        Ok(line)
+    }
+
+    /// Adds the values of an LDAP attribute to an imported account.
+    fn add_attribute(
+        &mut self,
+        reading: &mut PartiallyParsedLdifAccount<'s>,
+        name: &str,
+        values: &[&[u8]],
+        kind: ObjectKind,
+    ) -> Result<(), String> {
+        let texts = || {
+            let texts = values.iter().map(|value| str::from_utf8(value));
+            let texts: Result<Vec<_>, _> = texts.collect();
+            texts.map_err(|_| format!("a value of {name} is not valid UTF-8"))
+        };
+        match self.names.meaning(name, kind) {
+            LdapAttributeImportTarget::Fields(fields) => {
+                let texts = texts()?;
+                reading.has_own_lock |=
+                    LOCKS.contains(&name) && texts.iter().any(|it| !it.is_empty());
+                for field in fields {
+                    if !reading.put(field, &texts)? {
+                        self.passed_over.value(further(name));
+                    }
+                }
+            }
+            LdapAttributeImportTarget::GroupNumber => {
+                reading.first_group = texts()?.first().map(|it| (*it).to_owned());
+            }
+            LdapAttributeImportTarget::Password => {
+                let texts = texts()?;
+                reading.password(texts.first().copied().unwrap_or_default());
+                if texts.len() > 1 {
+                    self.passed_over.value(further(name));
+                }
+            }
+            LdapAttributeImportTarget::Lock => {
+                reading.lock(name, texts()?.first().copied().unwrap_or_default())
+            }
+            LdapAttributeImportTarget::ReadOnly => {
+                let what = format!("{name}, which only a backup restores");
+                self.passed_over.value(what);
+            }
+            LdapAttributeImportTarget::Dropped => self.passed_over.value(name),
+            LdapAttributeImportTarget::Unknown => self.unknown(name),
+            // The LDAP attribute `cn` of a service account is ignored without a message, because the object class
+            // requires one.
+            LdapAttributeImportTarget::OfAnotherKind if name != "cn" => {
+                self.passed_over.value(format!("{name} of services"));
+            }
+            LdapAttributeImportTarget::OfAnotherKind | LdapAttributeImportTarget::Nothing => {}
+        }
+        Ok(())
+    }
+
+    /// Remembers the numbers of an LDIF account, to which groups can refer.
+    fn remember_numbers(
+        &mut self,
+        position: FileLineAndOffset,
+        line: &ParsedAccount,
+        first_group: Option<String>,
+    ) {
+        let name = &line.login_name;
+        let mut attributes = line.attributes.iter();
+        let number = attributes.find(|it| it.name == POSIX_NUMBER);
+        let number = number.and_then(|it| it.values.first());
+        if let Some(number) = number {
+            self.private_groups.insert(private_group_key(name, number));
+        }
+        if let Some(group) = first_group.filter(|group| Some(group) != number) {
+            self.first_groups.push(PrimaryGroupMembership {
+                position,
+                number: group,
+                login_name: name.clone(),
+            });
+        }
+    }
+}
+
+impl<'s> PartiallyParsedLdifAccount<'s> {
+    /// Adds values to an account field. Returns false if the field can have only one value and a different second value
+    /// was ignored.
+    fn put(&mut self, field: ImportColumnAccountField<'s>, texts: &[&str]) -> Result<bool, String> {
+        let texts = texts.iter().filter(|text| !text.is_empty());
+        let mut values = texts.map(|text| {
+            if let ImportColumnAccountField::Attribute(row) = field {
+                return names::value(row, text);
+            }
+            (*text).to_owned()
+        });
+        if !field.has_one_column() {
+            values.try_for_each(|value| self.line.put(field, vec![value]))?;
+            return Ok(true);
+        }
+        if !self.single.contains_key(field.name())
+            && let Some(value) = values.next()
+        {
+            self.single.insert(field.name(), value.clone());
+            self.line.put(field, vec![value])?;
+        }
+        let there = self.single.get(field.name());
+        Ok(values.all(|value| there.is_some_and(|there| there.eq_ignore_ascii_case(&value))))
+    }
+
+    /// Adds a value of the LDAP attribute `userPassword`: a clear-text password, or a hash with its scheme, such as
+    /// `{SSHA}`.
+    fn password(&mut self, text: &str) {
+        let scheme = text.strip_prefix('{').and_then(|text| text.split_once('}'));
+        // In password hashes from `/etc/shadow`, these values mean that the account has no password.
+        let is_none = |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
+        match scheme {
+            Some((scheme, hash)) if scheme.eq_ignore_ascii_case("crypt") && is_none(hash) => {}
+            _ if has_hash_scheme(text) || text.starts_with('$') || is_hash(text) => {
+                self.line.password_hash = Some(text.to_owned())
+            }
+            _ if text.is_empty() => {}
+            _ => self.line.password = Some(text.to_owned()),
+        }
+    }
+
+    fn lock(&mut self, name: &str, value: &str) {
+        match (name, value.parse::<u64>()) {
+            // Administrators set the LDAP attribute `shadowExpire` to 0 or 1, the first days of 1970, to disable an
+            // account.
+            ("shadowexpire", Ok(0 | 1)) => self.disabled = true,
+            ("shadowexpire", Ok(day)) => {
+                self.expires = Some(Time(day.saturating_mul(DAY_MS)).to_string());
+            }
+            ("pwdaccountlockedtime", _) => self.disabled |= value == LOCKED_FOR_GOOD,
+            ("nsaccountlock" | "logindisabled", _) => {
+                self.disabled |= value.eq_ignore_ascii_case("true")
+            }
+            _ => {}
+        }
+    }
+
+    fn done(self) -> ParsedAccount {
+        let mut line = self.line;
+        // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of other LDAP servers.
+        // Quorid's attributes take precedence.
+        if self.has_own_lock {
+            return line;
+        }
+        if self.disabled {
+            line.limit_logins("disabled", true.to_string());
+        }
+        if let Some(expires) = self.expires {
+            line.limit_logins("expires", expires);
+        }
+        line
+    }
+}

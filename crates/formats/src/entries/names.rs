@@ -1,0 +1,230 @@
+//! Mapping from LDAP attributes of other servers to account fields of an import.
+
+use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
+
+use crate::{
+    column_names::usual_field,
+    columns::{ImportColumnAccountField, ImportColumnRules},
+    ldap::{LdapValueFormat, parse_time},
+};
+
+pub(super) const POSIX_NUMBER: &str = "posix_number";
+
+/// Operational LDAP attributes, which servers maintain themselves, and attributes for password
+/// aging. An import ignores them.
+const OF_SERVERS: &[&str] = &[
+    "objectclass",
+    "structuralobjectclass",
+    "subschemasubentry",
+    "hassubordinates",
+    "numsubordinates",
+    "entrydn",
+    "entryuuid",
+    "entrycsn",
+    "entryusn",
+    "entryid",
+    "parentid",
+    "dsentrydn",
+    "nsuniqueid",
+    "contextcsn",
+    "creatorsname",
+    "createtimestamp",
+    "modifiersname",
+    "modifytimestamp",
+    "internalcreatorsname",
+    "internalmodifiersname",
+    "memberof",
+    "authtimestamp",
+    "lastlogintime",
+    "pwdchangedtime",
+    "pwdfailuretime",
+    "pwdgraceusetime",
+    "pwdhistory",
+    "pwdlastsuccess",
+    "pwdpolicysubentry",
+    "pwdreset",
+    "pwdupdatetime",
+    "pwduniqueattempts",
+    "passwordexpirationtime",
+    "passwordexpwarned",
+    "passwordgraceusertime",
+    "passwordhistory",
+    "passwordretrycount",
+    "passwordallowchangetime",
+    "retrycountresettime",
+    "accountunlocktime",
+    "shadowlastchange",
+    "shadowmin",
+    "shadowmax",
+    "shadowwarning",
+    "shadowinactive",
+    "shadowflag",
+    "nsrole",
+    "nsroledn",
+    "nsaccountlocked",
+    "aci",
+    "copiedfrom",
+    "copyingfrom",
+    "uuid",
+    // Active Directory maintains these.
+    "admincount",
+    "badpasswordtime",
+    "badpwdcount",
+    "codepage",
+    "countrycode",
+    "distinguishedname",
+    "dscorepropagationdata",
+    "grouptype",
+    "instancetype",
+    "iscriticalsystemobject",
+    "lastlogoff",
+    "lastlogon",
+    "lastlogontimestamp",
+    "lockouttime",
+    "logoncount",
+    "name",
+    "objectcategory",
+    "objectguid",
+    "objectsid",
+    "primarygroupid",
+    "pwdlastset",
+    "samaccounttype",
+    "systemflags",
+    "usnchanged",
+    "usncreated",
+    "whenchanged",
+    "whencreated",
+    // The LDAP server LLDAP exports these attributes in addition to the standard ones.
+    "first_name",
+    "last_name",
+];
+
+/// How an LDIF import treats an LDAP attribute.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum LdapAttributeImportTarget<'s> {
+    Fields(Vec<ImportColumnAccountField<'s>>),
+    /// The LDAP attribute contains the number of the account's primary group.
+    GroupNumber,
+    /// The LDAP attribute contains a password or a password hash.
+    Password,
+    /// The LDAP attribute locks an account or ends its validity.
+    Lock,
+    /// The LDAP attribute is one that only Quorid's servers change, such as `second-factors`.
+    ReadOnly,
+    /// The LDAP attribute is well known, but has no counterpart. The report counts its values.
+    Dropped,
+    Nothing,
+    /// The LDAP attribute exists in Quorid, but not for this kind of object.
+    OfAnotherKind,
+    Unknown,
+}
+
+/// Mapping from LDAP attribute names to account fields, with the import options `--map` and `--ignore`.
+pub(super) struct LdapAttributeImportMapping<'s> {
+    pub(super) schema: &'s Schema,
+    columns: ImportColumnRules<'s>,
+}
+
+impl<'s> LdapAttributeImportMapping<'s> {
+    pub(super) fn new(columns: ImportColumnRules<'s>) -> Self {
+        let schema = columns.schema;
+        Self { schema, columns }
+    }
+
+    /// Returns the use of an LDAP attribute in an import. `name` is in lower case.
+    pub(super) fn meaning(&self, name: &str, kind: ObjectKind) -> LdapAttributeImportTarget<'s> {
+        let mapped = self.columns.mapped(name);
+        if !mapped.is_empty() {
+            return LdapAttributeImportTarget::Fields(mapped);
+        }
+        if self.is_ignored(name) {
+            return LdapAttributeImportTarget::Nothing;
+        }
+        match name {
+            "useraccountcontrol" => LdapAttributeImportTarget::Fields(vec![
+                ImportColumnAccountField::UserAccountControl,
+            ]),
+            "accountexpires" => {
+                LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::AccountExpires])
+            }
+            // An attribute of the site comes before the meaning that its name has in Active Directory.
+            "samaccountname" | "userprincipalname" | "department"
+                if self.attribute(name, kind).is_ok() =>
+            {
+                self.by_schema(name, kind)
+            }
+            // Active Directory has no `uid` as a rule. If an entry has both, `uid` is read first.
+            "samaccountname" => self.by_schema("uid", kind),
+            "userprincipalname" => LdapAttributeImportTarget::Dropped,
+            "department" => self.by_schema("departmentnumber", kind),
+            "userpassword" => LdapAttributeImportTarget::Password,
+            "nsaccountlock" | "logindisabled" | "shadowexpire" | "pwdaccountlockedtime" => {
+                LdapAttributeImportTarget::Lock
+            }
+            "gidnumber" => LdapAttributeImportTarget::GroupNumber,
+            name if self.schema.by_ldap_name(name).next().is_some() => self.by_schema(name, kind),
+            name => match usual_field(name).unwrap_or(name) {
+                "active" => {
+                    LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::Active])
+                }
+                "disabled" => self.by_schema("disabled", kind),
+                _ => LdapAttributeImportTarget::Unknown,
+            },
+        }
+    }
+
+    fn by_schema(&self, name: &str, kind: ObjectKind) -> LdapAttributeImportTarget<'s> {
+        match self.attribute(name, kind) {
+            Ok(row) if row.is_read_only() => LdapAttributeImportTarget::ReadOnly,
+            Ok(row) => {
+                let field = ImportColumnAccountField::Attribute(row);
+                // If the import option `--map` names another source for an attribute of one value, only that is read.
+                match field.has_one_column() && self.columns.maps_to(field) {
+                    true => LdapAttributeImportTarget::Nothing,
+                    false => LdapAttributeImportTarget::Fields(vec![field]),
+                }
+            }
+            Err(meaning) => meaning,
+        }
+    }
+
+    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is then no error in a
+    /// group either.
+    pub(super) fn is_of_accounts(&self, name: &str) -> bool {
+        self.meaning(name, ObjectKind::Person) != LdapAttributeImportTarget::Unknown
+    }
+
+    pub(super) fn ignores_unknown(&self, name: &str) -> bool {
+        self.columns.ignores_unknown(name)
+    }
+
+    /// Whether the import ignores the LDAP attribute, because of the option `--ignore` or because servers maintain it.
+    pub(super) fn is_ignored(&self, name: &str) -> bool {
+        self.columns.ignores(name)
+            || OF_SERVERS.contains(&name) && self.schema.by_ldap_name(name).next().is_none()
+    }
+
+    /// Returns the attribute of Quorid's schema with this LDAP name. The error is `OfAnotherKind` or `Unknown`.
+    pub(super) fn attribute(
+        &self,
+        name: &str,
+        kind: ObjectKind,
+    ) -> Result<&'s SchemaAttribute, LdapAttributeImportTarget<'s>> {
+        let mut rows = self.schema.by_ldap_name(name).peekable();
+        if rows.peek().is_none() {
+            return Err(LdapAttributeImportTarget::Unknown);
+        }
+        let row = rows.find(|row| row.kinds.contains(&kind));
+        row.ok_or(LdapAttributeImportTarget::OfAnotherKind)
+    }
+}
+
+/// Converts an LDAP attribute value to Quorid's format. Invalid values are returned unchanged, and the server refuses
+/// them.
+pub(super) fn value(row: &SchemaAttribute, text: &str) -> String {
+    let time = match LdapValueFormat::of(row.syntax) {
+        LdapValueFormat::Time => parse_time(text),
+        LdapValueFormat::Alike | LdapValueFormat::Flag | LdapValueFormat::Account => None,
+    };
+    time.map_or_else(|| text.to_owned(), |time| time.to_string())
+}

@@ -1,0 +1,305 @@
+//! Groups in CSV and JSON files, for `quorid group import` and `quorid group export`.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{GROUP_NAME, ObjectKind, Schema, SchemaAttribute};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    column_names::loosely,
+    columns::{ImportColumnRules, not_recognised},
+    lines::{
+        CsvHeader, ImportFileReader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
+        split_cell,
+    },
+    values,
+};
+
+/// Group as a line of a file describes it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ParsedGroup {
+    /// Name of the group.
+    pub group_name: String,
+    /// Attributes of the group, except its name and members.
+    #[serde(default)]
+    pub attributes: BTreeMap<String, Vec<String>>,
+    /// Login names of the accounts that are members of the group.
+    #[serde(default)]
+    pub members: Vec<String>,
+    /// Names of the groups that are members of this group.
+    #[serde(default)]
+    pub member_groups: Vec<String>,
+    /// UUID of an exported group. Imports ignore it, because servers assign the ids.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub id: String,
+}
+
+/// Field of a group that a column of a CSV file provides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportColumnGroupField<'s> {
+    /// Name of the group.
+    Name,
+    /// An attribute of the group other than its name and members.
+    Attribute(&'s SchemaAttribute),
+    /// Login names of the members that are accounts.
+    Members,
+    /// Names of the members that are groups.
+    MemberGroups,
+    /// UUID of an exported group.
+    Id,
+}
+
+impl<'s> ImportColumnGroupField<'s> {
+    /// All fields of groups, in the column order of an export.
+    pub fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
+        let rows = schema.rows().iter();
+        let of_groups =
+            rows.filter(|row| row.kinds.contains(&ObjectKind::Group) && row.number != GROUP_NAME);
+        [Self::Name]
+            .into_iter()
+            .chain(of_groups.map(Self::Attribute))
+            .chain([Self::Members, Self::MemberGroups, Self::Id])
+    }
+
+    /// Name of this field's column in a file with groups.
+    pub fn name(self) -> &'s str {
+        match self {
+            Self::Name => "group_name",
+            Self::Attribute(attribute) => &attribute.name,
+            Self::Members => "members",
+            Self::MemberGroups => "member_groups",
+            Self::Id => "id",
+        }
+    }
+
+    /// Text of the field in a CSV file. Several values are separated by line breaks.
+    pub fn text(self, group: &ParsedGroup) -> String {
+        match self {
+            Self::Name => group.group_name.clone(),
+            Self::Attribute(attribute) => {
+                let values = group.attributes.get(&*attribute.name);
+                values.map(|values| values.join("\n")).unwrap_or_default()
+            }
+            Self::Members => group.members.join("\n"),
+            Self::MemberGroups => group.member_groups.join("\n"),
+            Self::Id => group.id.clone(),
+        }
+    }
+}
+
+/// Columns of files with groups. Of the rules, the schema and the ignored columns apply.
+pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
+
+/// Iterator over the groups of a CSV or JSON file.
+pub type GroupImportFileReader<'s, R> = ImportFileReader<R, GroupFileColumns<'s>>;
+
+impl<'s> ImportLineParser for GroupFileColumns<'s> {
+    type Line = ParsedGroup;
+    type Field = ImportColumnGroupField<'s>;
+    /// The limit for lines with groups is high, because a line contains all members of its group.
+    const LIMIT: ImportLineLengthLimit = ImportLineLengthLimit {
+        bytes: 64 << 20,
+        text: "64 MiB",
+        exceeded: "the line is longer than 64 MiB",
+    };
+    const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
+
+    fn knows(&self, column: &str) -> bool {
+        ImportColumnGroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
+    }
+
+    fn of_header(
+        &self,
+        cells: &[Vec<u8>],
+    ) -> Result<CsvHeader<ImportColumnGroupField<'s>>, String> {
+        let cells = cells.iter().map(|cell| String::from_utf8_lossy(cell));
+        let cells: Vec<_> = cells.map(|cell| cell.trim().to_owned()).collect();
+        let known: Vec<_> = ImportColumnGroupField::all(self.0.schema).collect();
+        let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, cell) in cells.iter().enumerate() {
+            let exact = known.iter().find(|it| it.name().eq_ignore_ascii_case(cell));
+            let field =
+                exact.or_else(|| known.iter().find(|it| loosely(it.name()) == loosely(cell)));
+            match field {
+                _ if cell.is_empty() => unnamed.push(index),
+                _ if self.0.ignores(cell) => {}
+                None if self.0.ignores_unknown(cell) => {}
+                Some(field) if fields.iter().any(|(before, _)| before == field) => {
+                    return Err(format!("the column `{cell}` is there twice"));
+                }
+                Some(field) => fields.push((*field, index)),
+                None => unknown.push(cell.as_str()),
+            }
+        }
+        if !unknown.is_empty() {
+            let known: Vec<_> = known
+                .into_iter()
+                .map(ImportColumnGroupField::name)
+                .collect();
+            let unknown = not_recognised("column", &unknown);
+            return Err(format!(
+                "{unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
+                known.join(", ")
+            ));
+        }
+        let name = fields
+            .iter()
+            .find(|(field, _)| *field == ImportColumnGroupField::Name);
+        let Some(name) = name.map(|(_, index)| *index) else {
+            return Err("the header has no column `group_name`".to_owned());
+        };
+        Ok(CsvHeader {
+            count: cells.len(),
+            fields,
+            unnamed,
+            name: Some(name),
+        })
+    }
+
+    fn values_in(field: ImportColumnGroupField<'s>, cell: &str) -> Vec<String> {
+        let cell = values::without_text_mark(cell.trim());
+        match field {
+            // No login name has one of these characters.
+            ImportColumnGroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
+            ImportColumnGroupField::Attribute(attribute) if attribute.values_max == 1 => {
+                vec![values::usual(attribute, cell)]
+            }
+            ImportColumnGroupField::Attribute(_) | ImportColumnGroupField::MemberGroups => {
+                split_cell(cell, &['\n'])
+            }
+            ImportColumnGroupField::Name | ImportColumnGroupField::Id => vec![cell.to_owned()],
+        }
+    }
+
+    fn put(
+        line: &mut ParsedGroup,
+        field: ImportColumnGroupField<'s>,
+        values: Vec<String>,
+    ) -> Result<(), String> {
+        match field {
+            ImportColumnGroupField::Name => line.group_name = values.concat(),
+            ImportColumnGroupField::Attribute(attribute) => {
+                line.attributes.insert(attribute.name.to_string(), values);
+            }
+            ImportColumnGroupField::Members => line.members = values,
+            ImportColumnGroupField::MemberGroups => line.member_groups = values,
+            ImportColumnGroupField::Id => line.id = values.concat(),
+        }
+        Ok(())
+    }
+
+    fn whole(line: ParsedGroup) -> Result<ParsedGroup, String> {
+        Ok(line)
+    }
+
+    fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<ParsedGroup, InvalidImportLine>> {
+        const KEYS: [&str; 5] = ["group_name", "attributes", "members", "member_groups", "id"];
+        let mut object: serde_json::Map<_, _> = serde_json::from_slice(text)?;
+        let keys = object.len();
+        object.retain(|key: &String, _| {
+            !self.0.ignores(key) && (KEYS.contains(&key.as_str()) || !self.0.ignores_unknown(key))
+        });
+        // Errors in the text itself have a position.
+        match object.len() == keys {
+            true => serde_json::from_slice(text).map(Ok),
+            false => serde_json::from_value(object.into()).map(Ok),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{lines::ImportReadError, text::TextDecodingReader};
+
+    type ReadGroups = Vec<(u64, Result<ParsedGroup, InvalidImportLine>)>;
+
+    fn read(text: &str) -> Result<ReadGroups, String> {
+        let rules = ImportColumnRules::new(
+            Schema::builtin(),
+            Vec::new(),
+            vec!["remarks".to_owned()],
+            false,
+        );
+        let columns = GroupFileColumns(rules?);
+        let input = TextDecodingReader::open(text.as_bytes())?;
+        let reader = match text.starts_with(['{', '[']) {
+            true => GroupImportFileReader::open_json(input, columns),
+            false => GroupImportFileReader::open_csv(input, &columns),
+        };
+        let lines = reader?.map(|line| line.map(|line| (line.number, line.content)));
+        let lines: Result<_, ImportReadError> = lines.collect();
+        lines.map_err(|error| error.to_string())
+    }
+
+    fn groups(text: &str) -> Vec<ParsedGroup> {
+        let lines = read(text).expect("a whole file").into_iter();
+        lines.map(|(_, group)| group.expect("a group")).collect()
+    }
+
+    #[test]
+    fn exported_groups_are_imported_unchanged() {
+        let group = ParsedGroup {
+            group_name: "Head office".to_owned(),
+            attributes: BTreeMap::from([("description".to_owned(), vec!["a\nb, ;".to_owned()])]),
+            members: vec!["ana".to_owned(), "ben".to_owned()],
+            member_groups: vec!["dev".to_owned()],
+            id: "0199".to_owned(),
+        };
+        let fields = || ImportColumnGroupField::all(Schema::builtin());
+        let names: Vec<_> = fields().map(ImportColumnGroupField::name).collect();
+        let texts: Vec<_> = fields()
+            .map(|field| format!("\"{}\"", field.text(&group)))
+            .collect();
+        let csv = format!("{}\n{}\n", names.join(","), texts.join(","));
+        assert_eq!(groups(&csv), std::slice::from_ref(&group));
+        let json = serde_json::to_string(&group).expect("JSON");
+        assert_eq!(groups(&json), [group]);
+    }
+
+    #[test]
+    fn groups_are_read_from_files_of_spreadsheets_and_programs() {
+        let staff = |name: &str| ParsedGroup {
+            group_name: name.to_owned(),
+            members: vec!["ana".to_owned()],
+            ..ParsedGroup::default()
+        };
+        for text in [
+            "group_name;members;\nstaff;ana;\n;;\ndev;ana;\n;;\n",
+            "sep=;\r\ngroup_name;members\r\nstaff;ana\r\ndev;ana\r\n",
+            "Group Name, Members\nstaff, ana\n , \ndev, \" ana \"\n",
+            "Our groups\n\ngroup_name;members\nstaff;ana\ndev;ana\n",
+            "{\"groups\": [{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]}",
+            "group_name\tmembers\nstaff\tana\ndev\tana\n",
+            "```csv\ngroup_name,members,Remarks\nstaff,ana,x\ndev,ana,\n```\n",
+            "{\"group_name\":\"staff\",\"members\":[\"ana\"],\"remarks\":1}\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}",
+            "[{\"group_name\":\"staff\",\"members\":[\"ana\"]},\n{\"group_name\":\"dev\",\"members\":[\"ana\"]}]",
+        ] {
+            assert_eq!(groups(text), [staff("staff"), staff("dev")], "{text:?}");
+        }
+    }
+
+    #[test]
+    fn invalid_lines_are_reported_with_their_numbers() {
+        for (text, expected) in [
+            (
+                "{\"group_name\":\"a\"}\n\n{\"group_name\":1}\nx\n{\"name\":\"a\"}\n",
+                &[(1, true), (3, false), (4, false), (5, false)][..],
+            ),
+            ("group_name,members\na,b,c\nd,e\n", &[(2, false), (3, true)]),
+        ] {
+            let lines = read(text).expect("a whole file");
+            let lines: Vec<_> = lines.iter().map(|(line, it)| (*line, it.is_ok())).collect();
+            assert_eq!(lines, expected, "{text:?}");
+        }
+        for text in [
+            "name\n",
+            "group_name,e-mail\n",
+            "group_name,members\nstaff,\"ana\nben",
+            "[{\"group_name\":\"staff\"}",
+        ] {
+            assert!(read(text).is_err(), "{text:?}");
+        }
+    }
+}

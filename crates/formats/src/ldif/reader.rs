@@ -1,0 +1,480 @@
+//! Reader for LDIF files that yields one entry at a time.
+
+use std::io::{self, BufRead, Read as _};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+use super::{HAS, LACKS, LdifEntry};
+use crate::{ldap::LOCKED_FOR_GOOD, may_limit_logins, text::CARRIAGE_RETURNS};
+
+/// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because entries may contain
+/// pictures.
+const LINE_BYTES_MAX: usize = 16 << 20;
+
+/// Record of an LDIF file: the lines between two empty lines.
+#[derive(Debug, PartialEq, Eq)]
+pub struct LdifRecord {
+    /// Line number at which the LDIF record begins, from 1.
+    pub line: u64,
+    /// Entry in the LDIF record, or the syntax error of the record.
+    pub content: Result<LdifEntry, String>,
+}
+
+/// Error after which no further LDIF record can be read.
+#[derive(Debug, thiserror::Error)]
+pub enum LdifReadError {
+    /// The last line of the LDIF file has no line end, and is incomplete.
+    #[error("line {line}: the file ends in this line: is it cut off? If not, add a line break")]
+    CutOff { line: u64 },
+    /// The lines of the LDIF file end with a carriage return alone.
+    #[error("line {line}: {CARRIAGE_RETURNS}")]
+    CarriageReturns { line: u64 },
+    /// A line of the LDIF file exceeds the maximum length.
+    #[error("line {line}: it is longer than 16 MiB: is this an LDIF file?")]
+    TooLong { line: u64 },
+    /// The operating system could not read the LDIF file.
+    #[error("line {line}: cannot be read: {error}")]
+    Io { line: u64, error: io::Error },
+}
+
+/// Reader for the entries of an LDIF file.
+pub struct LdifReader<R> {
+    input: R,
+    /// Number of lines of the LDIF file that were read.
+    line: u64,
+    /// Line that was read too early, with its number: an empty one after a folded line, or the first of the next record.
+    ahead: Option<(u64, Vec<u8>)>,
+    unterminated: Option<u64>,
+}
+
+impl<R: BufRead> LdifReader<R> {
+    /// Creates a reader at the beginning of an LDIF file.
+    pub fn new(input: R) -> Self {
+        Self {
+            input,
+            line: 0,
+            ahead: None,
+            unterminated: None,
+        }
+    }
+
+    /// Input from which the LDIF file is read.
+    pub fn input(&self) -> &R {
+        &self.input
+    }
+
+    /// Number of the last line, if it was read, has text, and no line end. Its value may be cut off.
+    pub fn unterminated(&self) -> Option<u64> {
+        self.unterminated
+    }
+
+    /// Returns the next LDIF record, or `None` at the end of the file.
+    pub fn next_record(&mut self) -> Result<Option<LdifRecord>, LdifReadError> {
+        let mut record: Option<PartialLdifRecord> = None;
+        loop {
+            let (number, line) = match self.ahead.take() {
+                Some((number, line)) => (number, Some(line)),
+                None => (self.line + 1, self.next_line()?),
+            };
+            match line {
+                // The empty line before this record is missing.
+                Some(line) if record.is_some() && begins(&line, "dn:").is_some() => {
+                    self.ahead = Some((number, line));
+                    return Ok(record.map(PartialLdifRecord::done));
+                }
+                Some(line) if line.is_empty() && record.is_none() => {}
+                Some(line) if !line.is_empty() => match &mut record {
+                    Some(record) => record.take(number, &line),
+                    None if says_nothing(&line) => {}
+                    None => record = Some(PartialLdifRecord::new(number, &line)),
+                },
+                end => match record.take() {
+                    // The program `ldapsearch` ends its output with the search result, which is not an LDIF entry.
+                    Some(record) if record.is_result => {}
+                    Some(record) => return Ok(Some(record.done())),
+                    None if end.is_none() => return Ok(None),
+                    None => {}
+                },
+            }
+        }
+    }
+
+    /// Returns the next line of the LDIF file, joined with its continuation lines. `None` at the end of the file.
+    fn next_line(&mut self) -> Result<Option<Vec<u8>>, LdifReadError> {
+        let mut line = Vec::new();
+        // Editors leave white space in lines that look empty. Such a line is skipped, because a record also ends where
+        // the next `dn:` begins.
+        while line.trim_ascii().is_empty() {
+            line.clear();
+            if !self.read_on(&mut line)? {
+                return Ok(None);
+            }
+            if line.is_empty() {
+                return Ok(Some(line));
+            }
+        }
+        // White space is a part of the value only if more of the value follows it.
+        let mut end = line.len();
+        while self.is_continued()? {
+            self.input.consume(1);
+            let before = line.len();
+            self.read_on(&mut line)?;
+            if !line[before..].trim_ascii().is_empty() {
+                end = line.len();
+            }
+        }
+        line.truncate(end);
+        if let Some(number) = self.unterminated.filter(|_| is_incomplete(&line)) {
+            return Err(LdifReadError::CutOff { line: number });
+        }
+        Ok(Some(line))
+    }
+
+    /// Appends the rest of the current LDIF line to `line`, without the line end. Returns false at the end of the file.
+    fn read_on(&mut self, line: &mut Vec<u8>) -> Result<bool, LdifReadError> {
+        let number = self.line + 1;
+        let before = line.len();
+        let room = LINE_BYTES_MAX.saturating_sub(before) as u64 + 1;
+        let read = (&mut self.input).take(room).read_until(b'\n', line);
+        let read = read.map_err(|error| self.failed(error))?;
+        if read == 0 && before == 0 {
+            return Ok(false);
+        }
+        if read == 0 {
+            // The file ends after the space that announces the rest of a folded line.
+            return Err(LdifReadError::CutOff { line: number });
+        }
+        if line.pop_if(|last| *last == b'\n').is_none() {
+            if line.len() > LINE_BYTES_MAX {
+                return Err(LdifReadError::TooLong { line: number });
+            }
+            if line.trim_ascii_end().contains(&b'\r') {
+                return Err(LdifReadError::CarriageReturns { line: number });
+            }
+            self.unterminated = (!line[before..].trim_ascii().is_empty()).then_some(number);
+        }
+        if line.len() > before {
+            line.pop_if(|last| *last == b'\r');
+        }
+        self.line = number;
+        Ok(true)
+    }
+
+    /// Whether the next line of the LDIF file begins with a space and so continues the current line.
+    fn is_continued(&mut self) -> Result<bool, LdifReadError> {
+        loop {
+            match self.input.fill_buf() {
+                Ok(ahead) => return Ok(ahead.first() == Some(&b' ')),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(self.failed(error)),
+            }
+        }
+    }
+
+    fn failed(&self, error: io::Error) -> LdifReadError {
+        let line = self.line + 1;
+        LdifReadError::Io { line, error }
+    }
+}
+
+/// Whether a file that ends with this line, without a line end, is evidently cut off.
+fn is_incomplete(line: &[u8]) -> bool {
+    let line = begins(line, HAS).unwrap_or(line);
+    if line.starts_with(b"#") || line == b"-" {
+        return false;
+    }
+    let Ok((name, value)) = attribute(line) else {
+        return true;
+    };
+    // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other attributes.
+    let is_part_of = |whole: &&str| {
+        let part = whole.as_bytes().get(..value.len());
+        value.len() < whole.len() && part.is_some_and(|it| it.eq_ignore_ascii_case(&value))
+    };
+    let is_lock = may_limit_logins(&name)
+        && (value != b"0" || name.eq_ignore_ascii_case("pwdAccountLockedTime"));
+    value.is_empty()
+        || name.eq_ignore_ascii_case("dn")
+        || str::from_utf8(line).is_err_and(|it| it.error_len().is_none())
+        || is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_part_of)
+}
+
+/// Whether the LDIF line is a comment or the LDIF version.
+fn says_nothing(line: &[u8]) -> bool {
+    line.starts_with(b"#") || begins(line, "version:").is_some()
+}
+
+/// Returns the rest of an LDIF line after a prefix, ignoring case. `None` if the line does not begin with the prefix.
+fn begins<'l>(line: &'l [u8], begin: &str) -> Option<&'l [u8]> {
+    let (first, rest) = line.split_at_checked(begin.len())?;
+    first.eq_ignore_ascii_case(begin.as_bytes()).then_some(rest)
+}
+
+/// LDIF record of which a part has been read.
+struct PartialLdifRecord {
+    line: u64,
+    entry: LdifEntry,
+    lacks: Vec<String>,
+    /// First syntax error in the LDIF record.
+    wrong: Option<String>,
+    is_result: bool,
+}
+
+impl PartialLdifRecord {
+    fn new(number: u64, first: &[u8]) -> Self {
+        let mut record = Self {
+            line: number,
+            entry: LdifEntry::default(),
+            lacks: Vec::new(),
+            wrong: None,
+            is_result: begins(first, "search:").is_some(),
+        };
+        match attribute(first) {
+            Ok((name, dn)) if name.eq_ignore_ascii_case("dn") => match String::from_utf8(dn) {
+                Ok(dn) => record.entry.dn = dn,
+                Err(_) => record.wrong = Some("its name is not valid UTF-8".to_owned()),
+            },
+            Ok(_) => record.wrong = Some("an entry begins with its name, as in `dn: `".to_owned()),
+            Err(why) => record.wrong = Some(why),
+        }
+        record
+    }
+
+    fn take(&mut self, number: u64, line: &[u8]) {
+        if let Some(name) = begins(line, LACKS) {
+            self.lacks.push(String::from_utf8_lossy(name).into_owned());
+            return;
+        }
+        let line = match begins(line, HAS) {
+            Some(line) => line,
+            None if line.starts_with(b"#") => return,
+            None => line,
+        };
+        let taken = attribute(line).and_then(|(name, value)| self.add(&name, value));
+        if let Err(why) = taken {
+            let why = format!("line {number}: {why}");
+            self.wrong.get_or_insert(why);
+        }
+    }
+
+    fn add(&mut self, name: &str, value: Vec<u8>) -> Result<(), String> {
+        let is_first = self.entry.attributes.is_empty();
+        if is_first && name.eq_ignore_ascii_case("changetype") {
+            return match value.eq_ignore_ascii_case(b"add") {
+                true => Ok(()),
+                false => Err(format!(
+                    "it is a change of the type `{}`; only complete entries are supported",
+                    String::from_utf8_lossy(&value).escape_debug()
+                )),
+            };
+        }
+        if is_first && name.eq_ignore_ascii_case("control") {
+            return Err(
+                "it is a change with a control; only complete entries are supported".to_owned(),
+            );
+        }
+        self.entry.add(name, value);
+        Ok(())
+    }
+
+    fn done(mut self) -> LdifRecord {
+        let lacks = |name: &String| self.lacks.iter().any(|it| it.eq_ignore_ascii_case(name));
+        self.entry.attributes.retain(|(name, _)| !lacks(name));
+        LdifRecord {
+            line: self.line,
+            content: match self.wrong {
+                Some(why) => Err(why),
+                None => Ok(self.entry),
+            },
+        }
+    }
+}
+
+/// Parses an LDIF line to the name and value of an attribute.
+fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
+    let colon = line.iter().position(|byte| *byte == b':');
+    let (name, rest) = colon
+        .and_then(|at| line.split_at_checked(at))
+        .ok_or("it has no `:` between a name and a value")?;
+    let named = |byte: &u8| byte.is_ascii_alphanumeric() || b"-.;_".contains(byte);
+    let name = String::from_utf8_lossy(name).into_owned();
+    if name.contains(";range=") {
+        return Err(format!(
+            "`{}` has only some values, because Active Directory lists at most 1,500; import the members by the column `groups` of a CSV file",
+            name.escape_debug()
+        ));
+    }
+    if name.is_empty() || !name.as_bytes().iter().all(named) {
+        return Err(format!(
+            "`{}` is not the name of an attribute",
+            name.escape_debug()
+        ));
+    }
+    let rest = &rest[1..];
+    let value = match rest.first() {
+        Some(b'<') => {
+            return Err(format!(
+                "{name} is a reference to a URL, which is not supported; give the value itself"
+            ));
+        }
+        Some(b':') => STANDARD
+            .decode(rest[1..].trim_ascii())
+            .map_err(|_| format!("the value of {name} is not valid base64"))?,
+        Some(_) | None => {
+            let spaces = rest.iter().take_while(|byte| **byte == b' ').count();
+            // A value that really ends with a space is written in base64 (RFC 2849, note 8). A password keeps it anyway.
+            match name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
+                true => rest[spaces..].to_vec(),
+                false => rest[spaces..].trim_ascii_end().to_vec(),
+            }
+        }
+    };
+    Ok((name, value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    type LdifRecordContent = (u64, Result<LdifEntry, String>);
+
+    /// Reads an LDIF text. Returns the line number and content of each record, and the error that ended the reading, if
+    /// any.
+    fn read(text: &[u8]) -> (Vec<LdifRecordContent>, Option<String>) {
+        let mut reader = LdifReader::new(text);
+        let mut records = Vec::new();
+        loop {
+            match reader.next_record() {
+                Ok(Some(LdifRecord { line, content })) => records.push((line, content)),
+                Ok(None) => return (records, None),
+                Err(error) => return (records, Some(error.to_string())),
+            }
+        }
+    }
+
+    fn entry(dn: &str, attributes: &[(&str, &str)]) -> LdifEntry {
+        let attributes = attributes.iter();
+        LdifEntry {
+            dn: dn.to_owned(),
+            attributes: attributes
+                .map(|(name, value)| ((*name).to_owned(), value.as_bytes().to_vec()))
+                .collect(),
+        }
+    }
+
+    #[test]
+    fn common_spellings_of_ldif_are_read() {
+        let ana = entry(
+            "uid=ana,dc=org",
+            &[("cn", "Ana Lima"), ("mail", "a@example.org")],
+        );
+        for (text, line) in [
+            ("dn: uid=ana,dc=org\ncn: Ana Lima\nmail: a@example.org\n", 1),
+            (
+                "version: 1\r\ndn:uid=ana,dc=org\r\ncn:: QW5hIExpbWE=\r\nmail:   a@example.org\r\n\r\n",
+                2,
+            ),
+            (
+                "# a\n  comment\n\n\nDN: uid=ana,\n dc=org\nchangetype: add\ncn: Ana\n  Lima\n# b\nmail: a@exam\n ple.or\n g\n",
+                5,
+            ),
+            (
+                "dn: uid=ana,dc=org\ncn;lang-pt: Ana Lima\nmail: a@example.org\n\n# result\nsearch: 2\nresult: 0 Success\n\n# numEntries: 1\n",
+                1,
+            ),
+            (
+                "dn: uid=ana,dc=org\nsn: Lima\n# quorid-lacks: sn\ncn: Ana Lima\n# quorid-has: mail: a@example.org\n",
+                1,
+            ),
+        ] {
+            let expected = (vec![(line, Ok(ana.clone()))], None);
+            assert_eq!(read(text.as_bytes()), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn entries_stay_apart_and_whole_after_an_editor() {
+        let expected = [entry("dc=a", &[("cn", "A")]), entry("dc=b", &[("cn", "B")])];
+        for between in ["\n \n", "\r\n  \t\r\n", "\n\t\n", " \n\n \n", "\n"] {
+            let (records, error) =
+                read(format!("dn: dc=a\ncn: A{between}dn: dc=b \ncn: B\n").as_bytes());
+            let entries: Vec<_> = records
+                .into_iter()
+                .map(|(_, it)| it.expect("an entry"))
+                .collect();
+            assert_eq!(
+                (entries.as_slice(), error),
+                (&expected[..], None),
+                "{between:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn entry_after_an_invalid_one_is_read() {
+        for (wrong, part) in [
+            ("cn: Ana\n", "begins with its name"),
+            ("dn: dc=a\ncn\n", "line 2: it has no `:`"),
+            ("dn: dc=a\ncn:: x\n", "not valid base64"),
+            (
+                "dn: dc=a\njpegPhoto:< file:///etc/shadow\n",
+                "give the value itself",
+            ),
+            (
+                "dn: dc=a\nchangetype: modify\nadd: cn\ncn: x\n-\n",
+                "type `modify`",
+            ),
+            ("dn: dc=a\nc n: x\n", "`c n` is not the name"),
+            (" dn: dc=a\n", "is not the name"),
+            ("dn:: /w==\n", "UTF-8"),
+        ] {
+            let text = format!("{wrong}\ndn: dc=b\n");
+            let (records, error) = read(text.as_bytes());
+            assert_eq!(error, None);
+            let [(1, Err(why)), (_, Ok(next))] = records.as_slice() else {
+                panic!("{records:?}");
+            };
+            assert!(why.contains(part), "{why}");
+            assert_eq!(next.dn, "dc=b");
+        }
+    }
+
+    #[test]
+    fn a_whole_last_line_needs_no_line_break() {
+        for end in [
+            "cn: A",
+            "cn: A\r",
+            "cn:: QQ==",
+            "cn: A\n b",
+            "cn: A\n# end",
+            "cn: A\n  ",
+            "accountExpires: 0",
+        ] {
+            let (records, error) = read(format!("dn: dc=a\n{end}").as_bytes());
+            assert!(
+                matches!((&records[..], error), ([(1, Ok(_))], None)),
+                "{end}"
+            );
+            assert_eq!(records, read(format!("dn: dc=a\n{end}\n").as_bytes()).0);
+        }
+    }
+
+    #[test]
+    fn truncated_file_is_an_error() {
+        for end in [
+            &b""[..],
+            b"\ncn: x\n ",
+            b"\nobjectCl",
+            b"\ncn: ",
+            b"\ncn:: QW5hI",
+            b"\ncn: Jos\xc3",
+            b"\nnsAccountLock: TR",
+            b"\npwdAccountLockedTime: 0000",
+            b"\n# quorid-has: disab",
+        ] {
+            let (records, error) = read(&[b"dn: dc=a\n\ndn: dc=b", end].concat());
+            assert_eq!(records.len(), 1, "{}", end.escape_ascii());
+            assert!(error.is_some_and(|why| why.contains("cut off")));
+        }
+    }
+}

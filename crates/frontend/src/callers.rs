@@ -1,0 +1,168 @@
+//! Identifies the client of a request by its connection and its headers.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use http::{Extensions, HeaderMap};
+use quorid_api::IF_NOT_LEADER_HEADER;
+use quorid_directory::{
+    ClearTextPassword, ClientAddress, CommonName, LoginName, PresentedToken, TokenPurpose,
+};
+use quorid_net::{ports::RemotePartyInfoAndLimits, tls::TlsCertificateHolderRole};
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{
+    Fault, ForwardOrRefusePolicy, LoginCredentials, RequestingClient, ServiceError,
+};
+use zeroize::Zeroizing;
+
+/// Identifies the client of a request by its connection: address and certificate, without a login.
+pub fn caller(remote: &RemotePartyInfoAndLimits) -> Result<RequestingClient, ServiceError> {
+    if remote.is_revoked() {
+        return Err(AccessDenied::CertificateRevoked.into());
+    }
+    let address = ClientAddress::parse(&remote.address.to_string())
+        .map_err(|error| Fault::new("reading a connection's address", error))?;
+    let operator = match &remote.holder {
+        TlsCertificateHolderRole::Operator(name) => Some(CommonName::of_certificate(name)),
+        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Other => None,
+    };
+    Ok(RequestingClient {
+        address,
+        certificate: remote.certificate.clone().filter(|_| operator.is_some()),
+        operator,
+        login: None,
+        principal: None,
+        if_not_leader: ForwardOrRefusePolicy::Forward,
+        state_is_current: false,
+        dry_run: false,
+        checks_second_factor: false,
+        in_browser: false,
+    })
+}
+
+/// Identifies the client of a request from a browser or an app. Operators' certificates are ignored, because anybody at
+/// an unattended browser could use them.
+pub fn caller_without_certificate(
+    remote: &RemotePartyInfoAndLimits,
+) -> Result<RequestingClient, ServiceError> {
+    Ok(RequestingClient {
+        operator: None,
+        certificate: None,
+        in_browser: true,
+        ..caller(remote)?
+    })
+}
+
+/// Returns the client of an HTTP request, with the login of its header `Authorization`.
+pub fn caller_of(
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Result<RequestingClient, ServiceError> {
+    let remote = extensions
+        .get::<RemotePartyInfoAndLimits>()
+        .ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
+    let login = match headers.get("authorization") {
+        Some(header) => {
+            let header = header.to_str().map_err(|_| AccessDenied::MalformedLogin)?;
+            Some(login(header)?)
+        }
+        None => None,
+    };
+    let if_not_leader = headers.get(IF_NOT_LEADER_HEADER);
+    Ok(RequestingClient {
+        login,
+        if_not_leader: match if_not_leader.is_some_and(|it| it == "refuse") {
+            true => ForwardOrRefusePolicy::Refuse,
+            false => ForwardOrRefusePolicy::Forward,
+        },
+        ..caller(remote)?
+    })
+}
+
+/// Parses an `authorization` header: `Basic` with login name and password, or `Bearer` with an access token. `Basic`
+/// may also have a token as the password.
+pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
+    let (scheme, credentials) = header.split_once(' ').ok_or(AccessDenied::MalformedLogin)?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        let token = PresentedToken::parse(credentials.trim()).ok_or(AccessDenied::WrongToken)?;
+        let login_name = None;
+        return Ok(LoginCredentials::Token {
+            login_name,
+            token,
+            purpose: TokenPurpose::Program,
+        });
+    }
+    let decode = || {
+        if !scheme.eq_ignore_ascii_case("basic") {
+            return None;
+        }
+        let bytes = Zeroizing::new(STANDARD.decode(credentials.trim()).ok()?);
+        let text = std::str::from_utf8(&bytes).ok()?;
+        let (login_name, password) = text.split_once(':')?;
+        Some((login_name.to_owned(), Zeroizing::new(password.to_owned())))
+    };
+    let (login_name, password) = decode().ok_or(AccessDenied::MalformedLogin)?;
+    // An invalid login name or password cannot belong to an account, so the client gets the same error as for a wrong
+    // password.
+    match (
+        LoginName::parse(&login_name),
+        ClearTextPassword::parse(&password),
+    ) {
+        (Ok(login_name), Ok(password)) => Ok(LoginCredentials::new(login_name, password)),
+        (Err(_), _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_directory::{TokenId, TokenSecret};
+
+    use super::*;
+
+    #[test]
+    fn basic_authorization_is_parsed() {
+        let header = |text: &str| format!("Basic {}", STANDARD.encode(text));
+        let ana = login(&header("ana:a:b")).expect("valid");
+        let LoginCredentials::Password {
+            login_name,
+            password,
+        } = ana
+        else {
+            panic!("{ana:?}")
+        };
+        assert_eq!((login_name.as_str(), password.expose()), ("ana", "a:b"));
+        assert!(login(&header("ana:secret").replace("Basic", "basic")).is_ok());
+        let table = [
+            ("Bearer abc".to_owned(), AccessDenied::WrongToken),
+            ("Digest abc".to_owned(), AccessDenied::MalformedLogin),
+            ("Basic ???".to_owned(), AccessDenied::MalformedLogin),
+            ("Basic".to_owned(), AccessDenied::MalformedLogin),
+            (header("ana"), AccessDenied::MalformedLogin),
+            (header(":secret"), AccessDenied::WrongPassword),
+            (header("ana:"), AccessDenied::WrongPassword),
+        ];
+        for (text, expected) in table {
+            assert_eq!(login(&text).expect_err("refused"), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn tokens_are_accepted_as_bearer_and_as_password() {
+        let (id, secret) = (TokenId::from_bytes([7; 8]), TokenSecret::new([9; 32]));
+        let text = secret.text(id);
+        let basic = format!("Basic {}", STANDARD.encode(format!("gitea:{}", *text)));
+        let headers = [
+            (format!("Bearer {}", *text), None),
+            (format!("bearer  {} ", *text), None),
+            (basic, Some("gitea")),
+        ];
+        for (header, expected) in headers {
+            let Ok(LoginCredentials::Token {
+                login_name, token, ..
+            }) = login(&header)
+            else {
+                panic!("{header}")
+            };
+            assert_eq!(login_name.as_ref().map(LoginName::as_str), expected);
+            assert_eq!((token.id, token.digest), (id, secret.digest()));
+        }
+    }
+}

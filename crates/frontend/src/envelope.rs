@@ -1,0 +1,76 @@
+//! Middleware that wraps the requests of every client interface.
+//!
+//! It limits the concurrent requests of each client address, applies a time-out, and records
+//! traces, metrics and the debug log.
+
+use std::time::Duration;
+
+use quorid_net::ports::{ClientRequestPermit, RemotePartyInfoAndLimits};
+use quorid_runtime::traces::{self, ParentSpanContext};
+use tokio::time::{Instant, timeout};
+use tonic::Code;
+use tracing::debug;
+
+use super::SharedFrontendServices;
+use crate::metrics::RequestMethodMetricLabel;
+
+/// Properties of a client request that limits, metrics and traces need.
+pub struct RequestEnvelope<'a> {
+    /// Shared state, with the metrics and the tracer.
+    pub frontend: &'a SharedFrontendServices,
+    /// Name of the request's type in metrics, traces and the debug log.
+    pub method: RequestMethodMetricLabel,
+    /// Parent span for the request's trace, if the client sent a trace context.
+    pub parent: Option<ParentSpanContext>,
+    /// Remote end of the connection, whose concurrent requests are limited. `None` only in tests
+    /// without a connection.
+    pub remote: Option<&'a RemotePartyInfoAndLimits>,
+    /// Time-out for the whole request.
+    pub deadline: Duration,
+}
+
+/// Reason why the shared request middleware refused or aborted a client's request.
+pub enum RequestRefusalOrTimeout {
+    /// Too many requests from the client's address are still running.
+    Refused,
+    /// The request exceeded its time-out.
+    TimedOut,
+}
+
+impl RequestEnvelope<'_> {
+    /// Runs a client's request with limits, metrics and tracing. Returns the response and a
+    /// concurrency permit, which the caller keeps until the client has read the response.
+    ///
+    /// `work` executes the request. `unanswered` creates the response if the request was refused or
+    /// timed out. `code` returns the gRPC status code that corresponds to a response.
+    pub async fn run<T>(
+        self,
+        work: impl Future<Output = T>,
+        unanswered: impl FnOnce(RequestRefusalOrTimeout) -> T,
+        code: impl FnOnce(&T) -> Code,
+    ) -> (T, Option<ClientRequestPermit>) {
+        let started = Instant::now();
+        let traces = self.frontend.traces.as_ref();
+        let trace = traces.and_then(|it| it.begin(self.method.name(), self.parent));
+        let permit = self.remote.map(RemotePartyInfoAndLimits::begin);
+        let response = match permit {
+            Some(None) => unanswered(RequestRefusalOrTimeout::Refused),
+            Some(Some(_)) | None => {
+                let work = traces::within(trace.as_ref(), work);
+                let answered = timeout(self.deadline, work).await;
+                answered.unwrap_or_else(|_| unanswered(RequestRefusalOrTimeout::TimedOut))
+            }
+        };
+        let code = code(&response);
+        if let (Some(traces), Some(trace)) = (traces, trace) {
+            traces.end(trace, code);
+        }
+        let took = started.elapsed();
+        self.frontend.metrics.answered(self.method, code, took);
+        if let Some(remote) = self.remote {
+            let (name, from) = (self.method.name(), &remote.address);
+            debug!(%from, "{name} for {from}: {code:?} after {took:.1?}");
+        }
+        (response, permit.flatten())
+    }
+}

@@ -1,0 +1,103 @@
+//! What the client interfaces (gRPC, LDAP, SCIM and the web) share: state, callers, the request envelope and metrics.
+//!
+//! Each interface parses requests into the types of `quorid_directory`, calls the service, and encodes the response.
+//! The interfaces do not decide the rules for accounts and rights.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod callers;
+pub mod envelope;
+pub mod factor_reset;
+pub mod links;
+pub mod methods;
+pub mod metrics;
+pub mod route_table;
+pub mod servers;
+
+use std::sync::Arc;
+
+use quorid_net::{
+    ports::{ConcurrentLargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
+    tls::CertificateExpiryMonitor,
+};
+use quorid_outbound::mail::MailClient;
+use quorid_runtime::{
+    access::AnonymousAccessMode, seams::ServerWorkExecutor, traces::RequestTracer,
+};
+use quorid_service::{DirectoryService, RaftHeartbeatAndElectionTiming};
+use tokio::{sync::watch, time::Instant};
+
+pub use self::{
+    callers::{caller, caller_of, caller_without_certificate, login},
+    servers::ClusterStatusReportCache,
+};
+use crate::metrics::Metrics;
+
+/// State and services that all client interfaces share.
+pub struct SharedFrontendServices {
+    /// Name of the server that runs this front end.
+    pub name: String,
+    /// Settings that a new server receives, so that it can be configured like this one.
+    pub shared: ClusterWideSettings,
+    /// Host and port of the web console, for links in mails and API responses.
+    pub console_address: String,
+    /// Whether `console_address` is only the default, this server's address for clients.
+    pub has_default_console_address: bool,
+    /// Service layer, which authenticates clients, reads the directory and proposes commands.
+    pub service: Arc<DirectoryService>,
+    /// Sender of mails. `None` if no mail server is configured.
+    pub mail: Option<Arc<MailClient>>,
+    /// Metrics of this server.
+    pub metrics: Arc<Metrics>,
+    /// Exporter of request traces. `None` if tracing is disabled.
+    pub traces: Option<RequestTracer>,
+    /// Expiry times of this server's certificates.
+    pub expiry: CertificateExpiryMonitor,
+    /// Phase of the server: whether it is serving or shutting down.
+    pub phase: watch::Receiver<ShutdownPhase>,
+    /// Limits the number of large responses that are held in memory until clients have read them.
+    pub long_answers: ConcurrentLargeResponseLimit,
+    /// Time at which the server started.
+    pub started: Instant,
+    /// Folder for this server's scheduled backups. Empty if no backups are scheduled.
+    pub backup_directory: String,
+    /// Status of all servers in the cluster, cached for a second.
+    pub servers: ClusterStatusReportCache,
+    /// Thread pool for work that would block the thread of a connection.
+    pub threads: Arc<dyn ServerWorkExecutor>,
+}
+
+impl SharedFrontendServices {
+    /// The current phase of the shutdown.
+    #[must_use]
+    pub fn phase(&self) -> ShutdownPhase {
+        *self.phase.borrow()
+    }
+}
+
+/// Settings that should be equal on all servers of a cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterWideSettings {
+    /// Access mode of the directory: whether clients without a login may read and change it.
+    pub access: AnonymousAccessMode,
+    /// True if accounts without a role may change their own login names in a closed directory.
+    pub self_rename: bool,
+    /// Heartbeat interval and election time-outs of Raft.
+    pub timing: RaftHeartbeatAndElectionTiming,
+    /// Base DN of the LDAP entries; empty if LDAP is disabled.
+    pub ldap_base: String,
+    /// Port numbers of the LDAP interface.
+    pub ldap_ports: Vec<u32>,
+    /// Minimum length of a new password, in characters.
+    pub password_length_min: usize,
+    /// Whether new passwords follow NIST SP 800-63B-4.
+    pub password_nist: bool,
+    /// Address at which this server listens for clients. A new server derives its own from it.
+    pub client_listen: String,
+    /// Address at which this server listens for other servers.
+    pub peer_listen: String,
+    /// Addresses at which this server listens for LDAP.
+    pub ldap_listen: Vec<String>,
+    /// Port for reverse proxies; none if it is disabled.
+    pub http: Option<ReverseProxyPortSettings>,
+}

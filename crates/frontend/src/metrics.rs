@@ -1,0 +1,543 @@
+//! Metrics of a server, which Prometheus reads at `/metrics`.
+
+mod recent_statistics;
+
+use std::{cell::RefCell, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use prometheus::{
+    Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry,
+    TextEncoder, core::Collector, proto::MetricType,
+};
+use quorid_directory::Revision;
+use quorid_net::tls::CertificateExpiryTimes;
+use quorid_runtime::{audit::AuditMetrics, seams::Clock};
+use quorid_service::{FailedLoginCounts, ObservedLeaderAndMembers, RaftRole, ServerStatus};
+use tokio::{
+    sync::watch,
+    time::{MissedTickBehavior, interval},
+};
+use tonic::Code;
+
+use self::recent_statistics::{LastHourServerStatistics, MINUTE};
+pub use self::recent_statistics::{LeadershipPeriod, MINUTES, OneMinuteServerStatistics};
+use crate::methods::METHODS;
+
+/// Upper limits of the buckets in the histogram of request durations, in seconds.
+const LATENCIES: [f64; 16] = [
+    0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0,
+    10.0, 30.0,
+];
+
+/// Name of a gRPC method or of another request, as a metric label.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RequestMethodMetricLabel(&'static str);
+
+impl RequestMethodMetricLabel {
+    /// Creates the metric label for a request of another protocol than gRPC, such as `ldap/search`
+    /// or `scim/patch`.
+    #[must_use]
+    pub fn named(name: &'static str) -> Self {
+        Self(name)
+    }
+
+    /// Returns the text of the metric label.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.0
+    }
+
+    /// Returns true for methods that return pages of a list. Their responses may be large.
+    #[must_use]
+    pub fn is_list(self) -> bool {
+        let (_, call) = self.0.rsplit_once('/').unwrap_or_default();
+        call.starts_with("List")
+    }
+
+    /// Returns true for gRPC streams that any client may open and keep open without limit. Unknown
+    /// method names count as streams, because server reflection is a stream and is not in the list
+    /// of methods.
+    #[must_use]
+    pub fn is_stream(self) -> bool {
+        let call = self.0.rsplit_once('/').map(|(_, call)| call);
+        call.is_none_or(|it| matches!(it, "Exchange" | "Watch" | "WatchCluster"))
+    }
+
+    /// Returns true for gRPC streams on which the server answers a single request with one message
+    /// after the other, such as `WatchCluster`.
+    #[must_use]
+    pub fn is_watch(self) -> bool {
+        self.is_stream() && !self.0.ends_with("/Exchange")
+    }
+}
+
+/// Name, labels and type of a metric.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MetricDescription {
+    /// Name of the metric, such as `quorid_requests_total`.
+    pub name: String,
+    /// Names of the metric's labels.
+    pub labels: Vec<String>,
+    /// Type of the metric: counter, gauge or histogram.
+    pub kind: MetricType,
+}
+
+/// Counters and gauges of one server.
+#[derive(Debug)]
+pub struct Metrics {
+    registry: Registry,
+    /// Descriptions of all metrics. The Prometheus registry shows a metric with labels only after
+    /// its first value.
+    descriptions: Vec<MetricDescription>,
+    requests: IntCounterVec,
+    latency: HistogramVec,
+    /// Number of open client connections.
+    pub connections: IntGauge,
+    /// Number of refused client connections. Reasons are missing TLS, an invalid certificate, and
+    /// too many connections.
+    pub connections_refused: IntCounter,
+    /// Time of the last successful scheduled backup, in seconds since 1970.
+    pub backup_time: IntGauge,
+    /// Size of the last successful scheduled backup, in bytes.
+    pub backup_bytes: IntGauge,
+    /// Number of scheduled backups that failed.
+    pub backups_failed: IntCounter,
+    /// Error of the last scheduled backup, for operators; empty if the backup succeeded.
+    backup_error: Mutex<String>,
+    /// Metrics of the audit log: whether writing fails, and how many lines were dropped.
+    pub audit: Arc<AuditMetrics>,
+    /// Number of traces that could not be sent to the trace collector.
+    pub traces_lost: IntCounter,
+    elections: IntCounter,
+    leader_changes: IntCounter,
+    leader_probes: IntCounter,
+    leader_deaths: IntCounter,
+    forwarded: IntCounterVec,
+    comparisons: IntCounter,
+    damaged_log_files: IntCounter,
+    differs: IntGauge,
+    clock_ahead_ms: IntGauge,
+    clock_is_wrong: IntGauge,
+    disk_free_bytes: IntGauge,
+    disk_reserve_bytes: IntGauge,
+    disk_is_low: IntGauge,
+    creates_refused: IntGauge,
+    certificate_expires: IntGauge,
+    public_certificate_expires: IntGauge,
+    term: IntGauge,
+    is_leader: IntGauge,
+    last_log: IntGauge,
+    committed: IntGauge,
+    applied: IntGauge,
+    checkpoint: IntGauge,
+    purged: IntGauge,
+    lag: IntGauge,
+    accounts: IntGauge,
+    groups: IntGauge,
+    disk_bytes: IntGauge,
+    passwords: IntGauge,
+    logins_failed: IntCounter,
+    logins_held_up: IntCounter,
+    level: IntGauge,
+    supported_level: IntGauge,
+    deleted: IntGauge,
+    changes: IntGauge,
+    changes_bytes: IntGauge,
+    staged_changes: IntGauge,
+    watchers: IntGauge,
+    lately: LastHourServerStatistics,
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Metrics {
+    /// Creates and registers all metrics, with the value zero.
+    #[must_use]
+    pub fn new() -> Self {
+        let registry = Registry::new();
+        let descriptions = RefCell::new(Vec::new());
+        let described = (&registry, &descriptions);
+        let requests = register(
+            described,
+            IntCounterVec::new(
+                Opts::new(
+                    "quorid_requests_total",
+                    "gRPC requests answered, by method and code",
+                ),
+                &["method", "code"],
+            ),
+        );
+        let latency = register(
+            described,
+            HistogramVec::new(
+                HistogramOpts::new("quorid_request_seconds", "Time to answer a gRPC request")
+                    .buckets(LATENCIES.to_vec()),
+                &["method"],
+            ),
+        );
+        let forwarded = register(
+            described,
+            IntCounterVec::new(
+                Opts::new(
+                    "quorid_forwarded_total",
+                    "Times that this server asked the leader for a client of its own, by outcome",
+                ),
+                &["outcome"],
+            ),
+        );
+        let counter = |name, help| register(described, IntCounter::new(name, help));
+        let gauge = |name, help| register(described, IntGauge::new(name, help));
+        Self {
+            requests,
+            latency,
+            connections: gauge("quorid_connections", "Open client connections"),
+            connections_refused: counter(
+                "quorid_connections_refused_total",
+                "Client connections refused: no TLS, a bad certificate, too many",
+            ),
+            backup_time: gauge(
+                "quorid_backup_timestamp_seconds",
+                "When this server made its last scheduled backup, Unix time; 0 if it has none",
+            ),
+            backup_bytes: gauge(
+                "quorid_backup_bytes",
+                "Size of the last scheduled backup of this server",
+            ),
+            backups_failed: counter(
+                "quorid_backup_failures_total",
+                "Scheduled backups that failed",
+            ),
+            backup_error: Mutex::default(),
+            audit: Arc::new(AuditMetrics::new(
+                gauge(
+                    "quorid_audit_is_stuck",
+                    "1 if the audit log cannot be written now",
+                ),
+                counter(
+                    "quorid_audit_lines_lost_total",
+                    "Lines that are not in the audit log, as it could not be written for too long",
+                ),
+            )),
+            traces_lost: counter(
+                "quorid_traces_lost_total",
+                "Traces of requests that the collector did not get",
+            ),
+            elections: counter("quorid_elections_total", "New terms seen since the start"),
+            leader_changes: counter(
+                "quorid_leader_changes_total",
+                "Changes of leader seen since the start",
+            ),
+            leader_probes: counter(
+                "quorid_leader_probes_total",
+                "Times that a connection from the leader ended, and its port was probed",
+            ),
+            leader_deaths: counter(
+                "quorid_leader_deaths_total",
+                "Times that the port refused: the leader's process was gone",
+            ),
+            forwarded,
+            comparisons: counter(
+                "quorid_state_comparisons_total",
+                "Times that the state was compared with another server's",
+            ),
+            damaged_log_files: counter(
+                "quorid_log_damaged_files_total",
+                "Files of the log that were found damaged on the disk",
+            ),
+            differs: gauge(
+                "quorid_state_differs",
+                "1 if another server's state differed in the last comparison",
+            ),
+            clock_ahead_ms: gauge(
+                "quorid_clock_ahead_milliseconds",
+                "How far this server's clock is ahead of the other voters', the median",
+            ),
+            clock_is_wrong: gauge(
+                "quorid_clock_is_wrong",
+                "1 if a majority of the servers contradicts this one's clock",
+            ),
+            disk_free_bytes: gauge(
+                "quorid_disk_free_bytes",
+                "Bytes that the server may still write on the disk of its data directory",
+            ),
+            disk_reserve_bytes: gauge(
+                "quorid_disk_reserve_bytes",
+                "Free bytes below which the server has no room, by the setting disk_reserve_bytes",
+            ),
+            disk_is_low: gauge(
+                "quorid_disk_is_low",
+                "1 if the server has no room, until it has a quarter more than the reserve",
+            ),
+            creates_refused: gauge(
+                "quorid_creates_refused",
+                "1 if no majority of the servers has room, so that new accounts, groups and members are refused",
+            ),
+            certificate_expires: gauge(
+                "quorid_certificate_expires_timestamp_seconds",
+                "When this server's certificate or the authority's ends, whichever is earlier, Unix time",
+            ),
+            public_certificate_expires: gauge(
+                "quorid_public_certificate_expires_timestamp_seconds",
+                "When the publicly trusted certificate ends, Unix time; 0 if the server has none",
+            ),
+            term: gauge("quorid_term", "Current term"),
+            is_leader: gauge(
+                "quorid_is_leader",
+                "1 on the leader while a majority answers it, 0 elsewhere",
+            ),
+            last_log: gauge("quorid_log_last_index", "Last entry of the log"),
+            committed: gauge(
+                "quorid_log_committed_index",
+                "Last entry known to be committed",
+            ),
+            applied: gauge(
+                "quorid_log_applied_index",
+                "Last entry applied: the revision",
+            ),
+            checkpoint: gauge(
+                "quorid_checkpoint_index",
+                "Last entry in a checkpoint on disk",
+            ),
+            purged: gauge(
+                "quorid_log_purged_index",
+                "Last entry that is no longer in the log",
+            ),
+            lag: gauge("quorid_apply_lag", "Entries committed, but not applied yet"),
+            accounts: gauge("quorid_accounts", "Accounts in the directory"),
+            groups: gauge("quorid_groups", "Groups in the directory"),
+            deleted: gauge(
+                "quorid_deleted",
+                "Deleted accounts and groups that can be restored",
+            ),
+            disk_bytes: gauge("quorid_disk_bytes", "Bytes of log and state on disk"),
+            changes: gauge("quorid_changes", "Changes that are kept"),
+            changes_bytes: gauge(
+                "quorid_changes_bytes",
+                "Room that the kept changes take, as the setting history_bytes counts it",
+            ),
+            staged_changes: gauge(
+                "quorid_staged_changes",
+                "Large changes of members that are not finished",
+            ),
+            watchers: gauge(
+                "quorid_changes_watchers",
+                "Clients that follow the changes at this server, and browsers that follow a page",
+            ),
+            passwords: gauge(
+                "quorid_passwords_in_flight",
+                "Passwords being hashed, or waiting",
+            ),
+            logins_failed: counter(
+                "quorid_logins_failed_total",
+                "Logins with a wrong password, or of somebody who cannot log in",
+            ),
+            logins_held_up: counter(
+                "quorid_logins_held_up_total",
+                "Logins whose password was not checked, after too many wrong ones",
+            ),
+            level: gauge("quorid_feature_level", "Feature level of the directory"),
+            supported_level: gauge(
+                "quorid_feature_level_supported",
+                "Highest feature level that this server supports",
+            ),
+            registry,
+            descriptions: descriptions.into_inner(),
+            lately: LastHourServerStatistics::default(),
+        }
+    }
+
+    /// Descriptions of all metrics, including those without a value yet.
+    #[must_use]
+    pub fn descriptions(&self) -> &[MetricDescription] {
+        &self.descriptions
+    }
+
+    /// Returns the metric label for the gRPC method at this path. Unknown methods get the label
+    /// `other`, so that clients cannot create labels.
+    #[must_use]
+    pub fn method(&self, path: &str) -> RequestMethodMetricLabel {
+        let known = path.strip_prefix('/').and_then(|name| METHODS.get(name));
+        RequestMethodMetricLabel(known.map_or("other", String::as_str))
+    }
+
+    /// Counts a completed request, with its status code and duration.
+    pub fn answered(&self, method: RequestMethodMetricLabel, code: Code, took: Duration) {
+        self.requests
+            .with_label_values(&[method.0, code_name(code)])
+            .inc();
+        self.latency
+            .with_label_values(&[method.0])
+            .observe(took.as_secs_f64());
+    }
+
+    /// Records the result of the last scheduled backup: an error text, or an empty text after
+    /// success.
+    pub fn backup_ended(&self, error: String) {
+        *self.backup_error.lock() = error;
+    }
+
+    /// Returns the error of the last scheduled backup; empty if the backup succeeded.
+    #[must_use]
+    pub fn backup_error(&self) -> String {
+        self.backup_error.lock().clone()
+    }
+
+    /// Counts elections and leader changes, and takes a sample of the counters for the web console
+    /// each minute. Returns when the node stops.
+    pub async fn follow(
+        &self,
+        mut cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+        clock: &dyn Clock,
+        revision: impl Fn() -> Revision,
+    ) {
+        let (mut term, mut leader) = {
+            let now = cluster.borrow_and_update();
+            self.lately.note(&now, || clock.now());
+            (now.term, now.leader)
+        };
+        let mut minutes = interval(MINUTE);
+        minutes.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                changed = cluster.changed() => if changed.is_err() { return },
+                _ = minutes.tick() => {
+                    self.lately.look(self.totals(revision()));
+                    continue;
+                }
+            }
+            let now = cluster.borrow_and_update();
+            self.lately.note(&now, || clock.now());
+            self.elections.inc_by(now.term.saturating_sub(term));
+            term = term.max(now.term);
+            if now.leader.is_some() && now.leader != leader {
+                self.leader_changes.inc();
+                leader = now.leader;
+            }
+        }
+    }
+
+    /// Returns all metrics in the text format of Prometheus.
+    #[must_use]
+    pub fn text(
+        &self,
+        status: &ServerStatus,
+        expires: CertificateExpiryTimes,
+        passwords_in_flight: usize,
+        failed_logins: FailedLoginCounts,
+        watchers: usize,
+    ) -> String {
+        let set =
+            |gauge: &IntGauge, value: u64| gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+        let count = |counter: &IntCounter, total: u64| {
+            counter.inc_by(total.saturating_sub(counter.get()));
+        };
+        count(&self.leader_probes, status.leader_probes);
+        count(&self.leader_deaths, status.leader_deaths);
+        for (outcome, total) in [
+            ("answered", status.forwarded.answered),
+            ("failed", status.forwarded.failed),
+        ] {
+            count(&self.forwarded.with_label_values(&[outcome]), total);
+        }
+        count(&self.comparisons, status.comparisons);
+        count(&self.damaged_log_files, status.damaged_log_files);
+        set(&self.differs, u64::from(status.differs));
+        self.clock_ahead_ms.set(status.clock_ahead_ms.unwrap_or(0));
+        set(&self.clock_is_wrong, u64::from(status.clock_is_wrong));
+        set(&self.disk_free_bytes, status.disk.free_bytes);
+        set(&self.disk_reserve_bytes, status.disk.reserve_bytes);
+        set(&self.disk_is_low, u64::from(status.disk.is_low));
+        set(&self.creates_refused, u64::from(status.shortage.is_some()));
+        set(&self.certificate_expires, expires.first().0 / 1_000);
+        let public = expires.public.map_or(0, |it| it.at.0 / 1_000);
+        set(&self.public_certificate_expires, public);
+        set(&self.term, status.term);
+        let leads = status.role == RaftRole::Leader && status.leader.is_some();
+        set(&self.is_leader, u64::from(leads));
+        set(&self.last_log, status.last_log);
+        set(&self.committed, status.committed);
+        set(&self.applied, status.applied);
+        set(&self.checkpoint, status.checkpoint);
+        set(&self.purged, status.purged);
+        set(&self.lag, status.committed.saturating_sub(status.applied));
+        set(&self.accounts, status.accounts);
+        set(&self.groups, status.groups);
+        set(&self.deleted, status.deleted);
+        set(&self.disk_bytes, status.disk_bytes);
+        set(&self.passwords, passwords_in_flight as u64);
+        count(&self.logins_failed, failed_logins.wrong);
+        count(&self.logins_held_up, failed_logins.held_up);
+        set(&self.level, status.level.0.into());
+        set(&self.supported_level, status.supports.0.into());
+        set(&self.changes, status.changes);
+        set(&self.changes_bytes, status.changes_bytes);
+        set(&self.staged_changes, status.staged_changes);
+        set(&self.watchers, watchers as u64);
+        let mut text = Vec::new();
+        TextEncoder::new()
+            .encode(&self.registry.gather(), &mut text)
+            .expect("writing to memory, with metrics of valid names");
+        String::from_utf8(text).expect("the text format is UTF-8")
+    }
+}
+
+fn register<C: Collector + Clone + 'static>(
+    (registry, descriptions): (&Registry, &RefCell<Vec<MetricDescription>>),
+    made: Result<C, prometheus::Error>,
+) -> C {
+    let collector = made.expect("names and labels are constants, and valid");
+    let families = collector.collect();
+    let described = collector.desc().into_iter().zip(&families);
+    let described = described.map(|(metric, family)| MetricDescription {
+        name: metric.fq_name.clone(),
+        labels: metric.variable_labels.clone(),
+        kind: family.get_field_type(),
+    });
+    descriptions.borrow_mut().extend(described);
+    registry
+        .register(Box::new(collector.clone()))
+        .expect("each name is registered once");
+    collector
+}
+
+/// Returns the name of a gRPC status code, as the gRPC specification spells it.
+pub fn code_name(code: Code) -> &'static str {
+    match code {
+        Code::Ok => "OK",
+        Code::Cancelled => "CANCELLED",
+        Code::Unknown => "UNKNOWN",
+        Code::InvalidArgument => "INVALID_ARGUMENT",
+        Code::DeadlineExceeded => "DEADLINE_EXCEEDED",
+        Code::NotFound => "NOT_FOUND",
+        Code::AlreadyExists => "ALREADY_EXISTS",
+        Code::PermissionDenied => "PERMISSION_DENIED",
+        Code::ResourceExhausted => "RESOURCE_EXHAUSTED",
+        Code::FailedPrecondition => "FAILED_PRECONDITION",
+        Code::Aborted => "ABORTED",
+        Code::OutOfRange => "OUT_OF_RANGE",
+        Code::Unimplemented => "UNIMPLEMENTED",
+        Code::Internal => "INTERNAL",
+        Code::Unavailable => "UNAVAILABLE",
+        Code::DataLoss => "DATA_LOSS",
+        Code::Unauthenticated => "UNAUTHENTICATED",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_cannot_create_metric_labels() {
+        let metrics = Metrics::new();
+        assert_eq!(
+            metrics.method("/quorid.v1.Accounts/GetAccount").0,
+            "quorid.v1.Accounts/GetAccount"
+        );
+        assert_eq!(metrics.method("/whatever/x").0, "other");
+    }
+}

@@ -1,0 +1,330 @@
+//! Statistics of the requests and elections of the last hour by minute, and recent leader changes.
+//! The web console shows the statistics to people who have no Prometheus.
+//!
+//! The statistics are computed from existing counters once a minute, so requests do no extra work.
+//! They use a few kilobytes.
+
+use std::{collections::VecDeque, time::Duration};
+
+use parking_lot::Mutex;
+use prometheus::core::Collector as _;
+use quorid_directory::{Revision, Time};
+use quorid_service::ObservedLeaderAndMembers;
+use tokio::time::Instant;
+
+use super::{LATENCIES, Metrics};
+
+/// Interval between two samples of the request counters.
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+/// Number of completed minutes for which statistics are kept.
+pub const MINUTES: usize = 59;
+/// Maximum number of leader changes in the statistics for the web console.
+const ELECTIONS: usize = 100;
+
+/// Methods whose durations are shown as look-up times. Methods that list objects are not included,
+/// because their duration depends on the length of the list, nor are logins, because password
+/// checks are slow on purpose.
+const LOOK_UPS: [&str; 6] = [
+    "quorid.v1.Accounts/GetAccount",
+    "quorid.v1.Groups/GetGroup",
+    "ldap/compare",
+    "ldap/search",
+    "scim/get",
+    "scim/search",
+];
+
+/// Values of a server's counters at one moment. They count from the start of the server.
+#[derive(Debug, Clone)]
+pub(super) struct ServerCountersSample {
+    pub(super) at: Instant,
+    pub(super) revision: Revision,
+    pub(super) elections: u64,
+    pub(super) look_ups: LookupLatencyHistogram,
+}
+
+/// Number of look-ups of accounts and groups, by duration.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct LookupLatencyHistogram {
+    count: u64,
+    /// Number of look-ups of accounts and groups that took at most as long as each limit in
+    /// [`LATENCIES`].
+    within: [u64; LATENCIES.len()],
+}
+
+/// Request and election statistics of one minute, or of the elapsed part of the current minute.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct OneMinuteServerStatistics {
+    /// Changes of the directory per second, in the whole cluster.
+    pub changes: f64,
+    /// Look-ups of accounts and groups per second that this server answered.
+    pub look_ups: f64,
+    /// 99th percentile of the duration of look-ups of accounts and groups, in ms; none if there
+    /// were no look-ups.
+    pub look_up_ms: Option<f64>,
+    /// Number of elections (new Raft terms) in this minute.
+    pub elections: u64,
+}
+
+/// Period in which the cluster had the same leader, or had none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LeadershipPeriod {
+    /// Time at which this server noticed the new leader, or the loss of the leader.
+    pub since: Time,
+    /// Raft term in which the leader was elected.
+    pub term: u64,
+    /// Name of the leader's server; none for a period without a leader.
+    pub leader: Option<String>,
+}
+
+/// Request and election statistics of the last hour, and recent leaders, as seen by this server.
+#[derive(Debug, Default)]
+pub(super) struct LastHourServerStatistics {
+    minutes: Mutex<(
+        VecDeque<OneMinuteServerStatistics>,
+        Option<ServerCountersSample>,
+    )>,
+    reigns: Mutex<VecDeque<LeadershipPeriod>>,
+}
+
+impl LookupLatencyHistogram {
+    /// Adds the requests of one gRPC method to these counts, if the method looks up accounts or
+    /// groups. `within` has the cumulative bucket counts of the method's latency histogram.
+    pub(super) fn add(&mut self, method: &str, count: u64, within: impl Iterator<Item = u64>) {
+        if LOOK_UPS.contains(&method) {
+            self.count += count;
+            let sums = self.within.iter_mut();
+            sums.zip(within).for_each(|(sum, more)| *sum += more);
+        }
+    }
+
+    /// Returns the number of look-ups, by duration, since an earlier sample of the counters.
+    fn since(&self, before: &Self) -> Self {
+        let mut within = self.within;
+        let pairs = within.iter_mut().zip(before.within);
+        pairs.for_each(|(now, before)| *now = now.saturating_sub(before));
+        Self {
+            count: self.count.saturating_sub(before.count),
+            within,
+        }
+    }
+
+    /// Returns the 99th percentile of the look-up durations in ms, interpolated within a bucket as
+    /// Prometheus does it; none if there were no look-ups.
+    fn p99_ms(&self) -> Option<f64> {
+        let wanted = as_float(self.count) * 0.99;
+        let mut below = (0.0, 0.0);
+        for (latency, within) in LATENCIES.iter().zip(self.within) {
+            let within = as_float(within);
+            if within >= wanted && within > 0.0 {
+                let part = (wanted - below.1) / (within - below.1);
+                return Some(1_000.0 * (below.0 + part * (latency - below.0)));
+            }
+            below = (*latency, within);
+        }
+        (self.count > 0).then_some(1_000.0 * below.0)
+    }
+}
+
+impl ServerCountersSample {
+    fn since(&self, before: &Self) -> OneMinuteServerStatistics {
+        // Avoids a division by almost zero if the web console requests the statistics right after a
+        // sample.
+        let seconds = (self.at - before.at).as_secs_f64().max(1.0);
+        let look_ups = self.look_ups.since(&before.look_ups);
+        let changes = self.revision.0.saturating_sub(before.revision.0);
+        OneMinuteServerStatistics {
+            changes: as_float(changes) / seconds,
+            look_ups: as_float(look_ups.count) / seconds,
+            look_up_ms: look_ups.p99_ms(),
+            elections: self.elections.saturating_sub(before.elections),
+        }
+    }
+}
+
+impl LastHourServerStatistics {
+    /// Records a sample of the counters, and completes the statistics of the current minute.
+    pub(super) fn look(&self, now: ServerCountersSample) {
+        let (minutes, last) = &mut *self.minutes.lock();
+        if let Some(before) = last.replace(now.clone()) {
+            minutes.push_back(now.since(&before));
+            if minutes.len() > MINUTES {
+                minutes.pop_front();
+            }
+        }
+    }
+
+    /// Returns the statistics of each minute of the last hour. The last minute is the current one,
+    /// which is incomplete.
+    pub(super) fn minutes(&self, now: &ServerCountersSample) -> Vec<OneMinuteServerStatistics> {
+        let (minutes, last) = &*self.minutes.lock();
+        let this = last.as_ref().map(|before| now.since(before));
+        minutes.iter().copied().chain(this).collect()
+    }
+
+    /// Records the current leader of the cluster if the leader has changed.
+    pub(super) fn note(&self, cluster: &ObservedLeaderAndMembers, now: impl FnOnce() -> Time) {
+        let leader = cluster
+            .leader_member()
+            .map(|leader| leader.server.name.clone());
+        let mut reigns = self.reigns.lock();
+        let known = reigns.back();
+        if known
+            .is_some_and(|it| it.leader == leader && (leader.is_none() || it.term == cluster.term))
+        {
+            return;
+        }
+        if reigns.len() == ELECTIONS {
+            reigns.pop_front();
+        }
+        reigns.push_back(LeadershipPeriod {
+            since: now(),
+            term: cluster.term,
+            leader,
+        });
+    }
+
+    /// Returns the recent leaders of the cluster, the latest first.
+    pub(super) fn reigns(&self) -> Vec<LeadershipPeriod> {
+        self.reigns.lock().iter().rev().cloned().collect()
+    }
+}
+
+impl Metrics {
+    /// Returns the statistics of each minute of the last hour. The last minute is the current one,
+    /// which is incomplete. `revision` is the current revision of the directory.
+    #[must_use]
+    pub fn last_hour(&self, revision: Revision) -> Vec<OneMinuteServerStatistics> {
+        self.lately.minutes(&self.totals(revision))
+    }
+
+    /// Returns the recent leaders of the cluster, the latest first.
+    #[must_use]
+    pub fn reigns(&self) -> Vec<LeadershipPeriod> {
+        self.lately.reigns()
+    }
+
+    pub(super) fn totals(&self, revision: Revision) -> ServerCountersSample {
+        let mut look_ups = LookupLatencyHistogram::default();
+        let families = self.latency.collect();
+        for metric in families.iter().flat_map(|family| family.get_metric()) {
+            let method = metric.get_label().first().map_or("", |label| label.value());
+            let (count, buckets) = {
+                let histogram = metric.get_histogram();
+                (histogram.get_sample_count(), histogram.get_bucket())
+            };
+            let within = buckets.iter().map(|bucket| bucket.cumulative_count());
+            look_ups.add(method, count, within);
+        }
+        ServerCountersSample {
+            at: Instant::now(),
+            revision,
+            elections: self.elections.get(),
+            look_ups,
+        }
+    }
+}
+
+/// Converts a count to a float for computing rates. The lost precision is too small to be visible
+/// in a chart.
+#[allow(clippy::cast_precision_loss, reason = "counts of a minute are small")]
+fn as_float(count: u64) -> f64 {
+    count as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_net::named_server::ServerNameAndAddresses;
+    use quorid_service::ClusterMember;
+
+    use super::*;
+
+    fn totals(at: Instant, revision: u64, fast: u64, slow: u64) -> ServerCountersSample {
+        let mut look_ups = LookupLatencyHistogram::default();
+        // `fast` is the number of look-ups that took up to 1 ms, and `slow` the number of those
+        // that took up to 10 ms.
+        let within = LATENCIES.iter().map(|latency| match latency {
+            latency if *latency < 0.001 => 0,
+            latency if *latency < 0.01 => fast,
+            _ => fast + slow,
+        });
+        look_ups.add("ldap/search", fast + slow, within);
+        look_ups.add("ldap/bind", 1_000, [1_000; LATENCIES.len()].into_iter());
+        ServerCountersSample {
+            at,
+            revision: Revision(revision),
+            elections: revision / 100,
+            look_ups,
+        }
+    }
+
+    #[test]
+    fn statistics_cover_an_hour_and_the_current_minute() {
+        let lately = LastHourServerStatistics::default();
+        let begun = Instant::now();
+        assert_eq!(lately.minutes(&totals(begun, 0, 0, 0)), []);
+        for minute in 0..100 {
+            let at = begun + MINUTE * minute;
+            let passed = u64::from(minute);
+            lately.look(totals(at, 120 * passed, 99 * passed, passed));
+        }
+        let at = begun + MINUTE * 99 + Duration::from_secs(10);
+        let minutes = lately.minutes(&totals(at, 120 * 99 + 50, 99 * 99, 99));
+        assert_eq!(minutes.len(), MINUTES + 1);
+        let [.., before, last] = minutes.as_slice() else {
+            panic!("{minutes:?}");
+        };
+        assert!((before.changes - 2.0).abs() < 0.01, "{before:?}");
+        assert!((before.look_ups - 100.0 / 60.0).abs() < 0.01, "{before:?}");
+        let p99 = before.look_up_ms.expect("there were some");
+        assert!((p99 - 1.0).abs() < 0.01, "{before:?}");
+        assert!((last.changes - 5.0).abs() < 0.01, "{last:?}");
+        assert_eq!(last.look_up_ms, None);
+    }
+
+    #[test]
+    fn the_99th_percentile_ignores_one_slow_look_up_of_a_hundred() {
+        let now = Instant::now();
+        for (fast, slow, most) in [(990, 10, 1.01), (980, 20, 10.0), (0, 0, 0.0), (0, 1, 10.0)] {
+            let p99 = totals(now, 0, fast, slow).look_ups.p99_ms();
+            let p99 = p99.unwrap_or(0.0);
+            assert!(p99 <= most && p99 >= most / 2.0, "{fast} {slow}: {p99}");
+        }
+    }
+
+    #[test]
+    fn each_leader_is_recorded_once_per_term_and_so_is_the_time_without_one() {
+        let lately = LastHourServerStatistics::default();
+        let server = |id: u64| ClusterMember {
+            id,
+            server: ServerNameAndAddresses {
+                name: format!("s{id}"),
+                ..ServerNameAndAddresses::default()
+            },
+            voter: true,
+        };
+        for (time, term, leader) in [
+            (1, 3, Some(1)),
+            (2, 3, Some(1)),
+            (3, 3, None),
+            (4, 4, None),
+            (5, 4, Some(2)),
+            (6, 5, Some(2)),
+        ] {
+            let cluster = ObservedLeaderAndMembers {
+                cluster_id: String::new(),
+                this: 1,
+                term,
+                leader,
+                servers: vec![server(1), server(2)],
+            };
+            lately.note(&cluster, || Time(time));
+        }
+        let seen = lately
+            .reigns()
+            .into_iter()
+            .map(|it| (it.since.0, it.leader));
+        let name = |name: &str| Some(name.to_owned());
+        let expected = [(6, name("s2")), (5, name("s2")), (3, None), (1, name("s1"))];
+        assert_eq!(seen.collect::<Vec<_>>(), expected);
+    }
+}

@@ -1,0 +1,141 @@
+//! Status of all servers in the Raft cluster, for `quorid cluster status` and the web console. Every server can report
+//! it.
+
+mod messages;
+
+use std::{sync::Arc, time::Duration};
+
+use prost::Message as _;
+use quorid_api::proto::ServerStatus;
+use quorid_service::{
+    ClusterMember, ObservedLeaderAndMembers, ServerStatusForPeers, ServerStatusWithChecksums,
+    ServiceError,
+};
+use tokio::{sync::Mutex, time::Instant};
+
+pub use self::messages::view;
+use super::SharedFrontendServices;
+
+/// Maximum age of the cached server status. Other servers get one status request in this time, however many clients ask
+/// for the status.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// Cache of the last status of all servers in the cluster.
+#[derive(Default)]
+pub struct ClusterStatusReportCache(Mutex<Option<Arc<ClusterStatusReport>>>);
+
+/// Members of the Raft cluster with the status of each server.
+pub struct ClusterStatusReport {
+    /// Leader and members at the time of the report.
+    pub cluster: Arc<ObservedLeaderAndMembers>,
+    /// Members of the cluster, ordered by server id.
+    pub members: Vec<ClusterMemberStatusReport>,
+    asked: Instant,
+}
+
+/// Member of the Raft cluster with its status, or with the reason why the server sent no status.
+pub struct ClusterMemberStatusReport {
+    /// The member, as this server knows it.
+    pub member: ClusterMember,
+    /// Its answer, or the reason why there is none.
+    pub status_report: Result<ServerStatusReport, String>,
+}
+
+/// Status that a server reports to the other servers of the cluster.
+#[derive(Debug)]
+pub struct ServerStatusReport {
+    /// The part that every client may see.
+    pub status: ServerStatus,
+    /// Folder of the server's scheduled backups, shown to operators only. Empty if no backups are scheduled.
+    pub backup_directory: String,
+    /// Error of the server's last backup, shown to operators only. Empty if the backup succeeded.
+    pub backup_error: String,
+}
+
+impl ClusterStatusReport {
+    /// Highest Raft log index that any server knows to be committed.
+    pub fn committed(&self) -> u64 {
+        let said = self
+            .members
+            .iter()
+            .filter_map(|it| it.status_report.as_ref().ok());
+        said.map(|it| it.status.committed_index).max().unwrap_or(0)
+    }
+
+    /// Finds a member by its name.
+    pub fn named(&self, name: &str) -> Option<&ClusterMemberStatusReport> {
+        self.members.iter().find(|it| it.member.server.name == name)
+    }
+}
+
+impl SharedFrontendServices {
+    /// Makes this server answer status requests from other servers.
+    pub fn serve_status_requests(self: &Arc<Self>) {
+        // The status callback holds a weak reference to `self`. A strong one would be a reference
+        // cycle: `self` owns the service, the service owns the node, and the node owns the
+        // callback.
+        let frontend = Arc::downgrade(self);
+        self.service.described_by(Box::new(move || {
+            let own = frontend.upgrade()?.own_report().ok()?;
+            Some(ServerStatusForPeers {
+                status: own.status.encode_to_vec(),
+                backup_directory: own.backup_directory,
+                backup_error: own.backup_error,
+            })
+        }));
+    }
+
+    fn own_report(&self) -> Result<ServerStatusReport, ServiceError> {
+        let status = self.service.status()?;
+        let digest = None;
+        Ok(ServerStatusReport {
+            status: self.status(ServerStatusWithChecksums { status, digest }),
+            backup_directory: self.backup_directory.clone(),
+            backup_error: self.metrics.backup_error(),
+        })
+    }
+
+    /// Returns the status of all servers in the cluster, at most one second old.
+    pub async fn all_servers(&self) -> Result<Arc<ClusterStatusReport>, ServiceError> {
+        // The lock is held during the status requests, so that concurrent callers wait for one result.
+        let mut last = self.servers.0.lock().await;
+        let cluster = Arc::clone(&self.service.cluster().borrow());
+        let is_fresh =
+            |it: &&Arc<ClusterStatusReport>| it.asked.elapsed() < FRESH && it.cluster == cluster;
+        if let Some(known) = last.as_ref().filter(is_fresh) {
+            return Ok(Arc::clone(known));
+        }
+        let asked = Instant::now();
+        let mut answers = self.service.ask_others().await;
+        let members = cluster.servers.iter().map(|member| {
+            let place = answers.iter().position(|(id, _)| *id == member.id);
+            let said = match place.map(|place| answers.swap_remove(place).1) {
+                _ if member.id == cluster.this => Ok(self.own_report()?),
+                Some(said) => said.and_then(read),
+                None => Err("it became a member just now".to_owned()),
+            };
+            let member = member.clone();
+            Ok(ClusterMemberStatusReport {
+                member,
+                status_report: said,
+            })
+        });
+        let members = members.collect::<Result<_, ServiceError>>()?;
+        let all = Arc::new(ClusterStatusReport {
+            cluster,
+            members,
+            asked,
+        });
+        *last = Some(Arc::clone(&all));
+        Ok(all)
+    }
+}
+
+fn read(said: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
+    let status = ServerStatus::decode(said.status.as_slice());
+    Ok(ServerStatusReport {
+        status: status.map_err(|error| format!("its answer cannot be read: {error}"))?,
+        backup_directory: said.backup_directory,
+        backup_error: said.backup_error,
+    })
+}

@@ -1,0 +1,139 @@
+//! gRPC service `quorid.v1.Changes`.
+
+use std::{pin::Pin, sync::Arc};
+
+use futures_util::{Stream, stream};
+use quorid_api::proto::{
+    self, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListHistoryRequest,
+    ListHistoryResponse, RevertChangeRequest, WatchChangesRequest, WatchChangesResponse,
+    changes_server::Changes,
+};
+use quorid_directory::Revision;
+use quorid_frontend::SharedFrontendServices;
+use quorid_net::ports::ShutdownPhase;
+use quorid_service::{ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart};
+use tokio::sync::watch;
+use tonic::{Request, Response, Status};
+
+use super::{
+    call::{GrpcCall, GrpcResult, grpc_service},
+    caller,
+    convert::{self, pages},
+    errors,
+};
+
+grpc_service!(Changes {
+    list_changes(ListChangesRequest) -> ListChangesResponse;
+    get_change(GetChangeRequest) -> proto::Change;
+    list_history(ListHistoryRequest) -> ListHistoryResponse;
+    revert_change(RevertChangeRequest) -> proto::Change;
+}
+    type WatchChangesStream =
+        Pin<Box<dyn Stream<Item = Result<WatchChangesResponse, Status>> + Send>>;
+
+    async fn watch_changes(
+        &self,
+        request: Request<WatchChangesRequest>,
+    ) -> Result<Response<Self::WatchChangesStream>, Status> {
+        let caller = caller(&request)?;
+        let request = request.into_inner();
+        let since = match (request.since_revision, request.from_the_oldest) {
+            (0, false) => ChangeSubscriptionStart::Now,
+            (0, true) => ChangeSubscriptionStart::Oldest,
+            (revision, _) => ChangeSubscriptionStart::Revision(Revision(revision)),
+        };
+        let watch = self.0.service.watch_changes(&caller, since).await;
+        let watch = watch.map_err(errors::to_status)?;
+        let following = WatchChangesStreamState {
+            frontend: Arc::clone(&self.0),
+            phase: self.0.phase.clone(),
+            watch,
+        };
+        Ok(Response::new(Box::pin(stream::unfold(
+            Some(following),
+            next_changes,
+        ))))
+    });
+
+impl GrpcCall<'_> {
+    async fn list_changes(self, request: ListChangesRequest) -> GrpcResult<ListChangesResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let consistency = convert::consistency(request.read)?;
+        let since = Revision(request.since_revision);
+        let service = self.service;
+        let page = service
+            .changes(self.caller, since, size, consistency)
+            .await?;
+        Ok(page.map(|page| ListChangesResponse {
+            changes: page.changes.iter().map(convert::change).collect(),
+            revision: page.revision.0,
+            more: page.more,
+        }))
+    }
+
+    async fn get_change(self, request: GetChangeRequest) -> GrpcResult<proto::Change> {
+        let consistency = convert::consistency(request.read)?;
+        let revision = Revision(request.revision);
+        let found = self.service.change(self.caller, revision, consistency);
+        Ok(found.await?.map(|change| convert::change(&change)))
+    }
+
+    async fn list_history(self, request: ListHistoryRequest) -> GrpcResult<ListHistoryResponse> {
+        let named = convert::object_name(&request.name)?;
+        let size = convert::page_size(request.page_size)?;
+        let from = pages::HISTORY.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let limits = ChangePageLimits {
+            changes: size,
+            member_names: usize::MAX,
+        };
+        let page = service.history(self.caller, &named, from, limits, consistency);
+        Ok(page.await?.map(|page| ListHistoryResponse {
+            changes: page.changes.iter().map(convert::change).collect(),
+            next_page_token: pages::HISTORY.token(page.next),
+            older_are_gone: page.older_are_gone,
+        }))
+    }
+
+    async fn revert_change(self, request: RevertChangeRequest) -> GrpcResult<proto::Change> {
+        let id = convert::request_id(&request.request_id)?;
+        let revision = Revision(request.revision);
+        let made = self.service.revert(self.caller, revision, id).await?;
+        Ok(made.map(|change| convert::change(&change)))
+    }
+}
+
+/// State of a `WatchChanges` gRPC stream.
+struct WatchChangesStreamState {
+    frontend: Arc<SharedFrontendServices>,
+    phase: watch::Receiver<ShutdownPhase>,
+    watch: ChangeSubscription,
+}
+
+/// Returns the next message of a `WatchChanges` gRPC stream. Changes are read only when the client can receive them.
+/// When the server shuts down, the stream ends with an error that makes the client use another server.
+async fn next_changes(
+    following: Option<WatchChangesStreamState>,
+) -> Option<(
+    Result<WatchChangesResponse, Status>,
+    Option<WatchChangesStreamState>,
+)> {
+    let mut following = following?;
+    let next = tokio::select! {
+        next = following.frontend.service.next_changes(&mut following.watch) => next,
+        () = ShutdownPhase::Closing.reached(&mut following.phase) => {
+            return Some((Err(errors::shutting_down()), None));
+        }
+    };
+    Some(match next {
+        Ok(page) => {
+            let response = WatchChangesResponse {
+                changes: page.changes.iter().map(convert::change).collect(),
+                revision: page.revision.0,
+            };
+            (Ok(response), Some(following))
+        }
+        Err(error) => (Err(errors::to_status(error)), None),
+    })
+}

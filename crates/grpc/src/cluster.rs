@@ -1,0 +1,352 @@
+//! gRPC service `quorid.v1.Cluster`: status and membership of the Raft cluster, settings, certificate revocations and
+//! backups.
+
+use std::{pin::Pin, sync::Arc};
+
+use futures_util::{Stream, StreamExt as _, stream};
+use quorid_api::proto::{
+    self, AddServerRequest, BackupPart, BackupRequest, ChangeSettingsRequest, ClusterView,
+    GetClusterRequest, GetServerRequest, GetSettingsRequest, ListRevocationsRequest,
+    MoveServerRequest, RaiseLevelRequest, RaiseLevelResponse, RemoveServerRequest,
+    ReplaceServerRequest, Revocations, RevokeCertificatesRequest, ServerStatus, Settings,
+    TransferLeadershipRequest, WatchClusterRequest, cluster_server::Cluster, revocation,
+};
+use quorid_directory::{
+    CertificateHolderName, CommonName, DirectorySetting, FeatureLevel, Revision, SettingChange,
+    SettingValueUnit, Time,
+};
+use quorid_frontend::servers::view;
+use quorid_net::{
+    named_server::{
+        InvalidServerNameOrAddress, ServerNameAndAddresses, check_name, check_reachable,
+    },
+    ports::ShutdownPhase,
+};
+use quorid_service::{
+    ObservedLeaderAndMembers, ResultWithRevision, RevocationTimesByHolder,
+    ServerReplacementRequest, ServiceError,
+};
+use tokio::sync::watch;
+use tonic::{Request, Response, Status};
+
+use super::{
+    InvalidGrpcRequestReason, answer, backup,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    caller, convert, errors,
+};
+
+grpc_service!(Cluster {
+    get_server(GetServerRequest) -> ServerStatus;
+    add_server(AddServerRequest) -> ClusterView;
+    remove_server(RemoveServerRequest) -> ClusterView;
+    replace_server(ReplaceServerRequest) -> ClusterView;
+    move_server(MoveServerRequest) -> ClusterView;
+    transfer_leadership(TransferLeadershipRequest) -> ClusterView;
+    get_settings(GetSettingsRequest) -> Settings;
+    change_settings(ChangeSettingsRequest) -> Settings;
+    revoke_certificates(RevokeCertificatesRequest) -> Revocations;
+    list_revocations(ListRevocationsRequest) -> Revocations;
+    raise_level(RaiseLevelRequest) -> RaiseLevelResponse;
+}
+    async fn get_cluster(
+        &self,
+        _request: Request<GetClusterRequest>,
+    ) -> Result<Response<ClusterView>, Status> {
+        let cluster = Arc::clone(&self.0.service.cluster().borrow());
+        Ok(Response::new(view(&cluster)))
+    }
+
+    type WatchClusterStream = Pin<Box<dyn Stream<Item = Result<ClusterView, Status>> + Send>>;
+
+    async fn watch_cluster(
+        &self,
+        _request: Request<WatchClusterRequest>,
+    ) -> Result<Response<Self::WatchClusterStream>, Status> {
+        let watch = WatchClusterStreamState {
+            cluster: self.0.service.cluster(),
+            phase: self.0.phase.clone(),
+            last_view: None,
+        };
+        Ok(Response::new(Box::pin(stream::unfold(
+            Some(watch),
+            next_view,
+        ))))
+    }
+
+    type BackupStream = Pin<Box<dyn Stream<Item = Result<BackupPart, Status>> + Send>>;
+
+    async fn backup(
+        &self,
+        request: Request<BackupRequest>,
+    ) -> Result<Response<Self::BackupStream>, Status> {
+        let caller = caller(&request)?;
+        let BackupRequest {
+            min_revision,
+            with_cluster_secret,
+        } = request.into_inner();
+        let backup = self
+            .0
+            .service
+            .backup(&caller, Revision(min_revision), with_cluster_secret);
+        let backup = backup.await.map_err(errors::to_status)?;
+        let (revision, stalled) = (backup.about.revision, backup.stalled());
+        let parts = backup::parts(backup)
+            .map(|part| part.map_err(|fault| errors::to_status(fault.into())));
+        let parts: Self::BackupStream = Box::pin(parts.take_until(Box::pin(stalled)));
+        Ok(answer(parts, revision))
+    });
+
+impl GrpcCall<'_> {
+    async fn get_server(self, request: GetServerRequest) -> GrpcResult<ServerStatus> {
+        let min_revision = Revision(request.min_revision);
+        let service = self.service;
+        let report = service
+            .report(self.caller, request.digest, min_revision)
+            .await?;
+        let value = self.frontend.status(report);
+        Ok(ResultWithRevision {
+            revision: Revision(value.applied_index),
+            value,
+        })
+    }
+
+    /// Returns the response to a membership change, with the current revision of this server.
+    fn changed(
+        self,
+        cluster: Result<Arc<ObservedLeaderAndMembers>, ServiceError>,
+    ) -> GrpcResult<ClusterView> {
+        Ok(ResultWithRevision {
+            value: view(&*cluster?),
+            revision: self.service.revision(),
+        })
+    }
+
+    async fn add_server(self, request: AddServerRequest) -> GrpcResult<ClusterView> {
+        let server = ServerNameAndAddresses {
+            name: checked_field("server_name", request.server_name, check_name)?,
+            client_address: checked_field(
+                "client_address",
+                request.client_address,
+                check_reachable,
+            )?,
+            peer_address: checked_field("peer_address", request.peer_address, check_reachable)?,
+        };
+        let service = self.service;
+        let added = service.add_server(self.caller, server, request.learner);
+        self.changed(added.await)
+    }
+
+    async fn remove_server(self, request: RemoveServerRequest) -> GrpcResult<ClusterView> {
+        let name = needed("server_name", request.server_name)?;
+        self.changed(self.service.remove_server(self.caller, &name).await)
+    }
+
+    async fn replace_server(self, request: ReplaceServerRequest) -> GrpcResult<ClusterView> {
+        let replacement = ServerReplacementRequest {
+            lost: needed("server_name", request.server_name)?,
+            name: optional_field("new_server_name", request.new_server_name, check_name)?,
+            client_address: optional_field(
+                "client_address",
+                request.client_address,
+                check_reachable,
+            )?,
+            peer_address: optional_field("peer_address", request.peer_address, check_reachable)?,
+        };
+        let replaced = self.service.replace_server(self.caller, replacement);
+        self.changed(replaced.await)
+    }
+
+    async fn move_server(self, request: MoveServerRequest) -> GrpcResult<ClusterView> {
+        let name = needed("server_name", request.server_name)?;
+        let client = optional_field("client_address", request.client_address, check_reachable)?;
+        let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
+        let moved = self.service.move_server(self.caller, &name, client, peers);
+        self.changed(moved.await)
+    }
+
+    async fn transfer_leadership(
+        self,
+        request: TransferLeadershipRequest,
+    ) -> GrpcResult<ClusterView> {
+        let name = request.server_name;
+        let to = (!name.is_empty()).then_some(name.as_str());
+        self.changed(self.service.transfer_leadership(self.caller, to).await)
+    }
+
+    async fn get_settings(self, _: GetSettingsRequest) -> GrpcResult<Settings> {
+        let found = self.service.settings(self.caller).await?;
+        Ok(found.map(|values| settings(&values)))
+    }
+
+    async fn change_settings(self, request: ChangeSettingsRequest) -> GrpcResult<Settings> {
+        let changes = setting_changes(&request.changes)?;
+        let id = convert::request_id(&request.request_id)?;
+        let changed = self.service.change_settings(self.caller, changes, id);
+        Ok(changed.await?.map(|values| settings(&values)))
+    }
+
+    async fn revoke_certificates(
+        self,
+        request: RevokeCertificatesRequest,
+    ) -> GrpcResult<Revocations> {
+        let asked = request.revocation.unwrap_or_default();
+        let holder = holder(asked.holder)?;
+        let until = (asked.issued_until_ms != 0).then_some(Time(asked.issued_until_ms));
+        let id = convert::request_id(&request.request_id)?;
+        let revoked = self.service.revoke(self.caller, holder, until, id).await?;
+        Ok(revoked.map(|all| revocations(&all)))
+    }
+
+    async fn list_revocations(self, _: ListRevocationsRequest) -> GrpcResult<Revocations> {
+        let found = self.service.revocations(self.caller).await?;
+        Ok(found.map(|all| revocations(&all)))
+    }
+
+    async fn raise_level(self, request: RaiseLevelRequest) -> GrpcResult<RaiseLevelResponse> {
+        let to = (request.level != 0).then_some(FeatureLevel(request.level));
+        let raised = self.service.raise_level(self.caller, to).await?;
+        // The new level may allow another signing algorithm, whose key apps need as soon as they can choose it.
+        self.service
+            .rotate_signing_keys_or_warn(&self.frontend.threads)
+            .await;
+        Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
+    }
+}
+
+/// State of a `WatchCluster` gRPC stream.
+struct WatchClusterStreamState {
+    cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    phase: watch::Receiver<ShutdownPhase>,
+    /// Members and leader of the Raft cluster, as last sent to the client.
+    last_view: Option<ClusterView>,
+}
+
+/// Returns the next message of a `WatchCluster` gRPC stream, which is sent when the members or the leader of the
+/// cluster change. When the server shuts down, the stream ends with an error that makes the client use another server.
+async fn next_view(
+    watch: Option<WatchClusterStreamState>,
+) -> Option<(Result<ClusterView, Status>, Option<WatchClusterStreamState>)> {
+    let mut watch = watch?;
+    loop {
+        let now = view(&watch.cluster.borrow_and_update());
+        if watch.last_view.as_ref() != Some(&now) {
+            watch.last_view = Some(now.clone());
+            return Some((Ok(now), Some(watch)));
+        }
+        let ended = tokio::select! {
+            changed = watch.cluster.changed() => changed.is_err(),
+            () = ShutdownPhase::Closing.reached(&mut watch.phase) => true,
+        };
+        if ended {
+            return Some((Err(errors::shutting_down()), None));
+        }
+    }
+}
+
+fn holder(
+    asked: Option<revocation::Holder>,
+) -> Result<CertificateHolderName, InvalidGrpcRequestReason> {
+    let (name, holder): (_, fn(CommonName) -> _) = match asked {
+        Some(revocation::Holder::Server(name)) => (name, CertificateHolderName::Server),
+        Some(revocation::Holder::Operator(name)) => (name, CertificateHolderName::Operator),
+        None => (String::new(), CertificateHolderName::Operator),
+    };
+    let known = CommonName::of_certificate(&name);
+    if name.is_empty() || known.as_str() != name {
+        let most = CommonName::CHARS_MAX;
+        let why = format!(
+            "revocation names no holder of a certificate; give the name of a server or an operator, of {most} \
+             characters at most"
+        );
+        return Err(InvalidGrpcRequestReason::CertificateHolder(why));
+    }
+    Ok(holder(known))
+}
+
+fn revocations(all: &RevocationTimesByHolder) -> Revocations {
+    let shown = |(holder, until): (&CertificateHolderName, &Time)| proto::Revocation {
+        holder: Some(match holder {
+            CertificateHolderName::Server(name) => revocation::Holder::Server(name.to_string()),
+            CertificateHolderName::Operator(name) => revocation::Holder::Operator(name.to_string()),
+        }),
+        issued_until_ms: until.0,
+    };
+    Revocations {
+        revocations: all.iter().map(shown).collect(),
+    }
+}
+
+fn settings(values: &[quorid_service::SettingValue]) -> Settings {
+    let shown = |quorid_service::SettingValue {
+                     setting,
+                     value,
+                     default,
+                 }: &_| proto::Setting {
+        name: setting.as_str().to_owned(),
+        value: *value,
+        unit: match setting.unit() {
+            SettingValueUnit::Milliseconds => "ms",
+            SettingValueUnit::Bytes => "bytes",
+            SettingValueUnit::Count => "count",
+            SettingValueUnit::Categories => "categories",
+        }
+        .to_owned(),
+        default_value: *default,
+        description: setting.description().to_owned(),
+    };
+    Settings {
+        settings: values.iter().map(shown).collect(),
+    }
+}
+
+fn setting_changes(
+    changes: &[proto::SettingChange],
+) -> Result<Vec<SettingChange>, InvalidGrpcRequestReason> {
+    if changes.is_empty() {
+        let why = "changes is empty; name a setting and its value".to_owned();
+        return Err(InvalidGrpcRequestReason::Edit(why));
+    }
+    let change = |it: &proto::SettingChange| {
+        let setting = DirectorySetting::parse(&it.name)?;
+        Ok(SettingChange::new(setting, it.value)?)
+    };
+    changes.iter().map(change).collect()
+}
+
+fn needed(field: &str, value: String) -> Result<String, InvalidGrpcRequestReason> {
+    if value.is_empty() {
+        return Err(InvalidGrpcRequestReason::ServerName(format!(
+            "{field} is missing"
+        )));
+    }
+    Ok(value)
+}
+
+type ServerNameOrAddressValidator = fn(&str) -> Result<(), InvalidServerNameOrAddress>;
+
+/// Checks a required text field of a gRPC request. Fails if the field is empty or invalid.
+fn checked_field(
+    field: &str,
+    value: String,
+    rule: ServerNameOrAddressValidator,
+) -> Result<String, InvalidGrpcRequestReason> {
+    let value = needed(field, value)?;
+    match rule(&value) {
+        Ok(()) => Ok(value),
+        Err(bad) => Err(InvalidGrpcRequestReason::ServerName(format!(
+            "{field}: {bad}"
+        ))),
+    }
+}
+
+/// Checks an optional text field of a gRPC request. `None` if the field is empty.
+fn optional_field(
+    field: &str,
+    value: String,
+    rule: ServerNameOrAddressValidator,
+) -> Result<Option<String>, InvalidGrpcRequestReason> {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    checked_field(field, value, rule).map(Some)
+}

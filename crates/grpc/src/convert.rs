@@ -1,0 +1,537 @@
+//! Conversion between gRPC messages and types of the directory. This module detects all errors in the content of
+//! messages.
+
+mod changes;
+mod deleted;
+mod factors;
+mod groups;
+pub(super) mod pages;
+mod schema;
+mod sso;
+mod tokens;
+
+use prost_types::{FieldMask, Timestamp};
+use quorid_api::proto;
+use quorid_directory::{
+    AttributeEditAction, AttributeValue, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
+    ClearTextPassword, GROUP_NAME, InvalidAttributeValue, LOGIN_NAME, LoginName, ObjectKind,
+    ObjectSelector, REAL_NAME, RequestId, Revision, Schema, SchemaAttribute, SearchFilter,
+    StoredPasswordHash, Time,
+};
+use quorid_passwords::given_hash;
+use quorid_service::{
+    ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
+    ReadConsistency, RequestedPasswordChange,
+};
+use zeroize::Zeroizing;
+
+pub use self::changes::change;
+pub(super) use self::{
+    deleted::{deleted_object, reserved_name, restored},
+    factors::{factor_list, factor_reset},
+    groups::{group, group_change, group_name, member, members, new_group, object_name},
+    pages::page_size,
+    schema::{attribute_row, definition},
+    sso::{sso_change, sso_configuration},
+    tokens::{listed_purpose, new_password_link, new_token, password_link, revoked_tokens, token},
+};
+use super::InvalidGrpcRequestReason;
+
+/// Values of the gRPC field `kind` of accounts.
+const PERSON: &str = "person";
+const SERVICE: &str = "service";
+
+/// Returns the kinds of accounts that a gRPC list request selects.
+pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], InvalidGrpcRequestReason> {
+    use proto::AccountKinds as Kinds;
+    match Kinds::try_from(asked) {
+        Ok(Kinds::Unspecified) => Ok(ObjectKind::ACCOUNTS),
+        Ok(Kinds::Persons) => Ok(ObjectKind::PERSONS),
+        Ok(Kinds::Services) => Ok(&[ObjectKind::Service]),
+        Err(_) => Err(InvalidGrpcRequestReason::Message(format!(
+            "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or leave it out"
+        ))),
+    }
+}
+
+/// Converts a gRPC request to create an account.
+pub fn new_account(
+    schema: &Schema,
+    mut request: proto::CreateAccountRequest,
+) -> Result<ObjectCreationRequest, InvalidGrpcRequestReason> {
+    let asked = request.account.unwrap_or_default();
+    let kind = match asked.kind.as_str() {
+        "" | PERSON => ObjectKind::Person,
+        SERVICE => ObjectKind::Service,
+        other => {
+            let kind = shown(other);
+            return Err(InvalidGrpcRequestReason::Message(format!(
+                "account.kind is `{kind}`; use {PERSON} or {SERVICE}"
+            )));
+        }
+    };
+    let mut names = vec![set(schema, "login_name", &asked.login_name)?];
+    if kind == ObjectKind::Person || !asked.real_name.is_empty() {
+        names.push(set(schema, "real_name", &asked.real_name)?);
+    }
+    let edits = [
+        names,
+        given(schema, &asked.attributes)?,
+        assigned(request.assign_posix_number),
+    ];
+    Ok(ObjectCreationRequest {
+        verifier: password_hash(&request.password, &mut request.password_hash)?,
+        password: password(&mut request.password)?,
+        request: request_id(&request.request_id)?,
+        ..ObjectCreationRequest::new(kind, edits.concat())
+    })
+}
+
+/// Creates the edit that assigns the next free POSIX number, if the gRPC request asks for it.
+fn assigned(posix_number: bool) -> Vec<AttributeValuesEdit> {
+    let edit = posix_number.then(AttributeValuesEdit::assign_posix_number);
+    edit.into_iter().collect()
+}
+
+/// Creates the edits that set the attributes of a new account or group.
+fn given(
+    schema: &Schema,
+    attributes: &[proto::Attribute],
+) -> Result<Vec<AttributeValuesEdit>, InvalidGrpcRequestReason> {
+    let given = attributes.iter().map(|given| {
+        let (attribute, values) = named_values(schema, &given.name, &given.values)?;
+        match values.is_empty() {
+            true => Err(without_values(&attribute.name)),
+            false => Ok(AttributeValuesEdit {
+                attribute: attribute.number,
+                action: AttributeEditAction::Add(values),
+            }),
+        }
+    });
+    given.collect()
+}
+
+/// Looks up an attribute by its name, and parses its values.
+fn named_values<'s>(
+    schema: &'s Schema,
+    name: &str,
+    values: &[String],
+) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), InvalidGrpcRequestReason> {
+    let attribute = schema.by_name(name)?;
+    let values = values.iter().map(|text| value(attribute, text));
+    Ok((attribute, values.collect::<Result<_, _>>()?))
+}
+
+fn without_values(attribute: &str) -> InvalidGrpcRequestReason {
+    InvalidGrpcRequestReason::Edit(format!(
+        "the edit of {attribute} has no values; give some, or clear it"
+    ))
+}
+
+/// Converts a gRPC request to update an account.
+pub(super) fn account_change(
+    schema: &Schema,
+    mut request: proto::UpdateAccountRequest,
+) -> Result<ObjectChangeRequest, InvalidGrpcRequestReason> {
+    let asked = request.account.unwrap_or_default();
+    let account = account_name(&asked.name)?;
+    let new_hash = password_hash(&request.new_password, &mut request.new_password_hash)?;
+    let (edits, password) = update(
+        schema,
+        &asked,
+        &mut request.new_password,
+        new_hash,
+        request.update_mask,
+        &request.edits,
+    )?;
+    Ok(ObjectChangeRequest {
+        target: account,
+        expected_version: expected_version(&asked.etag)?,
+        edits,
+        members: None,
+        password,
+        current_password: self::password(&mut request.current_password)?,
+        request: request_id(&request.request_id)?,
+    })
+}
+
+/// Converts a gRPC request to delete an account.
+pub(super) fn account_removal(
+    mut request: proto::DeleteAccountRequest,
+) -> Result<ObjectDeletionRequest, InvalidGrpcRequestReason> {
+    Ok(ObjectDeletionRequest {
+        target: account_name(&request.name)?,
+        expected_version: expected_version(&request.etag)?,
+        current_password: password(&mut request.current_password)?,
+        request: request_id(&request.request_id)?,
+    })
+}
+
+/// Parses the resource name of an account: `accounts/{id}` or `accounts/login:{login_name}`.
+pub(super) fn account_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+    let malformed = || {
+        InvalidGrpcRequestReason::AccountName(format!(
+            "`{}` does not name an account; write accounts/{{id}} or accounts/login:{{login_name}}",
+            shown(name)
+        ))
+    };
+    let rest = name.strip_prefix("accounts/").ok_or_else(malformed)?;
+    if let Some(login_name) = rest.strip_prefix("login:") {
+        return Ok(ObjectSelector::LoginName(self::login_name(login_name)?));
+    }
+    let id = rest
+        .parse()
+        .map_err(|error| InvalidGrpcRequestReason::AccountName(format!("{error}")))?;
+    Ok(ObjectSelector::AccountId(id))
+}
+
+/// Escapes and shortens a text from a client, so that an error message can quote it.
+fn shown(name: &str) -> String {
+    const CHARS_MAX: usize = 80;
+    let mut shown: String = name
+        .chars()
+        .take(CHARS_MAX)
+        .flat_map(char::escape_debug)
+        .collect();
+    if name.chars().nth(CHARS_MAX).is_some() {
+        shown.push('…');
+    }
+    shown
+}
+
+pub(super) fn login_name(text: &str) -> Result<LoginName, InvalidGrpcRequestReason> {
+    Ok(LoginName::parse(text)?)
+}
+
+/// Converts an attribute edit of a gRPC request.
+fn edit(
+    schema: &Schema,
+    asked: &proto::AttributeEdit,
+) -> Result<AttributeValuesEdit, InvalidGrpcRequestReason> {
+    use proto::attribute_edit::Action;
+    let (attribute, values) = named_values(schema, &asked.attribute, &asked.values)?;
+    let action = Action::try_from(asked.action).unwrap_or_default();
+    let name = &attribute.name;
+    let action = match action {
+        Action::Unspecified => {
+            return Err(InvalidGrpcRequestReason::Edit(format!(
+                "the edit of {name} has the action {}; use ACTION_ADD (1), ACTION_REMOVE (2), \
+                 ACTION_REPLACE (3), ACTION_CLEAR (4) or ACTION_ASSIGN (5)",
+                asked.action
+            )));
+        }
+        Action::Clear if values.is_empty() => AttributeEditAction::Clear,
+        Action::Assign if values.is_empty() => AttributeEditAction::Assign,
+        Action::Clear | Action::Assign => {
+            return Err(InvalidGrpcRequestReason::Edit(format!(
+                "the edit of {name} clears or assigns it and has values; leave them out, or remove them"
+            )));
+        }
+        Action::Add | Action::Remove | Action::Replace if values.is_empty() => {
+            return Err(without_values(name));
+        }
+        Action::Add => AttributeEditAction::Add(values),
+        Action::Remove => AttributeEditAction::Remove(values),
+        Action::Replace => AttributeEditAction::Replace(values),
+    };
+    Ok(AttributeValuesEdit {
+        attribute: attribute.number,
+        action,
+    })
+}
+
+/// Creates the edit that replaces all values of an attribute by one value.
+fn set(
+    schema: &Schema,
+    name: &str,
+    text: &str,
+) -> Result<AttributeValuesEdit, InvalidGrpcRequestReason> {
+    let attribute = schema.by_name(name)?;
+    Ok(AttributeValuesEdit::set(
+        attribute.number,
+        value(attribute, text)?,
+    ))
+}
+
+fn value(
+    attribute: &SchemaAttribute,
+    text: &str,
+) -> Result<AttributeValue, InvalidGrpcRequestReason> {
+    attribute.syntax.parse(text).map_err(|why| match why {
+        InvalidAttributeValue::Name(why) if attribute.number == LOGIN_NAME => {
+            InvalidGrpcRequestReason::LoginName(why)
+        }
+        InvalidAttributeValue::Name(why) => InvalidGrpcRequestReason::RealName(why),
+        InvalidAttributeValue::Empty
+        | InvalidAttributeValue::TooLong { .. }
+        | InvalidAttributeValue::Character { .. }
+        | InvalidAttributeValue::Invisible { .. }
+        | InvalidAttributeValue::Damaged { .. }
+        | InvalidAttributeValue::Shape { .. } => InvalidGrpcRequestReason::Value {
+            attribute: attribute.name.to_string(),
+            why,
+        },
+    })
+}
+
+/// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field is empty.
+fn password(field: &mut String) -> Result<Option<ClearTextPassword>, InvalidGrpcRequestReason> {
+    let typed = Zeroizing::new(std::mem::take(field));
+    if typed.is_empty() {
+        return Ok(None);
+    }
+    ClearTextPassword::parse(&typed)
+        .map(Some)
+        .map_err(|error| InvalidGrpcRequestReason::Password(error.to_string()))
+}
+
+/// Parses a password hash that another program computed. `None` if the gRPC request has no hash. Fails if the request
+/// also has a clear-text password.
+fn password_hash(
+    password: &str,
+    field: &mut String,
+) -> Result<Option<StoredPasswordHash>, InvalidGrpcRequestReason> {
+    let hash = std::mem::take(field);
+    match (password, hash.as_str()) {
+        (_, "") => Ok(None),
+        ("", hash) => Ok(Some(given_hash(hash)?)),
+        (_, _) => Err(InvalidGrpcRequestReason::Password(
+            "a password and a password_hash are given; give one of them".to_owned(),
+        )),
+    }
+}
+
+/// Removes a required password from a gRPC message. Fails if the field is empty.
+pub(super) fn needed_password(
+    field: &mut String,
+) -> Result<ClearTextPassword, InvalidGrpcRequestReason> {
+    password(field)?
+        .ok_or_else(|| InvalidGrpcRequestReason::Password("the password is missing".to_owned()))
+}
+
+/// Parses a request id, by which the server recognizes a repeated request. `None` if the client sent none.
+pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, InvalidGrpcRequestReason> {
+    if field.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(field.parse()?))
+}
+
+/// Parses an etag to the version that the object must have. `None` if the etag is empty. The etag may have quotes, as
+/// in HTTP headers.
+pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, InvalidGrpcRequestReason> {
+    if etag.is_empty() {
+        return Ok(None);
+    }
+    let digits = etag
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+        .unwrap_or(etag);
+    let hexadecimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    u64::from_str_radix(digits, 16)
+        .ok()
+        // Object versions start at 1. In a command, version 0 stands for any version.
+        .filter(|version| hexadecimal && *version != 0)
+        .map(|version| Some(Revision(version)))
+        .ok_or_else(|| {
+            InvalidGrpcRequestReason::Etag(format!(
+                "`{}` is not an etag of this directory; send one as it came with an account",
+                shown(etag)
+            ))
+        })
+}
+
+/// Parses the read consistency that a gRPC request asks for. The default is linearizable.
+pub(super) fn consistency(
+    read: Option<proto::ReadOptions>,
+) -> Result<ReadConsistency, InvalidGrpcRequestReason> {
+    let read = read.unwrap_or_default();
+    let asked = proto::Consistency::try_from(read.consistency)
+        .map_err(|_| InvalidGrpcRequestReason::ReadOptions(read.consistency))?;
+    Ok(match asked {
+        proto::Consistency::Unspecified | proto::Consistency::Linearizable => {
+            ReadConsistency::Linearizable
+        }
+        proto::Consistency::AtLeastRevision => {
+            ReadConsistency::AtLeast(Revision(read.min_revision))
+        }
+        proto::Consistency::Stale => ReadConsistency::Stale,
+    })
+}
+
+/// Parses a search filter. `None` if the text is empty.
+pub(super) fn filter(
+    schema: &Schema,
+    text: &str,
+) -> Result<Option<SearchFilter>, InvalidGrpcRequestReason> {
+    match text.trim() {
+        "" => Ok(None),
+        text => Ok(Some(SearchFilter::parse(schema, text)?)),
+    }
+}
+
+/// Converts the account fields that the field mask of an update request selects. Without a mask, all fields that are
+/// not empty are selected (AIP-134).
+fn update(
+    schema: &Schema,
+    account: &proto::Account,
+    new_password: &mut String,
+    new_hash: Option<StoredPasswordHash>,
+    mask: Option<FieldMask>,
+    edits: &[proto::AttributeEdit],
+) -> Result<(Vec<AttributeValuesEdit>, RequestedPasswordChange), InvalidGrpcRequestReason> {
+    let new_password = password(new_password)?;
+    let mut paths = mask.unwrap_or_default().paths;
+    if paths.is_empty() {
+        let filled = [
+            ("login_name", !account.login_name.is_empty()),
+            ("real_name", !account.real_name.is_empty()),
+            ("password", new_password.is_some() || new_hash.is_some()),
+        ];
+        paths = filled
+            .iter()
+            .filter(|(_, filled)| *filled)
+            .map(|(path, _)| (*path).to_owned())
+            .collect();
+    }
+    if paths.is_empty() && edits.is_empty() {
+        return Err(InvalidGrpcRequestReason::FieldMask(
+            "nothing to change: update_mask is empty, and so are the fields and the edits; \
+             name some of login_name, real_name, password, or make edits"
+                .to_owned(),
+        ));
+    }
+    let (mut changes, mut password) = (Vec::new(), RequestedPasswordChange::Keep);
+    for path in &paths {
+        match path.as_str() {
+            "login_name" => changes.push(set(schema, "login_name", &account.login_name)?),
+            "real_name" => changes.push(set(schema, "real_name", &account.real_name)?),
+            "password" => {
+                password = match (&new_password, &new_hash) {
+                    (Some(new), _) => RequestedPasswordChange::Set(new.clone()),
+                    (None, Some(hash)) => RequestedPasswordChange::SetVerifier(hash.clone()),
+                    (None, None) => RequestedPasswordChange::Remove,
+                }
+            }
+            unknown => {
+                return Err(InvalidGrpcRequestReason::FieldMask(format!(
+                    "update_mask has `{}`; what can be changed is login_name, real_name and \
+                     password, each by its name",
+                    shown(unknown)
+                )));
+            }
+        }
+    }
+    let given = new_password.is_some() || new_hash.is_some();
+    if given && matches!(password, RequestedPasswordChange::Keep) {
+        return Err(InvalidGrpcRequestReason::FieldMask(
+            "new_password or its hash is given, but update_mask does not have `password`"
+                .to_owned(),
+        ));
+    }
+    for asked in edits {
+        changes.push(edit(schema, asked)?);
+    }
+    Ok((changes, password))
+}
+
+/// Converts an account to a gRPC message, without the password hash.
+pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
+    let account = &shown.object;
+    proto::Account {
+        name: format!("accounts/{}", account.id),
+        id: account.id.to_string(),
+        login_name: account.login_name().to_owned(),
+        real_name: account.text(REAL_NAME).to_owned(),
+        create_time: Some(timestamp(account.created.time)),
+        create_address: address(shown, &account.created),
+        create_actor: account.created.actor.to_string(),
+        update_time: Some(timestamp(account.changed.time)),
+        update_address: address(shown, &account.changed),
+        update_actor: account.changed.actor.to_string(),
+        actors: actors(shown),
+        has_password: account.password_version.is_some(),
+        etag: account.version.etag(),
+        attributes: other_attributes(shown),
+        groups: Vec::new(),
+        last_login_day: None,
+        warnings: shown.weakness.iter().map(ToString::to_string).collect(),
+        kind: match account.kind {
+            ObjectKind::Service => SERVICE,
+            ObjectKind::Person | ObjectKind::Group => PERSON,
+        }
+        .to_owned(),
+        referenced: referenced(shown),
+    }
+}
+
+/// Returns the accounts that created an object and last changed it.
+fn actors(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
+    let stamps = [
+        ("create_actor", &shown.object.created),
+        ("update_actor", &shown.object.changed),
+    ];
+    let named = stamps
+        .into_iter()
+        .zip(&shown.actors)
+        .filter_map(|((field, stamp), name)| {
+            let ChangeAuthor::Account(id) = stamp.actor else {
+                return None;
+            };
+            Some(proto::ReferencedAccount {
+                attribute: field.to_owned(),
+                id: id.to_string(),
+                login_name: name.clone()?,
+            })
+        });
+    named.collect()
+}
+
+/// Returns the accounts to which attributes of an object refer, with their login names. Accounts that no longer exist
+/// are left out.
+fn referenced(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
+    let accounts = shown.referenced.iter();
+    accounts
+        .map(|it| proto::ReferencedAccount {
+            attribute: shown.schema.name(it.attribute).name.into_owned(),
+            id: it.id.to_string(),
+            login_name: it.login_name.clone(),
+        })
+        .collect()
+}
+
+/// Returns the attributes of an object that have no separate field in the gRPC message.
+fn other_attributes(shown: &ClientViewOfObject) -> Vec<proto::Attribute> {
+    let object = &shown.object;
+    let rows = shown.schema.rows().iter();
+    let others =
+        rows.filter(|attribute| ![LOGIN_NAME, REAL_NAME, GROUP_NAME].contains(&attribute.number));
+    others
+        .map(|attribute| proto::Attribute {
+            name: attribute.name.to_string(),
+            values: object
+                .values(attribute.number)
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+        })
+        .filter(|attribute| !attribute.values.is_empty())
+        .collect()
+}
+
+/// Client address from which an object was created or changed. Empty if the reader may not see addresses.
+fn address(shown: &ClientViewOfObject, stamp: &ChangeMetadata) -> String {
+    let address = shown.addresses.then(|| stamp.client.to_string());
+    address.unwrap_or_default()
+}
+
+pub(super) fn timestamp(time: Time) -> Timestamp {
+    let nanos = u32::try_from(time.0 % 1000).expect("less than 1000") * 1_000_000;
+    Timestamp {
+        seconds: i64::try_from(time.0 / 1000).unwrap_or(i64::MAX),
+        nanos: i32::try_from(nanos).expect("less than a second"),
+    }
+}
+
+#[cfg(test)]
+mod tests;

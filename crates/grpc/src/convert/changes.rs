@@ -1,0 +1,190 @@
+//! Conversion of change records to gRPC messages.
+
+use quorid_api::proto::{self, change};
+use quorid_directory::{
+    AttributeNumber, AttributeValue, AttributeValuesChange, CertificateRevocationByHolder,
+    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectId, ObjectKind,
+    PasswordChangeInHistory,
+};
+use quorid_service::ClientViewOfChange;
+
+use super::timestamp;
+
+/// Converts a change record to a gRPC message.
+#[must_use]
+pub fn change(shown: &ClientViewOfChange) -> proto::Change {
+    let stamp = shown.record.stamp();
+    let whole = proto::Change {
+        revision: shown.revision.0,
+        time: Some(timestamp(stamp.time)),
+        actor: stamp.actor.to_string(),
+        address: match shown.address {
+            true => stamp.client.to_string(),
+            false => String::new(),
+        },
+        actor_login_name: shown.actor.clone(),
+        ..proto::Change::default()
+    };
+    match &shown.record {
+        HistoryRecord::Object(record) => of_object(whole, shown, record),
+        HistoryRecord::Directory(record) => of_directory(whole, &record.change),
+    }
+}
+
+/// Converts a change of the whole directory, such as a new setting, to a gRPC message. The message
+/// has no object id.
+fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Change {
+    let values = |attribute: &str, before: &[String], after: &[String]| proto::AttributeChange {
+        attribute: attribute.to_owned(),
+        before: before.to_vec(),
+        after: after.to_vec(),
+    };
+    let changed = change::Done::Changed;
+    let (name, display_name, done, attributes) = match change {
+        DirectoryWideChange::Settings(records) => {
+            let records = records.iter().map(|it| {
+                let (before, after) = (it.before.to_string(), it.after.to_string());
+                values(it.setting.as_str(), &[before], &[after])
+            });
+            let name = "settings".to_owned();
+            (name.clone(), name, changed, records.collect())
+        }
+        DirectoryWideChange::AttributeDefined(attribute) => {
+            let number = attribute.number.0.to_string();
+            let attributes = vec![values("number", &[], &[number])];
+            let name = attribute.name.to_string();
+            (
+                format!("schema/{name}"),
+                name,
+                change::Done::Created,
+                attributes,
+            )
+        }
+        DirectoryWideChange::LevelRaised { before, after } => {
+            let level = values("level", &[before.to_string()], &[after.to_string()]);
+            let display_name = "feature level".to_owned();
+            ("level".to_owned(), display_name, changed, vec![level])
+        }
+        DirectoryWideChange::NameFreed { owner } => {
+            let owner = values("owner", &[format!("accounts/{owner}")], &[]);
+            let (name, display_name) = ("reserved_names".to_owned(), "reserved name".to_owned());
+            (name, display_name, change::Done::Deleted, vec![owner])
+        }
+        DirectoryWideChange::Revoked(CertificateRevocationByHolder {
+            holder,
+            issued_until,
+        }) => {
+            let until = values("issued_until", &[], &[issued_until.to_string()]);
+            let display_name = format!("certificates of {holder}");
+            (
+                "certificates".to_owned(),
+                display_name,
+                change::Done::Deleted,
+                vec![until],
+            )
+        }
+        DirectoryWideChange::SsoConfigured { issuer, keys } => {
+            let attributes = vec![
+                values("issuer", &[], std::slice::from_ref(issuer)),
+                values("signing_keys", &[], &[keys.to_string()]),
+            ];
+            let display_name = "single sign-on".to_owned();
+            ("sso".to_owned(), display_name, changed, attributes)
+        }
+    };
+    proto::Change {
+        name,
+        display_name,
+        done: done.into(),
+        attributes,
+        password: change::Password::Kept.into(),
+        ..whole
+    }
+}
+
+fn of_object(
+    whole: proto::Change,
+    shown: &ClientViewOfChange,
+    record: &ObjectChangeRecord,
+) -> proto::Change {
+    let members = record.members.iter().zip(&shown.members);
+    let attributes = record.attributes.iter();
+    let tokens = record.tokens.iter().map(|token| proto::TokenChange {
+        id: token.id.to_string(),
+        label: token.label.as_str().to_owned(),
+        created: token.created,
+        purpose: token.purpose.as_str().to_owned(),
+    });
+    let groups = record.groups.iter();
+    let groups = groups
+        .map(|it| name(ObjectKind::Group, &it.group))
+        .collect();
+    let (groups_left, groups_joined) = match record.done {
+        ObjectChangeKind::Restored => (Vec::new(), groups),
+        ObjectChangeKind::Created
+        | ObjectChangeKind::Changed
+        | ObjectChangeKind::Deleted
+        | ObjectChangeKind::Purged => (groups, Vec::new()),
+    };
+    proto::Change {
+        done: done(record.done).into(),
+        name: name(record.kind, &record.id),
+        id: record.id.to_string(),
+        display_name: record.name.clone(),
+        attributes: attributes
+            .map(|(number, values)| attribute(shown, *number, values))
+            .collect(),
+        password: password(record.password).into(),
+        members: members
+            .map(|(change, display_name)| proto::MemberChange {
+                name: name(change.kind, &change.member),
+                id: change.member.to_string(),
+                display_name: display_name.clone(),
+                added: change.added,
+            })
+            .collect(),
+        groups_left,
+        groups_joined,
+        tokens: tokens.collect(),
+        reverts: record.reverts.map_or(0, |revision| revision.0),
+        ..whole
+    }
+}
+
+fn name(kind: ObjectKind, id: &ObjectId) -> String {
+    match kind {
+        ObjectKind::Person | ObjectKind::Service => format!("accounts/{id}"),
+        ObjectKind::Group => format!("groups/{id}"),
+    }
+}
+
+fn done(done: ObjectChangeKind) -> change::Done {
+    match done {
+        ObjectChangeKind::Created => change::Done::Created,
+        ObjectChangeKind::Changed => change::Done::Changed,
+        ObjectChangeKind::Deleted => change::Done::Deleted,
+        ObjectChangeKind::Restored => change::Done::Restored,
+        ObjectChangeKind::Purged => change::Done::Purged,
+    }
+}
+
+fn password(password: PasswordChangeInHistory) -> change::Password {
+    match password {
+        PasswordChangeInHistory::Kept => change::Password::Kept,
+        PasswordChangeInHistory::Set { .. } => change::Password::Set,
+        PasswordChangeInHistory::Removed { .. } => change::Password::Removed,
+    }
+}
+
+fn attribute(
+    shown: &ClientViewOfChange,
+    number: AttributeNumber,
+    values: &AttributeValuesChange,
+) -> proto::AttributeChange {
+    let texts = |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect();
+    proto::AttributeChange {
+        attribute: shown.schema.name(number).name.to_string(),
+        before: texts(&values.before),
+        after: texts(&values.after),
+    }
+}

@@ -1,0 +1,50 @@
+//! Conversion of deleted objects and reserved login names to gRPC messages.
+
+use quorid_api::proto::{self, deleted_object, restore_response};
+use quorid_directory::ObjectKind;
+use quorid_service::{ClientViewOfDeletedObject, ClientViewOfObject, ReservedLoginName};
+
+use super::{account, group, timestamp};
+
+/// Converts a deleted account or group to a gRPC message.
+pub(crate) fn deleted_object(deleted: &ClientViewOfDeletedObject) -> proto::DeletedObject {
+    let shown = &deleted.shown;
+    let stamp = &deleted.deleted;
+    proto::DeletedObject {
+        object: Some(match shown.object.kind {
+            ObjectKind::Person | ObjectKind::Service => {
+                deleted_object::Object::Account(account(shown))
+            }
+            ObjectKind::Group => deleted_object::Object::Group(group(shown)),
+        }),
+        delete_time: Some(timestamp(stamp.time)),
+        delete_actor: stamp.actor.to_string(),
+        delete_actor_login_name: deleted.actor.clone().unwrap_or_default(),
+        delete_address: super::address(shown, stamp),
+        restorable_until: Some(timestamp(deleted.until)),
+        revision: deleted.revision.0,
+    }
+}
+
+/// Creates the gRPC response with a restored account or group.
+pub(crate) fn restored(shown: &ClientViewOfObject) -> proto::RestoreResponse {
+    proto::RestoreResponse {
+        object: Some(match shown.object.kind {
+            ObjectKind::Person | ObjectKind::Service => {
+                restore_response::Object::Account(account(shown))
+            }
+            ObjectKind::Group => restore_response::Object::Group(group(shown)),
+        }),
+    }
+}
+
+/// Converts a reserved login name to a gRPC message. The index key of a login name is its text.
+pub(crate) fn reserved_name(name: &ReservedLoginName) -> proto::ReservedName {
+    let reserved = &name.reserved;
+    proto::ReservedName {
+        login_name: String::from_utf8_lossy(&reserved.key.key).into_owned(),
+        owner: format!("accounts/{}", reserved.owner),
+        owner_login_name: name.owner.clone(),
+        reserved_until: Some(timestamp(name.until)),
+    }
+}

@@ -1,0 +1,55 @@
+//! Conversion of second factors to gRPC messages, without their digests, keys and seeds.
+
+use quorid_api::proto::{
+    ListFactorsResponse, RememberedDevice, ResetFactorsResponse, SecondFactor,
+};
+use quorid_directory::{AccountToken, SecondFactorKind};
+use quorid_frontend::factor_reset::FactorResetMailOutcome;
+use quorid_service::{AccountSecondFactors, SecondFactorReset};
+
+use super::timestamp;
+
+/// Converts the second factors of an account to a gRPC response. Recovery codes are only counted.
+pub(crate) fn factor_list(listed: AccountSecondFactors) -> ListFactorsResponse {
+    let is_recovery_code =
+        |token: &&AccountToken| token.second_factor() == Some(SecondFactorKind::RecoveryCode);
+    let (codes, factors): (Vec<_>, Vec<_>) = listed.factors.iter().partition(is_recovery_code);
+    let factors = factors.into_iter().map(|token| SecondFactor {
+        id: token.id.to_string(),
+        kind: token.purpose.as_str().to_owned(),
+        label: token.label.as_str().to_owned(),
+        create_time: Some(timestamp(token.created.time)),
+        last_use_time: token.used.map(timestamp),
+    });
+    let devices = listed.devices.iter().map(|token| RememberedDevice {
+        id: token.id.to_string(),
+        label: token.label.as_str().to_owned(),
+        create_time: Some(timestamp(token.created.time)),
+        last_use_time: token.used.map(timestamp),
+    });
+    ListFactorsResponse {
+        login_name: listed.login_name,
+        factors: factors.collect(),
+        recovery_codes_left: u32::try_from(codes.len()).unwrap_or(u32::MAX),
+        devices: devices.collect(),
+        required: listed.is_required,
+        codes_unlock_time: listed.codes_locked_until.map(timestamp),
+    }
+}
+
+/// Converts the result of a reset of second factors, and of the mail about it, to a gRPC response.
+pub(crate) fn factor_reset(
+    reset: SecondFactorReset,
+    mail: FactorResetMailOutcome,
+) -> ResetFactorsResponse {
+    ResetFactorsResponse {
+        login_name: reset.login_name,
+        had_factors: reset.had_factors,
+        mail_address: reset.mail_address,
+        mail_sent: mail == FactorResetMailOutcome::Sent,
+        mail_error: match mail {
+            FactorResetMailOutcome::NotSent(why) => why,
+            FactorResetMailOutcome::Sent | FactorResetMailOutcome::NotNeeded => String::new(),
+        },
+    }
+}

@@ -1,0 +1,145 @@
+//! Conversion of groups and their members between gRPC messages and types of the directory.
+
+use quorid_api::proto;
+use quorid_directory::{
+    GroupMemberEdits, InvalidObjectId, ObjectKind, ObjectSelector, Schema, ValidatedGroupName,
+};
+use quorid_service::{ClientViewOfObject, GroupMember, ObjectChangeRequest, ObjectCreationRequest};
+
+use super::{
+    InvalidGrpcRequestReason, account_name, address, assigned, edit, expected_version, given,
+    other_attributes, referenced, request_id, set, shown, timestamp,
+};
+
+/// Converts a gRPC request to create a group.
+pub(crate) fn new_group(
+    schema: &Schema,
+    request: proto::CreateGroupRequest,
+) -> Result<ObjectCreationRequest, InvalidGrpcRequestReason> {
+    let asked = request.group.unwrap_or_default();
+    let name = vec![set(schema, "group_name", &asked.group_name)?];
+    let edits = [
+        name,
+        given(schema, &asked.attributes)?,
+        assigned(request.assign_posix_number),
+    ];
+    Ok(ObjectCreationRequest {
+        members: object_names(&request.members)?,
+        request: request_id(&request.request_id)?,
+        ..ObjectCreationRequest::new(ObjectKind::Group, edits.concat())
+    })
+}
+
+/// Converts a request to change attributes and members of a group. Fails if it changes nothing.
+pub(crate) fn group_change(
+    schema: &Schema,
+    request: &proto::UpdateGroupRequest,
+) -> Result<ObjectChangeRequest, InvalidGrpcRequestReason> {
+    let (add, remove) = (&request.add_members, &request.remove_members);
+    let has_members = !(add.is_empty() && remove.is_empty());
+    if request.edits.is_empty() && !has_members {
+        return Err(InvalidGrpcRequestReason::FieldMask(
+            "nothing to change: there are no edits; make some".to_owned(),
+        ));
+    }
+    let edits = request.edits.iter().map(|asked| edit(schema, asked));
+    let edits = edits.collect::<Result<_, _>>()?;
+    Ok(ObjectChangeRequest {
+        expected_version: expected_version(&request.etag)?,
+        members: has_members.then(|| members(add, remove)).transpose()?,
+        request: request_id(&request.request_id)?,
+        ..ObjectChangeRequest::new(group_name(&request.name)?, edits)
+    })
+}
+
+/// Converts a gRPC request to add and remove group members. Fails if the request has no members, or the same object in
+/// both lists.
+pub(crate) fn members(
+    add: &[String],
+    remove: &[String],
+) -> Result<GroupMemberEdits, InvalidGrpcRequestReason> {
+    if add.is_empty() && remove.is_empty() {
+        return Err(InvalidGrpcRequestReason::FieldMask(
+            "nothing to change: there are no members to add or to remove; name some".to_owned(),
+        ));
+    }
+    let (add, remove) = (object_names(add)?, object_names(remove)?);
+    match add.iter().find(|member| remove.contains(member)) {
+        Some(both) => Err(InvalidGrpcRequestReason::FieldMask(format!(
+            "{both} is both to be added and to be removed; name it once"
+        ))),
+        None => Ok(GroupMemberEdits { add, remove }),
+    }
+}
+
+fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, InvalidGrpcRequestReason> {
+    names.iter().map(|name| object_name(name)).collect()
+}
+
+/// Parses the resource name of a group: `groups/{id}` or `groups/name:{group_name}`.
+pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+    let rest = name.strip_prefix("groups/").ok_or_else(|| {
+        InvalidGrpcRequestReason::GroupName(format!(
+            "`{}` does not name a group; write groups/{{id}} or groups/name:{{group_name}}",
+            shown(name)
+        ))
+    })?;
+    if let Some(group_name) = rest.strip_prefix("name:") {
+        return ValidatedGroupName::parse(group_name)
+            .map(ObjectSelector::GroupName)
+            .map_err(|why| {
+                InvalidGrpcRequestReason::GroupName(format!("`{}`: {why}", shown(group_name)))
+            });
+    }
+    let id = rest
+        .parse()
+        .map_err(|error: InvalidObjectId| InvalidGrpcRequestReason::GroupName(error.to_string()))?;
+    Ok(ObjectSelector::GroupId(id))
+}
+
+/// Parses the resource name of an account or a group.
+pub(crate) fn object_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+    if name.starts_with("groups/") {
+        group_name(name)
+    } else {
+        account_name(name)
+    }
+}
+
+/// Converts a group to a gRPC message.
+pub(crate) fn group(shown: &ClientViewOfObject) -> proto::Group {
+    let group = &shown.object;
+    proto::Group {
+        name: format!("groups/{}", group.id),
+        id: group.id.to_string(),
+        group_name: group.group_name().to_owned(),
+        create_time: Some(timestamp(group.created.time)),
+        create_address: address(shown, &group.created),
+        create_actor: group.created.actor.to_string(),
+        update_time: Some(timestamp(group.changed.time)),
+        update_address: address(shown, &group.changed),
+        update_actor: group.changed.actor.to_string(),
+        actors: super::actors(shown),
+        etag: group.version.etag(),
+        attributes: other_attributes(shown),
+        groups: Vec::new(),
+        referenced: referenced(shown),
+        members_changed: false,
+    }
+}
+
+/// Converts a member of a group to a gRPC message.
+pub(crate) fn member(member: &GroupMember) -> proto::Member {
+    let (list, login_name, group_name) = match member.kind {
+        ObjectKind::Person | ObjectKind::Service => {
+            ("accounts", member.name.clone(), String::new())
+        }
+        ObjectKind::Group => ("groups", String::new(), member.name.clone()),
+    };
+    proto::Member {
+        name: format!("{list}/{}", member.id),
+        id: member.id.to_string(),
+        login_name,
+        group_name,
+    }
+}

@@ -1,0 +1,143 @@
+//! Page sizes and page tokens of gRPC list requests.
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use quorid_directory::{
+    AttributeNumber, GROUP_NAME, LOGIN_NAME, LoginNameReservation, ObjectId, ObjectKind, Revision,
+    TokenId, UniqueValueKey,
+};
+use quorid_service::{AccountCursor, ObjectHistoryCursor};
+
+use super::InvalidGrpcRequestReason;
+
+/// Maximum number of entries on a page of a gRPC list response, which is also the default.
+const PAGE_SIZE_MAX: usize = 1000;
+
+/// Parses the page size of a gRPC list request.
+pub(crate) fn page_size(asked: i32) -> Result<usize, InvalidGrpcRequestReason> {
+    match usize::try_from(asked) {
+        Ok(0) => Ok(PAGE_SIZE_MAX),
+        Ok(size) => Ok(size.min(PAGE_SIZE_MAX)),
+        Err(_) => Err(InvalidGrpcRequestReason::PageSize(asked)),
+    }
+}
+
+/// Format of the page tokens of one list, whose positions have the type `Cursor`.
+pub(crate) struct PageTokenFormat<Cursor> {
+    /// First byte of the list's tokens. A token for another list is refused. A new token format needs a new value.
+    list: u8,
+    encode: fn(&Cursor) -> Vec<u8>,
+    decode: fn(&[u8]) -> Option<Cursor>,
+}
+
+pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
+    list: 1,
+    // Only a blind search appends a byte, so that older servers can continue all others.
+    encode: |next| {
+        [
+            &next.after.as_bytes()[..],
+            next.is_blind.then_some(1).as_slice(),
+        ]
+        .concat()
+    },
+    decode: |cursor| {
+        let (id, mark) = cursor.split_at_checked(16)?;
+        let (after, is_blind) = (object_id(id)?, mark == [1]);
+        (is_blind || mark.is_empty()).then_some(AccountCursor { after, is_blind })
+    },
+};
+
+pub(crate) const GROUPS: PageTokenFormat<UniqueValueKey> = PageTokenFormat {
+    list: 2,
+    encode: |name| name.key.clone(),
+    decode: |key| Some(unique_key(GROUP_NAME, key)),
+};
+
+pub(crate) const MEMBERS: PageTokenFormat<(ObjectKind, ObjectId)> = PageTokenFormat {
+    list: 3,
+    encode: |(kind, id)| [&[kind.byte()], &id.as_bytes()[..]].concat(),
+    decode: |member| {
+        let (kind, id) = member.split_first()?;
+        Some((ObjectKind::of_byte(*kind)?, object_id(id)?))
+    },
+};
+
+pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat {
+    list: 4,
+    encode: |next| {
+        let number = |revision: Option<Revision>| revision.map_or(0, |it| it.0).to_be_bytes();
+        [number(next.own), number(next.mention)].concat()
+    },
+    decode: |cursor| {
+        let (own, mention) = cursor.split_first_chunk::<8>()?;
+        let revision = |bytes| Some(Revision(u64::from_be_bytes(bytes))).filter(|it| it.0 != 0);
+        let (own, mention) = (revision(*own), revision(mention.try_into().ok()?));
+        Some(ObjectHistoryCursor { own, mention })
+    },
+};
+
+pub(crate) const DELETED: PageTokenFormat<ObjectId> = PageTokenFormat {
+    list: 5,
+    encode: |id| id.as_bytes().to_vec(),
+    decode: object_id,
+};
+
+pub(crate) const RESERVED_NAMES: PageTokenFormat<LoginNameReservation> = PageTokenFormat {
+    list: 6,
+    encode: |last| [last.owner.as_bytes().as_slice(), &last.key.key].concat(),
+    decode: |reserved| {
+        let (owner, key) = reserved.split_at_checked(16)?;
+        let (owner, key) = (object_id(owner)?, unique_key(LOGIN_NAME, key));
+        Some(LoginNameReservation { owner, key })
+    },
+};
+
+pub(crate) const TOKENS: PageTokenFormat<(ObjectId, TokenId)> = PageTokenFormat {
+    list: 7,
+    encode: |(account, id)| [&account.as_bytes()[..], id.as_bytes()].concat(),
+    decode: |last| {
+        let (account, id) = last.split_at_checked(16)?;
+        let id = TokenId::from_bytes(id.try_into().ok()?);
+        Some((object_id(account)?, id))
+    },
+};
+
+impl<Cursor> PageTokenFormat<Cursor> {
+    /// Creates the token for the page after the position `next`; an empty text if there is no such page.
+    ///
+    /// A token is base64url without padding: number of the list (1 byte), position in the list, CRC-32 of both (4
+    /// bytes, big-endian).
+    pub(crate) fn token(&self, next: Option<Cursor>) -> String {
+        let Some(next) = next else {
+            return String::new();
+        };
+        let mut bytes = [vec![self.list], (self.encode)(&next)].concat();
+        bytes.extend_from_slice(&crc32fast::hash(&bytes).to_be_bytes());
+        URL_SAFE_NO_PAD.encode(bytes)
+    }
+
+    /// Parses a page token. `None` if the token is empty, which means the first page.
+    pub(crate) fn start(&self, token: &str) -> Result<Option<Cursor>, InvalidGrpcRequestReason> {
+        if token.is_empty() {
+            return Ok(None);
+        }
+        let start = || {
+            let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+            let (content, crc) = bytes.split_last_chunk::<4>()?;
+            let whole = crc32fast::hash(content).to_be_bytes() == *crc;
+            let (list, content) = content.split_first()?;
+            (self.decode)(content).filter(|_| whole && *list == self.list)
+        };
+        let why = "the page token is invalid for this list; send next_page_token unchanged, or no token for the first page";
+        let invalid = || InvalidGrpcRequestReason::PageToken(why.to_owned());
+        start().map(Some).ok_or_else(invalid)
+    }
+}
+
+fn object_id(bytes: &[u8]) -> Option<ObjectId> {
+    bytes.try_into().ok().map(ObjectId::from_bytes)
+}
+
+fn unique_key(attribute: AttributeNumber, key: &[u8]) -> UniqueValueKey {
+    let key = key.to_vec();
+    UniqueValueKey { attribute, key }
+}

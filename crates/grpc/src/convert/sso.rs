@@ -1,0 +1,58 @@
+//! Conversion of the configuration of single sign-on between gRPC messages and types of the directory.
+
+use quorid_api::proto;
+use quorid_directory::SsoSigningKey;
+use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
+use quorid_service::{
+    LoginPageAppearanceChange, SsoConfigurationChangeRequest, SsoConfigurationOverview,
+};
+
+use super::{InvalidGrpcRequestReason, timestamp};
+
+/// Converts a gRPC request to change the configuration of single sign-on.
+pub(crate) fn sso_change(
+    request: proto::ChangeSsoRequest,
+) -> Result<SsoConfigurationChangeRequest, InvalidGrpcRequestReason> {
+    Ok(SsoConfigurationChangeRequest {
+        issuer: match request.issuer.as_str() {
+            "" => None,
+            text => Some(OidcIssuerUrl::parse(text)?),
+        },
+        replaces_issuer: request.replace_issuer,
+        appearance: LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?,
+        renews_keys: request.renew_keys,
+    })
+}
+
+/// Converts the configuration of single sign-on to a gRPC message, without the private keys.
+pub(crate) fn sso_configuration(
+    sso: SsoConfigurationOverview,
+    open_access: bool,
+) -> proto::SsoConfiguration {
+    let Some(configuration) = sso.configuration else {
+        return proto::SsoConfiguration {
+            open_access,
+            ..Default::default()
+        };
+    };
+    proto::SsoConfiguration {
+        issuer: configuration.issuer,
+        keys: configuration.keys.iter().map(signing_key).collect(),
+        name: configuration.appearance.name,
+        color: configuration.appearance.color,
+        logo: configuration.appearance.logo,
+        ready: sso.has_secret,
+        open_access,
+    }
+}
+
+fn signing_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
+    let public = JwtVerificationKey::from_bytes(&key.public);
+    proto::SsoSigningKey {
+        id: public.map(|it| it.id().to_owned()).unwrap_or_default(),
+        algorithm: key.algorithm.clone(),
+        publish_time: Some(timestamp(key.published)),
+        sign_time: key.signs_from.map(timestamp),
+        replace_time: key.replaced.map(timestamp),
+    }
+}

@@ -1,0 +1,155 @@
+//! Conversion of access tokens and password links between gRPC messages and types of the directory.
+
+use quorid_api::proto::{
+    CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, Token,
+    revoke_tokens_request::Tokens,
+};
+use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector};
+use quorid_service::{TokenCreationRequest, TokenWithLoginName};
+use zeroize::Zeroizing;
+
+use super::{InvalidGrpcRequestReason, account_name, request_id, shown, timestamp};
+
+/// Converts a gRPC request to create an access token. The default scope of the token is `read`.
+pub(crate) fn new_token(
+    mut request: CreateTokenRequest,
+) -> Result<TokenCreationRequest, InvalidGrpcRequestReason> {
+    let scope = match request.scope.as_str() {
+        "" => Some(TokenScope::Read),
+        word => TokenScope::parse(word),
+    };
+    let secret = Zeroizing::new(std::mem::take(&mut request.secret));
+    Ok(TokenCreationRequest {
+        account: account_name(&request.account)?,
+        purpose: token_purpose(&request.purpose, CREATED)?,
+        scope: scope.ok_or_else(|| {
+            let words = TokenScope::ALL.map(TokenScope::as_str).join(" or ");
+            let given = shown(&request.scope);
+            InvalidGrpcRequestReason::Message(format!("scope is `{given}`; use {words}"))
+        })?,
+        label: TokenLabel::parse(&request.label).map_err(|why| {
+            InvalidGrpcRequestReason::Value {
+                attribute: "label".to_owned(),
+                why,
+            }
+        })?,
+        lifetime_ms: match request.lifetime_s {
+            0 => None,
+            seconds => Some(seconds.saturating_mul(1_000)),
+        },
+        secret: secret_of(&secret)?,
+        request: request_id(&request.request_id)?,
+    })
+}
+
+/// Kinds of tokens that gRPC clients can create: access tokens for programs, and client secrets.
+const CREATED: &[TokenPurpose] = &[TokenPurpose::Program, TokenPurpose::ClientSecret];
+/// Kinds of tokens that gRPC clients can list.
+const LISTED: &[TokenPurpose] = &[
+    TokenPurpose::Program,
+    TokenPurpose::ClientSecret,
+    TokenPurpose::Grant,
+];
+/// Purpose under which grants in a final state are listed.
+const ENDED_GRANT: &str = "ended_grant";
+
+/// Parses the purpose of the tokens in a list. The flag is set for ended grants.
+pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), InvalidGrpcRequestReason> {
+    if text == ENDED_GRANT {
+        return Ok((TokenPurpose::Grant, true));
+    }
+    Ok((token_purpose(text, LISTED)?, false))
+}
+
+/// Parses the token purpose in a gRPC request, which must be one of `allowed`. The default is an
+/// access token for a program.
+fn token_purpose(
+    text: &str,
+    allowed: &[TokenPurpose],
+) -> Result<TokenPurpose, InvalidGrpcRequestReason> {
+    if text.is_empty() {
+        return Ok(TokenPurpose::Program);
+    }
+    let found = allowed.iter().copied().find(|it| it.as_str() == text);
+    found.ok_or_else(|| {
+        let words: Vec<_> = allowed.iter().map(|it| it.as_str()).collect();
+        let words = words.join(" or ");
+        InvalidGrpcRequestReason::Message(format!("purpose is `{}`; use {words}", shown(text)))
+    })
+}
+
+/// Converts a gRPC request for a link with which a person sets a new password. The link is valid for a week at most.
+pub(crate) fn new_password_link(
+    mut request: CreatePasswordLinkRequest,
+) -> Result<TokenCreationRequest, InvalidGrpcRequestReason> {
+    let secret = Zeroizing::new(std::mem::take(&mut request.secret));
+    let lifetime_ms = match request.lifetime_s {
+        0 => None,
+        seconds => Some(seconds.saturating_mul(1_000)),
+    };
+    if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
+        let why = "lifetime_s is more than a week; make another link when it is needed";
+        return Err(InvalidGrpcRequestReason::Message(why.to_owned()));
+    }
+    Ok(TokenCreationRequest::password_link(
+        account_name(&request.account)?,
+        lifetime_ms,
+        secret_of(&secret)?,
+        request_id(&request.request_id)?,
+    ))
+}
+
+/// Creates the gRPC response with a password link.
+pub(crate) fn password_link(url: String, shown: &TokenWithLoginName) -> CreatePasswordLinkResponse {
+    CreatePasswordLinkResponse {
+        url,
+        expire_time: shown.token.expires.map(timestamp),
+    }
+}
+
+fn secret_of(bytes: &[u8]) -> Result<Option<TokenSecret>, InvalidGrpcRequestReason> {
+    if bytes.is_empty() {
+        return Ok(None);
+    }
+    let secret = bytes.try_into().map_err(|_| {
+        let why = format!("secret has {} bytes, and not 32", bytes.len());
+        InvalidGrpcRequestReason::Message(why)
+    });
+    Ok(Some(TokenSecret::new(secret?)))
+}
+
+/// Converts the selection of access tokens to revoke: a single token, or all tokens of an account.
+pub(crate) fn revoked_tokens(
+    tokens: Option<Tokens>,
+) -> Result<TokenSelector, InvalidGrpcRequestReason> {
+    match tokens {
+        Some(Tokens::TokenId(id)) => Ok(TokenSelector::Id(id.parse()?)),
+        Some(Tokens::Account(name)) => Ok(TokenSelector::AllOfAccount(account_name(&name)?)),
+        None => {
+            let why = "nothing to revoke is named; give a token_id or an account";
+            Err(InvalidGrpcRequestReason::Message(why.to_owned()))
+        }
+    }
+}
+
+/// Converts an access token to a gRPC message, without the digest of the token's secret.
+pub(crate) fn token(shown: &TokenWithLoginName) -> Token {
+    let token = &shown.token;
+    Token {
+        id: token.id.to_string(),
+        account: format!("accounts/{}", token.account),
+        login_name: shown.login_name.clone(),
+        label: token.label.as_str().to_owned(),
+        scope: token.scope.to_string(),
+        create_time: Some(timestamp(token.created.time)),
+        create_actor: token.created.actor.to_string(),
+        expire_time: token.expires.map(timestamp),
+        last_use_day: token.used.map(timestamp),
+        purpose: if token.is_ended_grant() {
+            ENDED_GRANT
+        } else {
+            token.purpose.as_str()
+        }
+        .to_owned(),
+    }
+}

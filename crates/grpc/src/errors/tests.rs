@@ -1,0 +1,376 @@
+//! Tests for the gRPC code and reason of each error.
+
+use quorid_directory::{
+    AttributeValue, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector, Rejection,
+    RequestId, Revision, Role, Schema, SchemaViolation, UniqueValueOwnershipReason,
+};
+use quorid_service::{ClusterMember, Fault, VotersShortOfDiskSpace};
+
+use super::*;
+
+fn wire(error: impl Into<ServiceError>) -> (Code, Reason, HashMap<String, String>) {
+    let status = to_status(error.into());
+    let info = status
+        .get_details_error_info()
+        .expect("every error has a reason");
+    assert_eq!(info.domain, DOMAIN);
+    assert!(!status.message().is_empty());
+    (status.code(), Reason::from(&*info.reason), info.metadata)
+}
+
+fn error_of(rejection: Rejection) -> ServiceError {
+    ServiceError::rejected(rejection, Revision(255))
+}
+
+fn id() -> ObjectId {
+    ObjectId::from_bytes([7; 16])
+}
+
+fn member() -> ClusterMember {
+    ClusterMember {
+        id: 2,
+        server: "n2=10.0.0.2:7401,10.0.0.2:7400".parse().expect("a server"),
+        voter: true,
+    }
+}
+
+/// Asserts that each error is converted to the given gRPC code and reason.
+fn assert_on_the_wire<E: Into<ServiceError>>(table: impl IntoIterator<Item = (E, Code, Reason)>) {
+    for (error, code, reason) in table {
+        let error = error.into();
+        let said = format!("{error:?}");
+        let (actual_code, actual_reason, _) = wire(error);
+        assert_eq!((actual_code, actual_reason), (code, reason), "{said}");
+    }
+}
+
+fn of_rejections<const N: usize>(
+    table: [(Rejection, Code, Reason); N],
+) -> [(ServiceError, Code, Reason); N] {
+    table.map(|(rejection, code, reason)| (error_of(rejection), code, reason))
+}
+
+#[test]
+fn each_rejection_of_a_change_has_its_code_and_reason() {
+    let name = LoginName::parse("ana").expect("valid");
+    let account = id();
+    let mail = Schema::builtin().by_name("mail");
+    let mail = mail.expect("an attribute").number;
+    let rejections = [
+        (
+            Rejection::ValueTaken {
+                attribute: LOGIN_NAME.into(),
+                value: AttributeValue::Text("ana".to_owned()),
+                kind: ObjectKind::Person,
+                holder: id(),
+                held: UniqueValueOwnershipReason::Current,
+            },
+            Code::AlreadyExists,
+            Reason::LoginNameTaken,
+        ),
+        (
+            Rejection::ValueTaken {
+                attribute: mail.into(),
+                value: AttributeValue::Text("ana@example.org".to_owned()),
+                kind: ObjectKind::Person,
+                holder: id(),
+                held: UniqueValueOwnershipReason::Current,
+            },
+            Code::AlreadyExists,
+            Reason::ValueTaken,
+        ),
+        (
+            Rejection::SchemaViolation {
+                attribute: mail.into(),
+                violation: SchemaViolation::TooMany { values_max: 16 },
+            },
+            Code::InvalidArgument,
+            Reason::SchemaViolation,
+        ),
+        (
+            Rejection::NotPermitted {
+                attribute: Some(mail.into()),
+                role: Role::UserManager,
+            },
+            Code::PermissionDenied,
+            Reason::NotPermitted,
+        ),
+        (
+            Rejection::NotFound {
+                object: ObjectSelector::LoginName(name),
+            },
+            Code::NotFound,
+            Reason::AccountNotFound,
+        ),
+        (
+            Rejection::NotDeleted {
+                object: ObjectSelector::LoginName(LoginName::parse("ana").expect("valid")),
+            },
+            Code::NotFound,
+            Reason::DeletedNotFound,
+        ),
+        (
+            Rejection::NotReserved {
+                name: LoginName::parse("ana").expect("valid"),
+            },
+            Code::FailedPrecondition,
+            Reason::NotReserved,
+        ),
+        (
+            Rejection::VersionMismatch {
+                account,
+                expected: Revision(16),
+                actual: Revision(17),
+            },
+            Code::Aborted,
+            Reason::EtagMismatch,
+        ),
+        (
+            Rejection::PasswordNeeded { account },
+            Code::Unauthenticated,
+            Reason::PasswordNeeded,
+        ),
+        (
+            Rejection::PasswordChanged { account },
+            Code::Unauthenticated,
+            Reason::WrongPassword,
+        ),
+    ];
+    assert_on_the_wire(of_rejections(rejections));
+}
+
+#[test]
+fn each_rejection_of_a_request_has_its_code_and_reason() {
+    let request: RequestId = "00000000-0000-83e8-bcce-b302099a8057"
+        .parse()
+        .expect("valid");
+    let (early, late) = (Revision(1), Revision(2));
+    let rejections = [
+        (
+            Rejection::RequestExpired {
+                seen: early,
+                oldest: late,
+            },
+            Code::FailedPrecondition,
+            Reason::RequestExpired,
+        ),
+        (
+            Rejection::RequestReused { request },
+            Code::InvalidArgument,
+            Reason::RequestReused,
+        ),
+        (
+            Rejection::RequestFromFuture {
+                seen: late,
+                revision: early,
+            },
+            Code::FailedPrecondition,
+            Reason::RequestFromFuture,
+        ),
+    ];
+    assert_on_the_wire(of_rejections(rejections));
+}
+
+#[test]
+fn each_denial_has_its_code_and_reason() {
+    let denials = [
+        (
+            AccessDenied::LoginNeeded,
+            Code::Unauthenticated,
+            Reason::LoginNeeded,
+        ),
+        (
+            AccessDenied::MalformedLogin,
+            Code::Unauthenticated,
+            Reason::LoginNeeded,
+        ),
+        (
+            AccessDenied::OperatorNeeded { what: "this" },
+            Code::PermissionDenied,
+            Reason::OperatorNeeded,
+        ),
+        (
+            AccessDenied::CertificateRevoked,
+            Code::Unauthenticated,
+            Reason::CertificateRevoked,
+        ),
+        (
+            AccessDenied::PasswordNeeded,
+            Code::Unauthenticated,
+            Reason::PasswordNeeded,
+        ),
+        (
+            AccessDenied::WrongPassword,
+            Code::Unauthenticated,
+            Reason::WrongPassword,
+        ),
+        (
+            AccessDenied::PasswordChanged,
+            Code::Unauthenticated,
+            Reason::WrongPassword,
+        ),
+    ];
+    assert_on_the_wire(denials);
+}
+
+#[test]
+fn retryable_errors_have_their_code_and_reason() {
+    let behind = ServerUnavailable::Behind {
+        wanted: Revision(9),
+        applied: Revision(8),
+    };
+    let unavailable = [
+        (
+            ServerUnavailable::NotLeader {
+                leader: None,
+                term: 3,
+            },
+            Code::Unavailable,
+            Reason::NotLeader,
+        ),
+        (
+            ServerUnavailable::NoQuorum,
+            Code::Unavailable,
+            Reason::NoQuorum,
+        ),
+        (
+            ServerUnavailable::OutcomeUnknown,
+            Code::Unavailable,
+            Reason::OutcomeUnknown,
+        ),
+        (behind, Code::Unavailable, Reason::Behind),
+        (
+            ServerUnavailable::ShuttingDown,
+            Code::Unavailable,
+            Reason::ShuttingDown,
+        ),
+        (
+            ServerUnavailable::Fault(Fault::new("syncing", "disk")),
+            Code::Unavailable,
+            Reason::Fault,
+        ),
+    ];
+    let own = [
+        (
+            ServiceError::Password(PasswordHashingError::Busy { queue: 64 }),
+            Code::ResourceExhausted,
+            Reason::Busy,
+        ),
+        (
+            ServiceError::TooManyFailures {
+                wait: Duration::from_secs(4),
+            },
+            Code::ResourceExhausted,
+            Reason::TooManyFailures,
+        ),
+        (
+            ServiceError::InsufficientStorage {
+                in_detail: false,
+                shortage: std::sync::Arc::new(VotersShortOfDiskSpace {
+                    low: Vec::new(),
+                    silent: Vec::new(),
+                }),
+            },
+            Code::ResourceExhausted,
+            Reason::InsufficientStorage,
+        ),
+        (
+            ServiceError::Fault(Fault::new("counting", "a bug")),
+            Code::Internal,
+            Reason::Fault,
+        ),
+        (
+            ServiceError::Fault(Fault::new("reading", std::io::Error::other("damaged"))),
+            Code::Unavailable,
+            Reason::Fault,
+        ),
+    ];
+    assert_on_the_wire(unavailable);
+    assert_on_the_wire(own);
+}
+
+#[test]
+fn errors_name_the_owner_of_a_value_and_both_etags() {
+    let (_, _, metadata) = wire(error_of(Rejection::ValueTaken {
+        attribute: LOGIN_NAME.into(),
+        value: AttributeValue::Text("ana".to_owned()),
+        kind: ObjectKind::Person,
+        holder: id(),
+        held: UniqueValueOwnershipReason::Deleted,
+    }));
+    assert_eq!(metadata["held"], "deleted");
+    assert_eq!(metadata["login_name"], "ana");
+    assert_eq!(metadata["account_id"], id().to_string());
+    let stale = || {
+        error_of(Rejection::VersionMismatch {
+            account: id(),
+            expected: Revision(16),
+            actual: Revision(255),
+        })
+    };
+    let message = to_status(stale()).message().to_owned();
+    assert!(message.contains("has etag ff, not 10"), "{message}");
+    let (_, _, metadata) = wire(stale());
+    assert_eq!(
+        (
+            metadata["expected_etag"].as_str(),
+            metadata["actual_etag"].as_str()
+        ),
+        ("10", "ff")
+    );
+}
+
+#[test]
+fn not_leader_error_names_the_leader() {
+    let (_, _, metadata) = wire(ServerUnavailable::NotLeader {
+        leader: Some(member()),
+        term: 5,
+    });
+    assert_eq!(metadata["leader_address"], "10.0.0.2:7400");
+    assert_eq!(metadata["leader_id"], "2");
+    assert_eq!(metadata["term"], "5");
+    let (_, _, metadata) = wire(ServerUnavailable::NotLeader {
+        leader: None,
+        term: 5,
+    });
+    assert!(!metadata.contains_key("leader_address"));
+}
+
+#[test]
+fn undecodable_messages_are_invalid_arguments() {
+    let invalid = Status::internal("failed to decode Protobuf message: invalid string value");
+    let large = Status::out_of_range("Error, decoded message length too large: found 70000 bytes");
+    for status in [invalid, large] {
+        let mapped = malformed_message(&status).expect("mapped");
+        assert_eq!(mapped.code(), Code::InvalidArgument);
+        assert_eq!(
+            mapped.get_details_error_info().expect("reason").reason,
+            Reason::InvalidMessage.as_str()
+        );
+        assert!(mapped.message().contains(status.message()));
+    }
+    assert!(malformed_message(&Status::internal("something else")).is_none());
+    assert!(
+        malformed_message(&to_status(ServiceError::Fault(Fault::new(
+            "syncing", "disk"
+        ))))
+        .is_none()
+    );
+}
+
+#[test]
+fn busy_error_has_a_retry_delay() {
+    let status = to_status(ServiceError::Password(PasswordHashingError::Busy {
+        queue: 64,
+    }));
+    let retry = status.get_details_retry_info().expect("retry info");
+    assert_eq!(retry.retry_delay, Some(RETRY_AFTER));
+}
+
+/// `quorid cluster add` repeats its request while the error has this key.
+#[test]
+fn a_server_that_is_catching_up_is_named_in_the_metadata() {
+    let name = "s4".to_owned();
+    let (_, _, metadata) = wire(ClusterMembershipChangeError::CatchingUp { name });
+    assert_eq!(metadata["catching_up"], "s4");
+}

@@ -1,0 +1,121 @@
+//! gRPC service `quorid.v1.Groups`.
+
+use quorid_api::proto::{
+    self, ChangeMembersRequest, CreateGroupRequest, DeleteGroupRequest, GetGroupRequest,
+    ListGroupsRequest, ListGroupsResponse, ListMembersRequest, ListMembersResponse,
+    UpdateGroupRequest, groups_server::Groups,
+};
+use quorid_service::{ObjectChangeRequest, ObjectDeletionRequest};
+
+use super::{
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, pages},
+};
+
+grpc_service!(Groups {
+    get_group(GetGroupRequest) -> proto::Group;
+    list_groups(ListGroupsRequest) -> ListGroupsResponse;
+    create_group(CreateGroupRequest) -> proto::Group;
+    update_group(UpdateGroupRequest) -> proto::Group;
+    delete_group(DeleteGroupRequest) -> ();
+    change_members(ChangeMembersRequest) -> proto::Group;
+    list_members(ListMembersRequest) -> ListMembersResponse;
+});
+
+impl GrpcCall<'_> {
+    async fn list_groups(self, request: ListGroupsRequest) -> GrpcResult<ListGroupsResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::GROUPS.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let page = service
+            .groups(self.caller, after, size, consistency)
+            .await?;
+        Ok(page.map(|page| ListGroupsResponse {
+            groups: page.items.iter().map(convert::group).collect(),
+            next_page_token: pages::GROUPS.token(page.next),
+        }))
+    }
+
+    async fn list_members(self, request: ListMembersRequest) -> GrpcResult<ListMembersResponse> {
+        let group = convert::group_name(&request.name)?;
+        let size = convert::page_size(request.page_size)?;
+        let after = pages::MEMBERS.start(&request.page_token)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let page = service.members(self.caller, &group, after, size, consistency);
+        Ok(page.await?.map(|page| ListMembersResponse {
+            members: page.items.iter().map(convert::member).collect(),
+            next_page_token: pages::MEMBERS.token(page.next),
+        }))
+    }
+
+    pub(super) async fn get_group(self, request: GetGroupRequest) -> GrpcResult<proto::Group> {
+        let group = convert::group_name(&request.name)?;
+        let consistency = convert::consistency(request.read)?;
+        let service = self.service;
+        let found = service
+            .get(self.caller, &group, request.with_groups, consistency)
+            .await?;
+        Ok(found.map(|found| proto::Group {
+            groups: found.groups,
+            ..convert::group(&found.shown)
+        }))
+    }
+
+    pub(super) async fn create_group(
+        self,
+        request: CreateGroupRequest,
+    ) -> GrpcResult<proto::Group> {
+        let given = request.group.iter().flat_map(|it| &it.attributes);
+        let names = given.map(|it| it.name.as_str());
+        let schema = self.schema_with(names).await?;
+        let new = convert::new_group(&schema, request)?;
+        let members_changed = !new.members.is_empty();
+        let created = self.service.create(self.caller, new).await?;
+        Ok(created.map(|shown| proto::Group {
+            members_changed,
+            ..convert::group(&shown)
+        }))
+    }
+
+    pub(super) async fn update_group(
+        self,
+        request: UpdateGroupRequest,
+    ) -> GrpcResult<proto::Group> {
+        let names = request.edits.iter().map(|it| it.attribute.as_str());
+        let schema = self.schema_with(names).await?;
+        let change = convert::group_change(&schema, &request)?;
+        let members_changed = change.members.is_some();
+        let changed = self.service.modify(self.caller, change).await?;
+        Ok(changed.map(|shown| proto::Group {
+            members_changed,
+            ..convert::group(&shown)
+        }))
+    }
+
+    pub(super) async fn delete_group(self, request: DeleteGroupRequest) -> GrpcResult<()> {
+        let removal = ObjectDeletionRequest {
+            target: convert::group_name(&request.name)?,
+            expected_version: convert::expected_version(&request.etag)?,
+            current_password: None,
+            request: convert::request_id(&request.request_id)?,
+        };
+        let deleted = self.service.delete(self.caller, removal).await?;
+        Ok(deleted.map(drop))
+    }
+
+    pub(super) async fn change_members(
+        self,
+        request: ChangeMembersRequest,
+    ) -> GrpcResult<proto::Group> {
+        let change = ObjectChangeRequest {
+            expected_version: convert::expected_version(&request.etag)?,
+            members: Some(convert::members(&request.add, &request.remove)?),
+            request: convert::request_id(&request.request_id)?,
+            ..ObjectChangeRequest::new(convert::group_name(&request.name)?, Vec::new())
+        };
+        let changed = self.service.modify(self.caller, change).await?;
+        Ok(changed.map(|shown| convert::group(&shown)))
+    }
+}

@@ -1,0 +1,92 @@
+//! gRPC service `quorid.v1.Invitations`, which relays messages between the command that invites a machine and that
+//! machine.
+
+use quorid_api::proto::{
+    HoldRequest, HoldResponse, SharedSettings, TakeRequest, TakeResponse,
+    invitations_server::Invitations,
+};
+use quorid_service::{InvitationId, InviteCommandMessage, InviteeRequestAndAnswer};
+use tonic::{Request, Response, Status};
+
+use super::{GrpcApiServices, InvalidGrpcRequestReason, caller, errors::to_status};
+
+#[tonic::async_trait]
+impl Invitations for GrpcApiServices {
+    async fn hold(&self, request: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
+        let caller = caller(&request)?;
+        let HoldRequest {
+            invitation_id,
+            invited,
+            request,
+            answer,
+            last,
+        } = request.into_inner();
+        let id = id(&invitation_id)?;
+        let said = InviteCommandMessage {
+            answer: (!answer.is_empty()).then_some(InviteeRequestAndAnswer { request, answer }),
+            last,
+        };
+        let waiting = self.0.service.renew_invitation(&caller, id, &invited, said);
+        let waiting = waiting
+            .await
+            .map_err(to_status)?
+            .map(|waiting| HoldResponse {
+                request: waiting.request,
+                client_address: waiting.from.to_string(),
+            });
+        Ok(Response::new(waiting.unwrap_or_default()))
+    }
+
+    async fn take(&self, request: Request<TakeRequest>) -> Result<Response<TakeResponse>, Status> {
+        let caller = caller(&request)?;
+        let asked = request.into_inner();
+        let id = id(&asked.invitation_id)?;
+        let service = &self.0.service;
+        let taken = service.submit_invitation_request(&caller, &id, asked.request);
+        let taken = taken.map_err(to_status)?;
+        let shared = &self.0.shared;
+        // This call needs no login, so the listening addresses are sent only with the answer to an invitation.
+        let listening = match taken.answer {
+            None => SharedSettings::default(),
+            Some(_) => SharedSettings {
+                client_listen: shared.client_listen.clone(),
+                peer_listen: shared.peer_listen.clone(),
+                ldap_listen: shared.ldap_listen.clone(),
+                http_listen: shared
+                    .http
+                    .as_ref()
+                    .map_or_else(String::new, |it| it.listen.clone()),
+                http_proxies: shared
+                    .http
+                    .iter()
+                    .flat_map(|it| &it.proxies)
+                    .map(ToString::to_string)
+                    .collect(),
+                ..SharedSettings::default()
+            },
+        };
+        Ok(Response::new(TakeResponse {
+            held: taken.held,
+            answer: taken.answer.unwrap_or_default(),
+            settings: Some(SharedSettings {
+                access: shared.access.to_string(),
+                self_rename: shared.self_rename,
+                heartbeat_ms: shared.timing.heartbeat_ms,
+                election_min_ms: shared.timing.election_min_ms,
+                election_max_ms: shared.timing.election_max_ms,
+                ldap_base: shared.ldap_base.clone(),
+                ldap_ports: shared.ldap_ports.clone(),
+                password_length_min: shared.password_length_min as u64,
+                password_nist: shared.password_nist,
+                ..listening
+            }),
+        }))
+    }
+}
+
+fn id(bytes: &[u8]) -> Result<InvitationId, InvalidGrpcRequestReason> {
+    InvitationId::try_from(bytes).map_err(|_| {
+        let why = format!("invitation_id has {} bytes, and not 32", bytes.len());
+        InvalidGrpcRequestReason::Message(why)
+    })
+}

@@ -1,0 +1,134 @@
+//! gRPC interface: the services of the package `quorid.v1`, the standard health service, and server reflection.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod accounts;
+pub mod backup;
+mod call;
+mod call_middleware;
+mod changes;
+mod cluster;
+mod convert;
+mod deleted;
+pub mod errors;
+mod factors;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+mod groups;
+mod health;
+mod invitations;
+mod requests;
+mod schema;
+mod sso;
+mod tokens;
+mod validate;
+
+use std::sync::Arc;
+
+use axum::middleware;
+use quorid_api::proto::{
+    accounts_server::AccountsServer, changes_server::ChangesServer, cluster_server::ClusterServer,
+    deleted_server::DeletedServer, factors_server::FactorsServer, groups_server::GroupsServer,
+    invitations_server::InvitationsServer, requests_server::RequestsServer,
+    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
+};
+use quorid_directory::{Revision, SsoConfiguration};
+use quorid_frontend::{SharedFrontendServices, caller_of, methods::DESCRIPTORS};
+use quorid_service::RequestingClient;
+use tonic::{
+    Request, Response, Status,
+    metadata::{AsciiMetadataValue, MetadataMap},
+    service::Routes,
+};
+use tonic_reflection::server as reflection;
+
+pub use self::convert::{change as change_message, new_account};
+use self::errors::InvalidGrpcRequestReason;
+
+/// Maximum size in bytes of a gRPC message from a client.
+const MESSAGE_BYTES_MAX: usize = 64 * 1024;
+
+/// Name of the gRPC response header with the revision of the directory. Error responses have the header too.
+const REVISION_HEADER: &str = "quorid-revision";
+
+/// Implementation of all gRPC services of the package `quorid.v1`.
+struct GrpcApiServices(Arc<SharedFrontendServices>);
+
+/// Creates the router for all gRPC services, with the middleware for their calls.
+pub fn router(frontend: &Arc<SharedFrontendServices>) -> axum::Router {
+    let api = Arc::new(GrpcApiServices(Arc::clone(frontend)));
+    let mut routes = Routes::default();
+    macro_rules! add_services {
+        ($($Server:ident),*) => {
+            $(routes = routes.add_service(
+                $Server::from_arc(Arc::clone(&api)).max_decoding_message_size(MESSAGE_BYTES_MAX),
+            );)*
+        };
+    }
+    add_services!(
+        AccountsServer,
+        GroupsServer,
+        RequestsServer,
+        SchemaServer,
+        TokensServer,
+        FactorsServer,
+        ChangesServer,
+        DeletedServer,
+        ClusterServer,
+        InvitationsServer
+    );
+    // The single sign-on service accepts larger messages, because they can contain the login page's
+    // logo.
+    let sso_bytes_max = MESSAGE_BYTES_MAX + SsoConfiguration::LOGO_BYTES_MAX;
+    routes = routes
+        .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
+        .add_service(health::service(frontend));
+    let described = || {
+        DESCRIPTORS.into_iter().fold(
+            reflection::Builder::configure(),
+            reflection::Builder::register_encoded_file_descriptor_set,
+        )
+    };
+    routes = routes
+        .add_service(
+            described()
+                .build_v1()
+                .expect("the descriptors were made by the build"),
+        )
+        .add_service(
+            described()
+                .build_v1alpha()
+                .expect("the descriptors were made by the build"),
+        );
+    routes
+        .into_axum_router()
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(frontend),
+            call_middleware::wrap,
+        ))
+}
+
+/// Identifies the client of a gRPC call by its certificate and its `authorization` header.
+fn caller<T>(request: &Request<T>) -> Result<RequestingClient, Status> {
+    caller_of(request.metadata().as_ref(), request.extensions()).map_err(errors::to_status)
+}
+
+/// Creates a gRPC response with the header for the revision from which the response was computed.
+fn answer<T>(value: T, revision: Revision) -> Response<T> {
+    let mut response = Response::new(value);
+    note_revision(response.metadata_mut(), revision);
+    response
+}
+
+/// Adds the header with the revision of the directory to a gRPC response or error.
+fn note_revision(metadata: &mut MetadataMap, revision: Revision) {
+    let header = AsciiMetadataValue::try_from(revision.to_string())
+        .expect("a number is made of ASCII digits");
+    metadata.insert(REVISION_HEADER, header);
+}
+
+/// Returns the revision of the directory in the header of a gRPC response or error.
+fn revision_in(metadata: &MetadataMap) -> Option<Revision> {
+    let text = metadata.get(REVISION_HEADER)?.to_str().ok()?;
+    text.parse().ok().map(Revision)
+}

@@ -1,0 +1,384 @@
+//! LDAP requests that change entries: add, modify, modify DN, delete and password modify.
+
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{
+        LdapAddRequest, LdapExtendedRequest, LdapModifyDNRequest, LdapModifyRequest,
+        LdapPasswordModifyRequest, LdapResult, LdapResultCode,
+    },
+};
+use quorid_directory::{
+    AttributeValue, AttributeValuesEdit, DirectoryObject, GroupMemberEdits, LoginName, ObjectKind,
+    ObjectSelector, POSIX_NUMBER, Rejection, SearchFilter,
+};
+use quorid_formats::ldap::dn::same;
+use quorid_service::{
+    ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
+    RequestedPasswordChange, ServiceError,
+};
+
+use super::{
+    controls::LdapRequestControls,
+    member_changes::{LdapMembersDraft, named_members},
+    modifications::{
+        LdapAttributeModification, LdapEntryChanges, LdapEntryDraft, LdapModificationKind, added,
+        invalid, password,
+    },
+    read_controls::LdapPreReadAndPostReadState,
+    results::{LdapError, success},
+    search::{find_object, parse},
+    session::{LdapRequestFailure, LdapServerSession},
+    tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
+};
+
+/// Number of attempts at a modification if other changes of the entry intervene. Each failed attempt means that another
+/// change succeeded.
+const TRIES: usize = 64;
+
+impl LdapServerSession {
+    /// Creates an account or group for an LDAP add request. The result names the values that were left out.
+    pub(super) async fn add(
+        &self,
+        asked: LdapAddRequest,
+        beside: LdapRequestControls,
+    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
+        let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
+        let (unit, own, changes) = self.new_entry(asked)?;
+        let asked =
+            LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
+        let mut new = ObjectCreationRequest::new(unit.kind(), asked.edits);
+        for change in &asked.members {
+            // Some programs make an empty group its own member.
+            let members = named_members(tree, change)?.into_iter();
+            new.members.extend(members.filter(|it| *it != own));
+        }
+        // A password in an LDAP add request for a group is ignored, although some schemas allow one
+        // (RFC 2307, 2.2).
+        match asked
+            .password
+            .filter(|_| unit != LdapOrganizationalUnit::Groups)
+        {
+            Some(RequestedPasswordChange::Set(password)) => new.password = Some(password),
+            Some(RequestedPasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
+            Some(RequestedPasswordChange::Keep | RequestedPasswordChange::Remove) | None => {}
+        }
+        let group = self.primary_group(asked.primary_group).await?;
+        let added = service.create(&self.caller()?, new).await?.value;
+        self.join(group, &added.object).await?;
+        let result = success_with_warnings(&added, &asked.left_out);
+        let before = LdapPreReadAndPostReadState::new_entry(beside);
+        Ok((result, self.response_controls(before, &added.object).await))
+    }
+
+    /// Returns the organizational unit, the name and the attributes of the entry in an add request. The value that the
+    /// DN has is the first of its attribute.
+    fn new_entry(
+        &self,
+        asked: LdapAddRequest,
+    ) -> Result<
+        (
+            LdapOrganizationalUnit,
+            ObjectSelector,
+            Vec<LdapAttributeModification>,
+        ),
+        LdapError,
+    > {
+        let tree = &self.ldap.settings.tree;
+        let dn = parse(&asked.dn)?;
+        let (LdapEntryNamedByDn::Object(unit, named), [own, ..]) =
+            (tree.entry_kind(&dn), dn.parts())
+        else {
+            return Err(match tree.entry_kind(&dn.parent()) {
+                LdapEntryNamedByDn::Nowhere { matched } => LdapError::no_such_object(matched),
+                LdapEntryNamedByDn::Root
+                | LdapEntryNamedByDn::Schema
+                | LdapEntryNamedByDn::Base
+                | LdapEntryNamedByDn::Unit(_)
+                | LdapEntryNamedByDn::Object(..) => tree.misplaced(),
+            });
+        };
+        let schema = self.ldap.frontend.service.schema();
+        let changes = asked.attributes.into_iter().map(|it| added(&schema, it));
+        let (names, mut changes): (Vec<_>, Vec<_>) = changes
+            .collect::<Result<Vec<_>, _>>()?
+            .into_iter()
+            .partition(|it| it.name == own.attribute);
+        let names = names.into_iter().flat_map(|it| it.values);
+        let (mut values, others): (Vec<_>, Vec<_>) = names.partition(|it| same(it, &own.value));
+        if values.is_empty() && !others.is_empty() {
+            let why = format!("{} does not have the value of the DN", own.attribute);
+            return Err(LdapError::new(LdapResultCode::NamingViolation, why));
+        }
+        values.resize(1, own.value.clone());
+        values.extend(others);
+        changes.push(LdapAttributeModification {
+            name: own.attribute.clone(),
+            action: LdapModificationKind::Add,
+            values,
+        });
+        Ok((unit, named, changes))
+    }
+
+    /// Finds the group whose number a request gives as the `gidNumber` of an account.
+    async fn primary_group(
+        &self,
+        number: Option<AttributeValue>,
+    ) -> Result<Option<DirectoryObject>, LdapRequestFailure> {
+        let Some(number) = number else {
+            return Ok(None);
+        };
+        let why = format!(
+            "no group has the gidNumber {number}; give that of a group, or the account's uidNumber"
+        );
+        let reading = self.reading().await?;
+        let filter = vec![
+            SearchFilter::Kinds(ObjectKind::GROUPS),
+            SearchFilter::equal(POSIX_NUMBER, number),
+        ];
+        let mut search = reading.search(SearchFilter::And(filter), None).await?;
+        match reading.next(&mut search, 1).await?.pop() {
+            Some(group) => Ok(Some(group)),
+            None => Err(LdapError::new(LdapResultCode::ConstraintViolation, why).into()),
+        }
+    }
+
+    /// Makes an account a member of its primary group. This is a second change, because it is one of the group.
+    async fn join(
+        &self,
+        group: Option<DirectoryObject>,
+        account: &DirectoryObject,
+    ) -> Result<(), LdapRequestFailure> {
+        let Some(group) = group else {
+            return Ok(());
+        };
+        let change = ObjectChangeRequest::adding_member(
+            ObjectSelector::GroupId(group.id),
+            ObjectSelector::AccountId(account.id),
+        );
+        let joined = self
+            .ldap
+            .frontend
+            .service
+            .modify(&self.caller()?, change)
+            .await;
+        joined.map(drop).map_err(|error| {
+            let mut error = LdapError::from(error);
+            let group = group.group_name();
+            error.message = format!(
+                "the account was stored, but could not be added to the group `{group}`: {}",
+                error.message
+            );
+            error.into()
+        })
+    }
+
+    pub(super) async fn modify(
+        &mut self,
+        asked: LdapModifyRequest,
+        beside: LdapRequestControls,
+    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
+        let (unit, named) = self.object(&asked.dn)?;
+        let schema = self.ldap.frontend.service.schema();
+        let changes = asked.changes.into_iter().map(|it| {
+            let action = it.operation.try_into()?;
+            added(&schema, it.modification)
+                .map(|change| LdapAttributeModification { action, ..change })
+        });
+        let changes = changes.collect::<Result<Vec<_>, _>>()?;
+        let mut tries = 1;
+        loop {
+            let before = self.evaluate_controls(unit, &named, &beside).await?;
+            let (mut change, group) = self
+                .plan(unit, &named, &changes, beside.is_permissive)
+                .await?;
+            change.expected_version = before.version.or(change.expected_version);
+            let group = self.primary_group(group).await?;
+            match self.change_object(change).await {
+                // Another change intervened, so the modifications are applied to the entry as it is now. A request with
+                // controls leaves that decision to its client.
+                Err(ServiceError::Rejected {
+                    rejection: Rejection::VersionMismatch { .. },
+                    ..
+                }) if before.version.is_none() && tries < TRIES => tries += 1,
+                changed => {
+                    let changed = changed?;
+                    self.join(group, &changed.object).await?;
+                    let controls = self.response_controls(before, &changed.object).await;
+                    return Ok((success_with_warnings(&changed, &[]), controls));
+                }
+            }
+        }
+    }
+
+    /// Applies modifications to the stored entry. Returns the request for the differences, and the number of a primary
+    /// group that the account is to join.
+    async fn plan(
+        &self,
+        unit: LdapOrganizationalUnit,
+        named: &ObjectSelector,
+        changes: &[LdapAttributeModification],
+        is_permissive: bool,
+    ) -> Result<(ObjectChangeRequest, Option<AttributeValue>), LdapRequestFailure> {
+        let (reading, tree) = (self.reading().await?, &self.ldap.settings.tree);
+        let object = find_object(&reading, tree, unit, named)?;
+        let mut asked =
+            LdapEntryDraft::of(&reading, tree, &object, is_permissive).apply_all(changes)?;
+        let mut members: Option<GroupMemberEdits> = None;
+        if !asked.members.is_empty() {
+            let draft = LdapMembersDraft::new(&reading, object.id, is_permissive);
+            members = Some(draft.apply_all(tree, &asked.members).await?);
+        }
+        // Adding and deleting single members needs no version, so that such requests do not wait for each other.
+        let replaces = |it: &LdapAttributeModification| {
+            it.action == LdapModificationKind::Replace || it.values.is_empty()
+        };
+        let by_version = asked.depends_on_version || asked.members.iter().any(replaces);
+        let group = asked.primary_group.take();
+        let change = ObjectChangeRequest {
+            expected_version: by_version.then_some(object.version),
+            members,
+            ..asked.into_request(named.clone())
+        };
+        Ok((change, group))
+    }
+
+    pub(super) async fn rename(
+        &mut self,
+        asked: LdapModifyDNRequest,
+        beside: LdapRequestControls,
+    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
+        let (unit, named) = self.existing(&asked.dn).await?;
+        let tree = &self.ldap.settings.tree;
+        let above = asked.new_superior.as_deref().map(parse).transpose()?;
+        let stays =
+            above.is_none_or(|above| tree.entry_kind(&above) == LdapEntryNamedByDn::Unit(unit));
+        let new = parse(&asked.newrdn)?;
+        let schema = self.ldap.frontend.service.schema();
+        let row = schema
+            .by_ldap_name(unit.named_by())
+            .find(|row| row.kinds.contains(&unit.kind()));
+        let edit = match (new.parts(), row) {
+            ([part], Some(row)) if stays && part.attribute == unit.named_by() => {
+                let name = row.syntax.parse(&part.value);
+                AttributeValuesEdit::set(
+                    row.number,
+                    name.map_err(|why| invalid(&part.attribute, &why))?,
+                )
+            }
+            _ => return Err(tree.misplaced().into()),
+        };
+        let before = self.evaluate_controls(unit, &named, &beside).await?;
+        let change = ObjectChangeRequest {
+            expected_version: before.version,
+            ..ObjectChangeRequest::new(named, vec![edit])
+        };
+        let changed = self.change_object(change).await?;
+        Ok(self.response_controls(before, &changed.object).await)
+    }
+
+    pub(super) async fn delete(
+        &self,
+        dn: &str,
+        beside: LdapRequestControls,
+    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
+        let (unit, named) = self.existing(dn).await?;
+        let before = self.evaluate_controls(unit, &named, &beside).await?;
+        let removal = ObjectDeletionRequest {
+            target: named,
+            expected_version: before.version,
+            current_password: None,
+            request: None,
+        };
+        let service = &self.ldap.frontend.service;
+        let deleted = service.delete(&self.caller()?, removal).await?;
+        Ok(self.response_controls(before, &deleted.value.object).await)
+    }
+
+    /// Changes a password by the extended operation Password Modify (RFC 3062).
+    pub(super) async fn change_password(
+        &mut self,
+        asked: &LdapExtendedRequest,
+    ) -> Result<LdapResult, LdapRequestFailure> {
+        let without_password = || {
+            let why = "this server does not generate passwords: send the new one";
+            LdapError::new(LdapResultCode::UnwillingToPerform, why)
+        };
+        // A request without any field may have no value (RFC 3062, 2).
+        asked.value.as_ref().ok_or_else(without_password)?;
+        let Ok(asked) = LdapPasswordModifyRequest::try_from(asked) else {
+            let why = "the password modify request is malformed";
+            return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
+        };
+        let new = asked.new_password.ok_or_else(without_password)?;
+        let named = match asked.user_identity.as_deref() {
+            None | Some("") => match self.own_account() {
+                Some(account) => ObjectSelector::AccountId(account),
+                None => {
+                    let why = "name the account whose password changes, or bind as that account";
+                    return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
+                }
+            },
+            Some(identity) => match LoginName::parse(identity.trim_start_matches("u:")) {
+                Ok(name) => ObjectSelector::LoginName(name),
+                Err(_) => self.object(identity.trim_start_matches("dn:"))?.1,
+            },
+        };
+        let change = LdapEntryChanges {
+            password: Some(RequestedPasswordChange::Set(password(&new)?)),
+            current_password: asked.old_password.as_deref().map(password).transpose()?,
+            ..LdapEntryChanges::default()
+        };
+        let changed = self.change_object(change.into_request(named)).await?;
+        Ok(success_with_warnings(&changed, &[]))
+    }
+
+    async fn change_object(
+        &mut self,
+        change: ObjectChangeRequest,
+    ) -> Result<ClientViewOfObject, ServiceError> {
+        let sets_password = matches!(change.password, RequestedPasswordChange::Set(_));
+        let service = &self.ldap.frontend.service;
+        let changed = service.modify(&self.caller()?, change).await?.value;
+        if sets_password {
+            self.update_own_password(&changed.object);
+        }
+        Ok(changed)
+    }
+
+    /// Returns the organizational unit and name of the account or group to which a DN refers. The object need not
+    /// exist.
+    fn object(&self, dn: &str) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+        let tree = &self.ldap.settings.tree;
+        tree.object(tree.entry_kind(&parse(dn)?))
+    }
+
+    /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the login name of a
+    /// service, or one below `ou=services` that of a person, because people and services share one set of login names.
+    async fn existing(
+        &self,
+        dn: &str,
+    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapRequestFailure> {
+        let (unit, named) = self.object(dn)?;
+        if unit != LdapOrganizationalUnit::Groups {
+            let found = self.reading().await?.find(&named)?;
+            if found.is_some_and(|it| it.kind != unit.kind()) {
+                let above = self.ldap.settings.tree.unit(unit);
+                return Err(LdapError::no_such_object(above).into());
+            }
+        }
+        Ok((unit, named))
+    }
+}
+
+/// Result of a successful change. Its diagnostic message names a weak password and the values that were left out.
+fn success_with_warnings(changed: &ClientViewOfObject, left_out: &[String]) -> LdapResult {
+    let mut warnings = Vec::new();
+    if !left_out.is_empty() {
+        warnings.push(format!("values were left out: {}", left_out.join("; ")));
+    }
+    warnings.extend(changed.weakness.map(|it| format!("warning: {it}")));
+    LdapResult {
+        message: warnings.join("; "),
+        ..success()
+    }
+}

@@ -1,0 +1,111 @@
+//! Object classes of LDAP entries. They are not stored, but follow from the kind and the attributes of an object.
+
+use ldap3_proto::proto::LdapResultCode;
+use quorid_directory::{DirectoryObject, ObjectKind, POSIX_NUMBER, Schema};
+use quorid_formats::ldap::dn::same;
+
+use super::{
+    modifications::{LdapAttributeModification, LdapModificationKind},
+    results::LdapError,
+};
+
+const SSH_KEYS: &str = "ldapPublicKey";
+
+/// Classes of an entry.
+pub(super) fn of(schema: &Schema, object: &DirectoryObject) -> Vec<&'static str> {
+    let has_number = !object.values(POSIX_NUMBER).is_empty();
+    let mut keys = schema.by_ldap_name("sshPublicKey");
+    let has_keys = keys.any(|row| !object.values(row.number).is_empty());
+    with(object.kind, has_number, has_keys)
+}
+
+fn with(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static str> {
+    let mut classes = match kind {
+        ObjectKind::Person => vec!["top", "person", "organizationalPerson", "inetOrgPerson"],
+        ObjectKind::Service => vec!["top", "account"],
+        ObjectKind::Group => vec!["top", "groupOfNames", "groupOfUniqueNames"],
+    };
+    if has_number {
+        classes.extend(posix(kind));
+    }
+    classes.extend((has_keys && kind.is_account()).then_some(SSH_KEYS));
+    classes
+}
+
+/// Classes that a POSIX number gives to an entry. The first is the one that requires the number.
+fn posix(kind: ObjectKind) -> &'static [&'static str] {
+    match kind {
+        ObjectKind::Group => &["posixGroup"],
+        ObjectKind::Person | ObjectKind::Service => &["posixAccount", "shadowAccount"],
+    }
+}
+
+/// Whether a request adds the class that requires a POSIX number.
+pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModification]) -> bool {
+    let added = changes
+        .iter()
+        .filter(|it| it.action != LdapModificationKind::Delete);
+    let mut classes = added.flat_map(|it| &it.values);
+    classes.any(|class| same(class, posix(kind)[0]))
+}
+
+/// Refuses changes of `objectClass` that the entry would not show. `after` is the object with the other changes of the
+/// request.
+pub(super) fn check_changes(
+    schema: &Schema,
+    before: &DirectoryObject,
+    after: &DirectoryObject,
+    changes: &[LdapAttributeModification],
+    is_permissive: bool,
+) -> Result<(), LdapError> {
+    let has = |classes: &[&str], class: &str| classes.iter().any(|it| same(it, class));
+    let (had, will_have) = (of(schema, before), of(schema, after));
+    let possible = with(before.kind, true, true);
+    let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
+    let mut wanted = had.clone();
+    let mut dropped = Vec::new();
+    for LdapAttributeModification { action, values, .. } in changes {
+        let values: Vec<_> = values.iter().map(String::as_str).collect();
+        match action {
+            LdapModificationKind::Add => {
+                if !is_permissive && values.iter().any(|it| has(&wanted, it)) {
+                    return Err(LdapError::value_exists("objectClass"));
+                }
+                wanted.extend(values);
+            }
+            LdapModificationKind::Delete if !values.is_empty() => {
+                if !is_permissive && !values.iter().all(|it| has(&wanted, it)) {
+                    return Err(LdapError::no_such_value("objectClass"));
+                }
+                wanted.retain(|it| !has(&values, it));
+                dropped.extend(values);
+            }
+            LdapModificationKind::Delete | LdapModificationKind::Replace => {
+                // Programs list only the classes that they know. Only these two say that attributes are to go.
+                dropped.extend([posix(before.kind)[0], SSH_KEYS]);
+                wanted = values;
+            }
+        }
+    }
+    if let Some(class) = wanted
+        .iter()
+        .find(|it| !has(&possible, it) && !same(it, "extensibleObject"))
+    {
+        let possible = possible.join(", ");
+        return violation(format!(
+            "this entry cannot have the class {class}, only {possible}"
+        ));
+    }
+    let stays = |class: &&&str| has(&will_have, class) && !has(&wanted, class);
+    match dropped
+        .iter()
+        .find(stays)
+        .or(wanted.is_empty().then_some(&"top"))
+    {
+        Some(class) => violation(format!(
+            "the class {class} follows from the kind and the attributes of the entry; to remove a POSIX class or \
+             {SSH_KEYS}, also delete the number or sshPublicKey"
+        )),
+        None => Ok(()),
+    }
+}

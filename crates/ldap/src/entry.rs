@@ -1,0 +1,447 @@
+//! Conversion of accounts and groups to LDAP entries.
+
+use ldap3_proto::proto::{LdapFilter, LdapPartialAttribute, LdapSearchResultEntry};
+use quorid_directory::{
+    ChangeAuthor, ChangeMetadata, DirectoryObject, FAMILY_NAME, GIVEN_NAME, HOME, ObjectKind,
+    POSIX_NUMBER, Schema,
+};
+use quorid_formats::ldap::LOCKED_FOR_GOOD;
+use quorid_service::{AccessCheckedDirectoryReader, GroupMemberCursor, ServiceError};
+
+use super::{
+    classes,
+    filter::{DEFAULT_GIVEN_NAME, DEFAULT_HOME, DEFAULT_SURNAME},
+    matched::shows,
+    subschema::resolve,
+    tree::{LdapTreeLayout, SCHEMA},
+    values,
+};
+
+/// Maximum number of group members that are loaded together with an LDAP entry. A longer member list is read while the
+/// entry is sent.
+const HELD_MAX: usize = 1_000;
+/// Maximum number of attribute names in an LDAP request.
+const ATTRIBUTES_MAX: usize = 1_000;
+/// Number of members of a large group that the server reads in one step while it sends the group's LDAP entry.
+const AT_ONCE: usize = 250;
+
+/// Selection of the LDAP attributes that a search returns.
+#[derive(Debug, Default, Clone)]
+pub(super) struct RequestedLdapAttributes {
+    /// Whether the client selected all user attributes: the LDAP request lists `*` or no attribute names.
+    all: bool,
+    /// Whether the client selected all operational attributes: the LDAP request lists `+`.
+    operational: bool,
+    names: Vec<String>,
+    /// Whether an LDAP search returns only attribute names, without values.
+    only_types: bool,
+    /// Conditions of the LDAP matched values control. If there are none, all values of the selected attributes are
+    /// returned.
+    values: Vec<LdapFilter>,
+    schema: Schema,
+}
+
+/// LDAP entry of an account or group.
+pub(super) struct AccountOrGroupLdapEntry {
+    pub(super) entry: LdapSearchResultEntry,
+    /// Member lists that are too long to hold in memory. They are read while the LDAP entry is sent.
+    pub(super) lists: Vec<LargeGroupMembersAttribute>,
+}
+
+/// LDAP attribute that lists the members of a large group.
+pub(super) struct LargeGroupMembersAttribute {
+    pub(super) name: &'static str,
+    pub(super) members: GroupMemberCursor,
+}
+
+impl RequestedLdapAttributes {
+    pub(super) fn new(schema: &Schema, asked: &[String], only_types: bool) -> Self {
+        let names: Vec<_> = asked
+            .iter()
+            .map(|it| resolve(schema, it).to_owned())
+            .collect();
+        let has = |name: &str| names.iter().any(|it| it == name);
+        Self {
+            all: asked.is_empty() || has("*"),
+            operational: has("+"),
+            names,
+            only_types,
+            values: Vec::new(),
+            schema: schema.clone(),
+        }
+    }
+
+    /// Whether the number of attribute names in the LDAP request is within the limit.
+    pub(super) fn is_bounded(&self) -> bool {
+        self.names.len() <= ATTRIBUTES_MAX
+    }
+
+    /// Adds the conditions of the LDAP matched values control to the selection of attributes.
+    pub(super) fn with_values(self, values: Vec<LdapFilter>) -> Self {
+        Self { values, ..self }
+    }
+
+    /// Whether an attribute value meets the conditions of the LDAP matched values control.
+    pub(super) fn shows(&self, name: &str, value: &str) -> bool {
+        shows(&self.schema, &self.values, name, value)
+    }
+
+    /// Creates a selection of all user and operational attributes of an LDAP entry.
+    pub(super) fn everything() -> Self {
+        Self {
+            all: true,
+            operational: true,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the client selected an attribute, by its name or with all user or all operational attributes.
+    pub(super) fn has(&self, name: &str, operational: bool) -> bool {
+        let in_general = match operational {
+            true => self.operational,
+            false => self.all,
+        };
+        in_general || self.names.iter().any(|it| it.eq_ignore_ascii_case(name))
+    }
+}
+
+/// Builder for an LDAP entry. It adds only the attributes that the client selected.
+pub(super) struct LdapEntryBuilder<'a> {
+    wanted: &'a RequestedLdapAttributes,
+    entry: LdapSearchResultEntry,
+    lists: Vec<LargeGroupMembersAttribute>,
+}
+
+impl<'a> LdapEntryBuilder<'a> {
+    pub(super) fn new(dn: String, wanted: &'a RequestedLdapAttributes) -> Self {
+        Self {
+            wanted,
+            entry: LdapSearchResultEntry {
+                dn,
+                attributes: Vec::new(),
+            },
+            lists: Vec::new(),
+        }
+    }
+
+    pub(super) fn user<V: Into<Vec<u8>>>(
+        &mut self,
+        name: &str,
+        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
+    ) -> Result<(), ServiceError> {
+        self.add(name, false, values)
+    }
+
+    pub(super) fn operational<V: Into<Vec<u8>>>(
+        &mut self,
+        name: &str,
+        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
+    ) -> Result<(), ServiceError> {
+        self.add(name, true, values)
+    }
+
+    pub(super) fn add<V: Into<Vec<u8>>>(
+        &mut self,
+        name: &str,
+        operational: bool,
+        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
+    ) -> Result<(), ServiceError> {
+        if !self.wanted.has(name, operational) {
+            return Ok(());
+        }
+        let values = values()?.into_iter().map(Into::into);
+        let mut vals: Vec<Vec<u8>> = values.collect();
+        if vals.is_empty() {
+            return Ok(());
+        }
+        if self.wanted.only_types {
+            vals.clear();
+        } else if !self.wanted.values.is_empty() {
+            let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
+            vals.retain(|value| self.wanted.shows(name, &text(value)));
+        }
+        self.entry.attributes.push(LdapPartialAttribute {
+            atype: name.to_owned(),
+            vals,
+        });
+        Ok(())
+    }
+
+    /// Adds an attribute with the members of a group to its LDAP entry. `few` has all members, or is `None` for a large
+    /// group, whose members are sent later.
+    fn list(
+        &mut self,
+        tree: &LdapTreeLayout,
+        name: &'static str,
+        members: &GroupMemberCursor,
+        few: Option<&[GroupMemberKindAndName]>,
+    ) -> Result<(), ServiceError> {
+        let Some(few) = few else {
+            match self.wanted.only_types {
+                true => self.entry.attributes.push(LdapPartialAttribute {
+                    atype: name.to_owned(),
+                    vals: Vec::new(),
+                }),
+                false => self.lists.push(LargeGroupMembersAttribute {
+                    name,
+                    members: members.clone(),
+                }),
+            }
+            return Ok(());
+        };
+        self.user(name, || {
+            Ok(few.iter().map(|it| listed(tree, name, it)).collect())
+        })
+    }
+
+    pub(super) fn done(mut self) -> LdapSearchResultEntry {
+        if !self.wanted.only_types {
+            // Attributes whose values were all filtered out by the LDAP matched values control are
+            // removed last. Removed earlier, they would count as missing and get a computed value.
+            self.entry.attributes.retain(|it| !it.vals.is_empty());
+        }
+        self.entry
+    }
+}
+
+/// Kind and name of a group member.
+type GroupMemberKindAndName = (ObjectKind, String);
+
+/// Formats a group member as a value of the LDAP attribute `attribute`: a login name for `memberUid`, else a DN.
+fn listed(tree: &LdapTreeLayout, attribute: &str, (kind, name): &GroupMemberKindAndName) -> String {
+    match attribute {
+        "memberUid" => name.clone(),
+        _ => tree.entry(*kind, name),
+    }
+}
+
+impl LargeGroupMembersAttribute {
+    /// Reads the next members of a large group. Returns only the attribute values that the client selected, so the
+    /// result can be empty although more members follow.
+    pub(super) fn next(
+        &self,
+        reading: &AccessCheckedDirectoryReader,
+        tree: &LdapTreeLayout,
+        wanted: &RequestedLdapAttributes,
+        members: &mut GroupMemberCursor,
+    ) -> Result<Vec<String>, ServiceError> {
+        let next = reading.next_members(members, AT_ONCE)?.into_iter();
+        let mut next: Vec<_> = next.map(|it| listed(tree, self.name, &it)).collect();
+        next.retain(|value| wanted.shows(self.name, value));
+        Ok(next)
+    }
+}
+
+/// Converts an account or group to an LDAP entry.
+pub(super) fn entry(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    wanted: &RequestedLdapAttributes,
+) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    build_entry(reading, tree, object, wanted, false)
+}
+
+/// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in steps, which
+/// matters if many of them were removed.
+pub(super) fn entry_to_stream(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    wanted: &RequestedLdapAttributes,
+) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    // A search for attribute names alone must know at once whether the group has members.
+    build_entry(reading, tree, object, wanted, !wanted.only_types)
+}
+
+fn build_entry(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    wanted: &RequestedLdapAttributes,
+    streams_unsettled: bool,
+) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    let name = match object.kind {
+        ObjectKind::Person | ObjectKind::Service => object.login_name(),
+        ObjectKind::Group => object.group_name(),
+    };
+    let dn = tree.entry(object.kind, name);
+    let mut filling = LdapEntryBuilder::new(dn.clone(), wanted);
+    filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
+    own(reading, tree, object, &mut filling)?;
+    match object.kind {
+        ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
+        ObjectKind::Person | ObjectKind::Service => account(reading, object, &mut filling)?,
+    }
+    filling.operational("memberOf", || {
+        let groups = reading.groups_of(&object.id)?.into_iter();
+        Ok(groups
+            .map(|name| tree.entry(ObjectKind::Group, &name))
+            .collect())
+    })?;
+    filling.operational("entryUUID", || Ok(vec![object.id.to_string()]))?;
+    filling.operational("entryDN", || Ok(vec![dn]))?;
+    filling.operational("entryUSN", || Ok(vec![object.version.to_string()]))?;
+    filling.operational("structuralObjectClass", || {
+        Ok(vec![structural(object.kind)])
+    })?;
+    filling.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
+    filling.operational("hasSubordinates", || Ok(vec!["FALSE"]))?;
+    for (stamp, time, by) in [
+        (&object.created, "createTimestamp", "creatorsName"),
+        (&object.changed, "modifyTimestamp", "modifiersName"),
+    ] {
+        filling.operational(time, || Ok(vec![values::time(stamp.time)]))?;
+        filling.operational(by, || actor(reading, tree, stamp))?;
+    }
+    let lists = std::mem::take(&mut filling.lists);
+    Ok(AccountOrGroupLdapEntry {
+        entry: filling.done(),
+        lists,
+    })
+}
+
+/// Adds the stored attributes of an account or group to its LDAP entry.
+fn own(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    object: &DirectoryObject,
+    filling: &mut LdapEntryBuilder<'_>,
+) -> Result<(), ServiceError> {
+    for (number, values) in &object.attributes {
+        let Some(row) = reading.schema().by_number(*number) else {
+            continue;
+        };
+        for name in row.ldap_names() {
+            if *number == POSIX_NUMBER && object.kind == ObjectKind::Group && name == "uidNumber" {
+                continue;
+            }
+            let shown = || {
+                let values = values.iter();
+                let values = values.map(|value| values::shown(reading, tree, row, value));
+                let values = values.collect::<Result<Vec<_>, _>>()?;
+                Ok(values.into_iter().flatten().collect())
+            };
+            match row.is_read_only() {
+                true => filling.operational(&name, shown)?,
+                false => filling.user(&name, shown)?,
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Adds the LDAP attributes that an account's object classes require but the account lacks, with computed values. Also
+/// adds the attributes that mark a locked account.
+fn account(
+    reading: &AccessCheckedDirectoryReader,
+    object: &DirectoryObject,
+    filling: &mut LdapEntryBuilder<'_>,
+) -> Result<(), ServiceError> {
+    for name in ["givenName", "sn", "homeDirectory"] {
+        filling.user(name, || {
+            Ok(default_value(object, name).into_iter().collect())
+        })?;
+    }
+    let kept_out = !reading.lets_in(object);
+    filling.operational("nsAccountLock", || {
+        Ok(kept_out.then_some("TRUE").into_iter().collect())
+    })?;
+    filling.operational("pwdAccountLockedTime", || {
+        Ok(kept_out.then_some(LOCKED_FOR_GOOD).into_iter().collect())
+    })?;
+    // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is long over, so POSIX
+    // systems refuse the account.
+    filling.user("shadowExpire", || {
+        let posix = !object.values(POSIX_NUMBER).is_empty();
+        Ok((kept_out && posix).then_some("1").into_iter().collect())
+    })
+}
+
+/// The value that an entry shows for `givenName`, `sn` or `homeDirectory` while none is stored.
+pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<String> {
+    let lacks = |attribute| object.values(attribute).is_empty();
+    let is = |other: &str| name.eq_ignore_ascii_case(other);
+    let is_account = object.kind.is_account();
+    let (attribute, rule) = match () {
+        // A stored family name may have several words, so the rest of the real name is not the given name then.
+        () if is("givenName") && lacks(GIVEN_NAME) && lacks(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
+        () if is("sn") && lacks(FAMILY_NAME) => DEFAULT_SURNAME,
+        () if is("homeDirectory") && is_account && lacks(HOME) && !lacks(POSIX_NUMBER) => {
+            DEFAULT_HOME
+        }
+        () => return None,
+    };
+    let value = rule.of(object.text(attribute));
+    (!value.is_empty()).then(|| value.into_owned())
+}
+
+fn members(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    group: &DirectoryObject,
+    streams_unsettled: bool,
+    filling: &mut LdapEntryBuilder<'_>,
+) -> Result<(), ServiceError> {
+    let held = |members: &GroupMemberCursor| {
+        if streams_unsettled && reading.has_unsettled_members(members)? {
+            return Ok(None);
+        }
+        all_if_few(reading, members.clone())
+    };
+    let wants = |name: &&'static str| filling.wanted.has(name, false);
+    let of_own: Vec<_> = ["member", "uniqueMember"]
+        .into_iter()
+        .filter(wants)
+        .collect();
+    let of_accounts = wants(&"memberUid");
+    if !of_own.is_empty() {
+        let own = reading.members(&group.id);
+        let few = held(&own)?;
+        for name in of_own {
+            filling.list(tree, name, &own, few.as_deref())?;
+        }
+    }
+    if of_accounts {
+        let accounts = reading.accounts_in(&group.id)?;
+        let few = held(&accounts)?;
+        filling.list(tree, "memberUid", &accounts, few.as_deref())?;
+    }
+    Ok(())
+}
+
+/// Returns all members of a group. `None` if the group has more than `HELD_MAX` members.
+fn all_if_few(
+    reading: &AccessCheckedDirectoryReader,
+    mut members: GroupMemberCursor,
+) -> Result<Option<Vec<GroupMemberKindAndName>>, ServiceError> {
+    let mut all = Vec::new();
+    while !members.have_ended() {
+        all.append(&mut reading.next_members(&mut members, HELD_MAX + 1)?);
+        if all.len() > HELD_MAX {
+            return Ok(None);
+        }
+    }
+    Ok(Some(all))
+}
+
+fn actor(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    stamp: &ChangeMetadata,
+) -> Result<Vec<String>, ServiceError> {
+    if let ChangeAuthor::Operator(name) = &stamp.actor {
+        return Ok(vec![tree.operator(name.as_str())]);
+    }
+    let account = reading.actor(&stamp.actor)?;
+    let account = account.map(|(kind, name)| tree.entry(kind, &name));
+    Ok(account.into_iter().collect())
+}
+
+pub(super) fn structural(kind: ObjectKind) -> &'static str {
+    match kind {
+        ObjectKind::Person => "inetOrgPerson",
+        ObjectKind::Service => "account",
+        ObjectKind::Group => "groupOfNames",
+    }
+}

@@ -1,0 +1,466 @@
+//! Conversion of LDAP search filters to the directory's own filter type.
+
+use std::ops::RangeInclusive;
+
+use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion, LdapSubstringFilter};
+use quorid_directory::{
+    AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX,
+    DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, LoginName, ObjectId,
+    ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute,
+    SearchFilter, Time, WildcardTextPattern,
+};
+use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::LdapDistinguishedName, usual_attribute_name};
+use quorid_service::ServiceError;
+
+use super::{
+    subschema::resolve,
+    tree::{LdapEntryNamedByDn, LdapTreeLayout},
+    values,
+};
+
+/// OID of the LDAP matching rule `LDAP_MATCHING_RULE_IN_CHAIN`, which includes members of nested groups.
+const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
+
+/// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no stored value: the server
+/// computes the first two from the real name, and the last from the login name. The object classes require `sn` and
+/// `homeDirectory`, and programs show `givenName` with `sn`.
+pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
+    (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
+pub(super) const DEFAULT_SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
+    (REAL_NAME, DerivedAttributeTextRule::LastWord);
+pub(super) const DEFAULT_HOME: (AttributeNumber, DerivedAttributeTextRule) = (
+    LOGIN_NAME,
+    DerivedAttributeTextRule::WithPrefix(DEFAULT_HOME_PREFIX),
+);
+
+/// Attributes of password policies that no entry has, in lower case. A condition for them is false instead of undefined,
+/// so that `(!(pwdReset=TRUE))` finds everybody.
+const WITHOUT_VALUES: [&str; 2] = ["pwdreset", "pwdchangedtime"];
+
+/// Comparison operator of a condition in an LDAP filter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LdapComparisonOperator {
+    Equal,
+    AtLeast,
+    AtMost,
+}
+
+impl LdapComparisonOperator {
+    fn range<T: Copy>(self, (first, last): (T, T), (lowest, highest): (T, T)) -> RangeInclusive<T> {
+        match self {
+            Self::Equal => first..=last,
+            Self::AtLeast => first..=highest,
+            Self::AtMost => lowest..=last,
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct LdapFilterConverter<'a> {
+    pub(super) schema: &'a Schema,
+    pub(super) tree: &'a LdapTreeLayout,
+    /// Function that looks up an account or group. It returns `None` if the object does not exist.
+    pub(super) find: &'a dyn Fn(&ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError>,
+    pub(super) now: Time,
+    /// Kinds of objects that the LDAP search can return. The filter considers only attributes of these kinds.
+    pub(super) kinds: &'static [ObjectKind],
+}
+
+impl LdapFilterConverter<'_> {
+    /// Limits the filter conversion to a search that returns only objects of the given kinds.
+    pub(super) fn of(self, kinds: &'static [ObjectKind]) -> Self {
+        Self { kinds, ..self }
+    }
+
+    pub(super) fn condition(&self, filter: &LdapFilter) -> Result<SearchFilter, ServiceError> {
+        let all = |filters: &[LdapFilter]| -> Result<Vec<SearchFilter>, ServiceError> {
+            filters.iter().map(|it| self.condition(it)).collect()
+        };
+        Ok(match filter {
+            LdapFilter::And(filters) => {
+                // In LDAP, `cn` is the group name of a group, but the real name of a person. A condition for
+                // `objectClass` in the same filter decides which one is meant.
+                let kinds = filters.iter().find_map(|it| {
+                    let LdapFilter::Equality(name, class) = it else {
+                        return None;
+                    };
+                    kinds_of(name, class)
+                });
+                let narrowed = self.of(kinds.unwrap_or(self.kinds));
+                let filters = filters.iter().map(|it| narrowed.condition(it));
+                SearchFilter::And(filters.collect::<Result<_, _>>()?)
+            }
+            LdapFilter::Or(filters) => SearchFilter::Or(all(filters)?),
+            LdapFilter::Not(filter) => SearchFilter::Not(Box::new(self.condition(filter)?)),
+            LdapFilter::Present(name) => self.present(name),
+            LdapFilter::Substring(name, parts) => self.like(name, parts),
+            LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
+                self.compared(name, value, LdapComparisonOperator::Equal)?
+            }
+            LdapFilter::GreaterOrEqual(name, value) => {
+                self.compared(name, value, LdapComparisonOperator::AtLeast)?
+            }
+            LdapFilter::LessOrEqual(name, value) => {
+                self.compared(name, value, LdapComparisonOperator::AtMost)?
+            }
+            LdapFilter::Extensible(asked) => self.by_rule(asked)?,
+        })
+    }
+
+    /// Applies a filter condition to every stored attribute with the LDAP name `name`. There can be several: `cn` is a
+    /// different attribute for accounts and groups.
+    fn any(
+        &self,
+        name: &str,
+        condition: impl Fn(&SchemaAttribute) -> SearchFilter,
+    ) -> SearchFilter {
+        let rows = self.schema.by_ldap_name(resolve(self.schema, name));
+        let mut conditions: Vec<_> = rows
+            .filter(|row| row.kinds.iter().any(|kind| self.kinds.contains(kind)))
+            .map(|row| match row.number {
+                POSIX_NUMBER if resolve(self.schema, name).eq_ignore_ascii_case("uidNumber") => {
+                    SearchFilter::And(vec![
+                        condition(row),
+                        SearchFilter::Kinds(ObjectKind::ACCOUNTS),
+                    ])
+                }
+                _ => condition(row),
+            })
+            .collect();
+        match conditions.len() {
+            0 if self
+                .schema
+                .by_ldap_name(resolve(self.schema, name))
+                .next()
+                .is_some() =>
+            {
+                nothing()
+            }
+            0 if WITHOUT_VALUES.contains(&&*resolve(self.schema, name).to_ascii_lowercase()) => {
+                nothing()
+            }
+            0 => SearchFilter::Undefined,
+            1 => conditions.remove(0),
+            _ => SearchFilter::Or(conditions),
+        }
+    }
+
+    fn present(&self, name: &str) -> SearchFilter {
+        match resolve(self.schema, name).to_ascii_lowercase().as_str() {
+            "objectclass"
+            | "entryuuid"
+            | "entrydn"
+            | "createtimestamp"
+            | "modifytimestamp"
+            | "entryusn"
+            | "structuralobjectclass"
+            | "subschemasubentry"
+            | "hassubordinates" => SearchFilter::And(Vec::new()),
+            "member" | "uniquemember" | "memberuid" => SearchFilter::Kinds(ObjectKind::GROUPS),
+            "memberof" => SearchFilter::InAnyGroup,
+            // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server computes the values
+            // then.
+            "sn" => SearchFilter::Kinds(ObjectKind::PERSONS),
+            "homedirectory" => SearchFilter::Or(vec![
+                self.any(name, |row| SearchFilter::Present {
+                    attribute: row.number,
+                }),
+                self.present("uidNumber"),
+            ]),
+            "givenname" => {
+                let stored = self.any(name, |row| SearchFilter::Present {
+                    attribute: row.number,
+                });
+                self.or_made(name, stored, || WildcardTextPattern::new("", &[], ""))
+            }
+            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.login_refused(),
+            "shadowexpire" => {
+                SearchFilter::And(vec![self.login_refused(), self.present("uidNumber")])
+            }
+            _ => self.any(name, |row| SearchFilter::Present {
+                attribute: row.number,
+            }),
+        }
+    }
+
+    fn like(&self, name: &str, parts: &LdapSubstringFilter) -> SearchFilter {
+        let like = pattern(parts);
+        let own = self.any(name, |row| SearchFilter::Like {
+            attribute: row.number,
+            like: like.clone(),
+        });
+        self.or_made(name, own, || like)
+    }
+
+    /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn` and `homeDirectory`.
+    fn or_made(
+        &self,
+        name: &str,
+        own: SearchFilter,
+        like: impl FnOnce() -> WildcardTextPattern,
+    ) -> SearchFilter {
+        let (who, (attribute, made)) =
+            match resolve(self.schema, name).to_ascii_lowercase().as_str() {
+                "givenname" => {
+                    let has_family_name = SearchFilter::Present {
+                        attribute: FAMILY_NAME,
+                    };
+                    let has_two_words = SearchFilter::Like {
+                        attribute: REAL_NAME,
+                        like: WildcardTextPattern::new("", &[" "], ""),
+                    };
+                    let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
+                    (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
+                }
+                "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), DEFAULT_SURNAME),
+                "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
+                _ => return own,
+            };
+        let has_own = self.any(name, |row| SearchFilter::Present {
+            attribute: row.number,
+        });
+        let like = like().derived_by(made);
+        let shown = SearchFilter::Like { attribute, like };
+        let made = SearchFilter::And(vec![who, SearchFilter::Not(Box::new(has_own)), shown]);
+        SearchFilter::Or(vec![own, made])
+    }
+
+    fn compared(
+        &self,
+        name: &str,
+        value: &str,
+        order: LdapComparisonOperator,
+    ) -> Result<SearchFilter, ServiceError> {
+        let seconds = || {
+            let time = quorid_formats::ldap::parse_time(value)?;
+            let within = (time, Time(time.0 + 999));
+            Some(order.range(within, (Time(0), Time(u64::MAX))))
+        };
+        let lower = resolve(self.schema, name).to_ascii_lowercase();
+        Ok(match (lower.as_str(), order) {
+            ("createtimestamp", _) => {
+                seconds().map_or(SearchFilter::Undefined, SearchFilter::Created)
+            }
+            ("modifytimestamp", _) => {
+                seconds().map_or(SearchFilter::Undefined, SearchFilter::Changed)
+            }
+            ("entryusn", _) => match value.parse().map(Revision) {
+                Ok(usn) => SearchFilter::Version(
+                    order.range((usn, usn), (Revision(0), Revision(u64::MAX))),
+                ),
+                Err(_) => SearchFilter::Undefined,
+            },
+            ("objectclass", LdapComparisonOperator::Equal) => self.of_class(value),
+            ("entryuuid", LdapComparisonOperator::Equal) => match value.parse::<ObjectId>() {
+                Ok(id) => one(id),
+                Err(_) => SearchFilter::Undefined,
+            },
+            ("entrydn", LdapComparisonOperator::Equal) => {
+                self.object(value)?.map_or(nothing(), |it| one(it.id))
+            }
+            ("memberof", LdapComparisonOperator::Equal) => self.member_of(value)?,
+            ("pwdaccountlockedtime", LdapComparisonOperator::Equal) => match value {
+                LOCKED_FOR_GOOD => self.login_refused(),
+                _ => nothing(),
+            },
+            ("nsaccountlock" | "logindisabled", LdapComparisonOperator::Equal) => {
+                match value.eq_ignore_ascii_case("TRUE") {
+                    true => self.login_refused(),
+                    false => nothing(),
+                }
+            }
+            ("member" | "uniquemember", LdapComparisonOperator::Equal) => {
+                self.has_member(value, false)?
+            }
+            ("memberuid", LdapComparisonOperator::Equal) => {
+                let named = LoginName::parse(value).ok().map(ObjectSelector::LoginName);
+                let found = named.map(|named| (self.find)(&named)).transpose()?;
+                found
+                    .flatten()
+                    .map_or(nothing(), |account| SearchFilter::HasMember {
+                        member: account.id,
+                        at_any_depth: true,
+                    })
+            }
+            ("shadowexpire", LdapComparisonOperator::Equal) => match value {
+                "1" => self.present(name),
+                _ => nothing(),
+            },
+            (_, LdapComparisonOperator::Equal) => {
+                let own = self.any(name, |row| self.valued(row, value, order));
+                self.or_made(name, own, || WildcardTextPattern::exactly(value))
+            }
+            _ => self.any(name, |row| self.valued(row, value, order)),
+        })
+    }
+
+    /// Converts the comparison of an attribute with a value to a filter. If no object can have the value, the filter is
+    /// still valid, so that its negation matches: `(!(uidNumber=0))` finds all accounts with a number.
+    fn valued(
+        &self,
+        row: &SchemaAttribute,
+        text: &str,
+        order: LdapComparisonOperator,
+    ) -> SearchFilter {
+        if row.syntax == AttributeSyntax::PosixNumber {
+            let number = text.trim().parse().map(AttributeValue::Number);
+            return number.map_or(SearchFilter::Undefined, |number| {
+                ordered(row, number, order)
+            });
+        }
+        match values::parsed(self.tree, row, text).or_else(|error| error.unless_searched(text)) {
+            Ok(value) => ordered(row, value, order),
+            Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
+                SearchFilter::Undefined
+            }
+            Err(_) if order == LdapComparisonOperator::Equal => nothing(),
+            Err(_) => ordered(row, AttributeValue::Text(text.to_owned()), order),
+        }
+    }
+
+    /// Filter that matches accounts that are disabled, expired or not valid yet.
+    fn login_refused(&self) -> SearchFilter {
+        let now = || values::stored(self.now);
+        let disabled = || AttributeValue::Text("true".to_owned());
+        SearchFilter::Or(vec![
+            self.any("disabled", |row| {
+                ordered(row, disabled(), LdapComparisonOperator::Equal)
+            }),
+            self.any("valid-from", |row| {
+                ordered(row, now(), LdapComparisonOperator::AtLeast)
+            }),
+            self.any("expires", |row| {
+                ordered(row, now(), LdapComparisonOperator::AtMost)
+            }),
+        ])
+    }
+
+    /// Filter that matches the accounts or groups with an LDAP object class.
+    fn of_class(&self, class: &str) -> SearchFilter {
+        let having = |kinds, names: &[&str]| {
+            let has = names.iter().map(|name| self.present(name));
+            SearchFilter::And(
+                [SearchFilter::Kinds(kinds)]
+                    .into_iter()
+                    .chain(has)
+                    .collect(),
+            )
+        };
+        match class.to_ascii_lowercase().as_str() {
+            "top" => SearchFilter::And(Vec::new()),
+            "person" | "organizationalperson" | "inetorgperson" => {
+                SearchFilter::Kinds(ObjectKind::PERSONS)
+            }
+            "account" => SearchFilter::Kinds(&[ObjectKind::Service]),
+            "posixaccount" | "shadowaccount" => having(ObjectKind::ACCOUNTS, &["uidNumber"]),
+            "ldappublickey" => having(ObjectKind::ACCOUNTS, &["sshPublicKey"]),
+            "groupofnames" | "groupofuniquenames" => SearchFilter::Kinds(ObjectKind::GROUPS),
+            "posixgroup" => having(ObjectKind::GROUPS, &["gidNumber"]),
+            _ => nothing(),
+        }
+    }
+
+    fn by_rule(&self, asked: &LdapMatchingRuleAssertion) -> Result<SearchFilter, ServiceError> {
+        let value = &asked.match_value;
+        let (Some(name), rule) = (&asked.type_, asked.matching_rule.as_deref()) else {
+            return Ok(SearchFilter::Undefined);
+        };
+        let rule = rule.unwrap_or_default().to_ascii_lowercase();
+        match (
+            resolve(self.schema, name).to_ascii_lowercase().as_str(),
+            rule.as_str(),
+        ) {
+            ("member" | "uniquemember", IN_CHAIN) => self.has_member(value, true),
+            ("memberof", IN_CHAIN) => self.member_of(value),
+            // All comparisons of this server ignore case, so each of these LDAP matching rules is the same as a test
+            // for equality.
+            (
+                _,
+                ""
+                | "caseignorematch"
+                | "2.5.13.2"
+                | "caseignoreia5match"
+                | "1.3.6.1.4.1.1466.109.114.2"
+                | "distinguishednamematch"
+                | "2.5.13.1",
+            ) => self.compared(name, value, LdapComparisonOperator::Equal),
+            _ => Ok(SearchFilter::Undefined),
+        }
+    }
+
+    fn member_of(&self, group: &str) -> Result<SearchFilter, ServiceError> {
+        let group = self
+            .object(group)?
+            .filter(|it| it.kind == ObjectKind::Group);
+        Ok(group.map_or(nothing(), |group| SearchFilter::MemberOf {
+            group: group.id,
+            at_any_depth: true,
+        }))
+    }
+
+    fn has_member(&self, member: &str, at_any_depth: bool) -> Result<SearchFilter, ServiceError> {
+        let member = self.object(member)?;
+        Ok(member.map_or(nothing(), |member| SearchFilter::HasMember {
+            member: member.id,
+            at_any_depth,
+        }))
+    }
+
+    /// Returns the account or group to which a DN refers. `None` if the object does not exist.
+    fn object(&self, dn: &str) -> Result<Option<DirectoryObject>, ServiceError> {
+        let place = LdapDistinguishedName::parse(dn).map(|dn| self.tree.entry_kind(&dn));
+        let Ok(LdapEntryNamedByDn::Object(unit, named)) = place else {
+            return Ok(None);
+        };
+        let found = (self.find)(&named)?;
+        Ok(found.filter(|object| object.kind == unit.kind()))
+    }
+}
+
+/// Kinds of objects with the LDAP object class `class`. `None` if the filter condition is not for `objectClass`, or the
+/// class does not narrow the kind.
+fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
+    if !usual_attribute_name(name).eq_ignore_ascii_case("objectClass") {
+        return None;
+    }
+    match class.to_ascii_lowercase().as_str() {
+        "person" | "organizationalperson" | "inetorgperson" => Some(ObjectKind::PERSONS),
+        "posixaccount" | "shadowaccount" | "ldappublickey" => Some(ObjectKind::ACCOUNTS),
+        "groupofnames" | "groupofuniquenames" | "posixgroup" => Some(ObjectKind::GROUPS),
+        _ => None,
+    }
+}
+
+fn ordered(
+    row: &SchemaAttribute,
+    value: AttributeValue,
+    order: LdapComparisonOperator,
+) -> SearchFilter {
+    let attribute = row.number;
+    let (from, to) = match order {
+        LdapComparisonOperator::Equal => return SearchFilter::equal(attribute, value),
+        LdapComparisonOperator::AtLeast => (Some(value), None),
+        LdapComparisonOperator::AtMost => (None, Some(value)),
+    };
+    SearchFilter::Between {
+        attribute,
+        from,
+        to,
+    }
+}
+
+/// Filter that no object matches.
+fn nothing() -> SearchFilter {
+    SearchFilter::Or(Vec::new())
+}
+
+fn one(id: ObjectId) -> SearchFilter {
+    SearchFilter::Ids([id].into())
+}
+
+/// Converts an LDAP substring filter to a text pattern.
+pub(super) fn pattern(parts: &LdapSubstringFilter) -> WildcardTextPattern {
+    let text = |part: &Option<String>| part.clone().unwrap_or_default();
+    let then: Vec<_> = parts.any.iter().map(String::as_str).collect();
+    WildcardTextPattern::new(&text(&parts.initial), &then, &text(&parts.final_))
+}

@@ -1,0 +1,70 @@
+//! LDAP matched values control, which selects the attribute values that a search returns (RFC
+//! 3876).
+
+use ldap3_proto::proto::LdapFilter;
+use quorid_directory::Schema;
+use quorid_formats::ldap::dn::same;
+
+use super::{filter::pattern, subschema::resolve};
+
+/// Whether an attribute value meets one of the conditions of an LDAP matched values control.
+/// Without conditions, every value does.
+pub(super) fn shows(schema: &Schema, filters: &[LdapFilter], name: &str, value: &str) -> bool {
+    filters.is_empty()
+        || filters
+            .iter()
+            .any(|filter| fits(schema, filter, name, value))
+}
+
+fn fits(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) -> bool {
+    let is = |asked: &str| resolve(schema, asked).eq_ignore_ascii_case(name);
+    match filter {
+        LdapFilter::Present(asked) => is(asked),
+        LdapFilter::Equality(asked, text) | LdapFilter::Approx(asked, text) => {
+            is(asked) && same(value, text)
+        }
+        LdapFilter::Substring(asked, parts) => is(asked) && pattern(parts).matches(value),
+        LdapFilter::GreaterOrEqual(asked, text) => is(asked) && !is_before(value, text),
+        LdapFilter::LessOrEqual(asked, text) => is(asked) && !is_before(text, value),
+        LdapFilter::Extensible(asked) => {
+            asked.type_.as_deref().is_none_or(is) && same(value, &asked.match_value)
+        }
+        // RFC 3876 allows only conditions without `&`, `|` and `!` in a matched values control.
+        LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => false,
+    }
+}
+
+fn is_before(value: &str, other: &str) -> bool {
+    match (value.parse::<u64>(), other.parse::<u64>()) {
+        (Ok(value), Ok(other)) => value < other,
+        _ => value.to_lowercase() < other.to_lowercase(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ldap3_proto::parse_ldap_filter_str;
+
+    use super::*;
+
+    #[test]
+    fn matched_values_control_selects_values() {
+        let mails = ["ana@example.org", "Ana@example.com"];
+        for (filters, expected) in [
+            (&[][..], &mails[..]),
+            (&["(mail=*.org)"], &mails[..1]),
+            (&["(mail=ana@example.com)"], &mails[1..]),
+            (&["(MAIL=*)"], &mails),
+            (&["(cn=*)"], &[]),
+            (&["(mail>=ana@example.d)"], &mails[..1]),
+            (&["(mail<=ana@example.d)", "(cn=*)"], &mails[1..]),
+        ] {
+            let filter = |text: &&str| parse_ldap_filter_str(text).expect("a filter");
+            let conditions: Vec<_> = filters.iter().map(filter).collect();
+            let shown = mails
+                .iter()
+                .filter(|it| shows(Schema::builtin(), &conditions, "mail", it));
+            assert!(shown.eq(expected), "{filters:?}");
+        }
+    }
+}

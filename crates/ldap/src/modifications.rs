@@ -1,0 +1,480 @@
+//! Conversion of the attributes of an LDAP change request to edits of the directory.
+//!
+//! The modifications of a request are applied in their order to a draft of the entry (RFC 4511, 4.6). Then the
+//! differences from the stored object become edits.
+
+use std::collections::BTreeMap;
+
+use ldap3_proto::proto::{LdapModifyType, LdapPartialAttribute, LdapResultCode};
+use quorid_directory::{
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
+    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, ObjectKind,
+    ObjectSelector, POSIX_NUMBER, REAL_NAME, Schema, SchemaAttribute, StoredPasswordHash,
+};
+use quorid_passwords::{given_hash, has_hash_scheme};
+use quorid_service::{AccessCheckedDirectoryReader, ObjectChangeRequest, RequestedPasswordChange};
+
+use super::{
+    classes,
+    entry::default_value,
+    member_changes::is_member_attribute,
+    results::LdapError,
+    subschema::resolve,
+    tree::{LdapOrganizationalUnit, LdapTreeLayout},
+    values,
+};
+
+/// Maximum number of values that an attribute has in the course of a request.
+const VALUES_MAX: usize = 512;
+const INVALID: LdapResultCode = LdapResultCode::InvalidAttributeSyntax;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LdapModificationKind {
+    Add,
+    Delete,
+    Replace,
+}
+
+impl TryFrom<LdapModifyType> for LdapModificationKind {
+    type Error = LdapError;
+
+    fn try_from(asked: LdapModifyType) -> Result<Self, LdapError> {
+        match asked {
+            LdapModifyType::Add => Ok(Self::Add),
+            LdapModifyType::Delete => Ok(Self::Delete),
+            LdapModifyType::Replace => Ok(Self::Replace),
+            LdapModifyType::Increment => {
+                let why = "increment is not supported: replace the number";
+                Err(LdapError::new(LdapResultCode::UnwillingToPerform, why))
+            }
+        }
+    }
+}
+
+/// Requested change to one attribute of an LDAP entry.
+#[derive(Clone)]
+pub(super) struct LdapAttributeModification {
+    /// Usual name of the attribute, in lower case.
+    pub(super) name: String,
+    pub(super) action: LdapModificationKind,
+    pub(super) values: Vec<String>,
+}
+
+/// LDAP change request, split into the parts of an `ObjectChangeRequest`.
+#[derive(Default)]
+pub(super) struct LdapEntryChanges {
+    pub(super) edits: Vec<AttributeValuesEdit>,
+    pub(super) password: Option<RequestedPasswordChange>,
+    pub(super) current_password: Option<ClearTextPassword>,
+    /// Modifications of a group's members.
+    pub(super) members: Vec<LdapAttributeModification>,
+    /// The `gidNumber` of an account that gets its POSIX number now, if it is the number of another group.
+    pub(super) primary_group: Option<AttributeValue>,
+    /// Descriptions of the values that a new entry does not get.
+    pub(super) left_out: Vec<String>,
+    /// Whether the edits are right only while the object has the version that was read.
+    pub(super) depends_on_version: bool,
+}
+
+/// Entry that an LDAP request adds or modifies.
+pub(super) struct LdapEntryDraft<'a> {
+    reading: &'a AccessCheckedDirectoryReader,
+    tree: &'a LdapTreeLayout,
+    kind: ObjectKind,
+    /// Stored object. `None` for a new entry.
+    before: Option<&'a DirectoryObject>,
+    /// Whether values may be added that are there, and deleted that are not.
+    is_permissive: bool,
+    /// The changed attributes, the last changed one last. Two LDAP names of one stored attribute, such as `cn` and
+    /// `displayName`, are two attributes for a client, and so have an item each.
+    attributes: Vec<DraftAttribute<'a>>,
+    classes: Vec<LdapAttributeModification>,
+    changes: LdapEntryChanges,
+}
+
+struct DraftAttribute<'a> {
+    name: String,
+    row: &'a SchemaAttribute,
+    values: Vec<AttributeValue>,
+    /// Value that the entry shows because none is stored. A client can delete it, or add another one.
+    default: Option<AttributeValue>,
+}
+
+impl<'a> LdapEntryDraft<'a> {
+    /// Starts the draft of a new entry.
+    pub(super) fn new(
+        reading: &'a AccessCheckedDirectoryReader,
+        tree: &'a LdapTreeLayout,
+        kind: ObjectKind,
+    ) -> Self {
+        Self {
+            reading,
+            tree,
+            kind,
+            before: None,
+            is_permissive: true,
+            attributes: Vec::new(),
+            classes: Vec::new(),
+            changes: LdapEntryChanges::default(),
+        }
+    }
+
+    /// Starts the draft of an existing entry.
+    pub(super) fn of(
+        reading: &'a AccessCheckedDirectoryReader,
+        tree: &'a LdapTreeLayout,
+        before: &'a DirectoryObject,
+        is_permissive: bool,
+    ) -> Self {
+        Self {
+            before: Some(before),
+            is_permissive,
+            ..Self::new(reading, tree, before.kind)
+        }
+    }
+
+    /// Applies the modifications of a request, and returns the changes of the object.
+    pub(super) fn apply_all(
+        mut self,
+        all: &[LdapAttributeModification],
+    ) -> Result<LdapEntryChanges, LdapError> {
+        for change in all {
+            match change.name.as_str() {
+                "objectclass" => self.classes.push(change.clone()),
+                "userpassword" => self.changes.add_password_change(change)?,
+                name if self.kind == ObjectKind::Group && is_member_attribute(name) => {
+                    self.changes.members.push(change.clone());
+                }
+                _ => self.apply(change)?,
+            }
+        }
+        if self.changes.current_password.is_some() && self.changes.password.is_none() {
+            let why = "to remove a password, delete userPassword without a value";
+            return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why));
+        }
+        self.finish()
+    }
+
+    fn apply(&mut self, change: &LdapAttributeModification) -> Result<(), LdapError> {
+        let LdapAttributeModification {
+            name,
+            action,
+            values: texts,
+        } = change;
+        let mut attribute = self.take(name)?;
+        let row = attribute.row;
+        let mut given = Vec::new();
+        // Keycloak sends a space for an attribute that has no value.
+        for text in texts.iter().filter(|it| !it.trim().is_empty()) {
+            match self.parse(row, text) {
+                Ok(value) => given.push(value),
+                Err(why)
+                    if self.before.is_none() && row.is_descriptive() && why.code == INVALID =>
+                {
+                    self.changes.left_out.push(why.message);
+                }
+                Err(why) => return Err(why),
+            }
+        }
+        let is_blank = given.is_empty() && !texts.is_empty();
+        let position = |values: &[AttributeValue], value: &AttributeValue| {
+            let same = |it: &AttributeValue| {
+                it.to_string().to_lowercase() == value.to_string().to_lowercase()
+            };
+            let is_exact = [AttributeSyntax::Path, AttributeSyntax::SshKey].contains(&row.syntax);
+            values
+                .iter()
+                .position(|it| it == value || !is_exact && same(it))
+        };
+        if given.len() > row.values_max
+            && self.before.is_none()
+            && (row.is_descriptive() || row.required)
+        {
+            given.truncate(row.values_max);
+            self.changes
+                .left_out
+                .push(format!("further values of {name}"));
+        }
+        // The limit is checked first, because each value is then compared with all others.
+        if given.len().max(attribute.values.len()) > VALUES_MAX {
+            return Err(too_many(name, row));
+        }
+        self.changes.depends_on_version |= *action != LdapModificationKind::Replace;
+        match action {
+            LdapModificationKind::Replace if is_blank && row.required => {}
+            LdapModificationKind::Replace => (attribute.values, attribute.default) = (given, None),
+            LdapModificationKind::Add => {
+                for value in given {
+                    match position(&attribute.values, &value) {
+                        None => attribute.values.push(value),
+                        Some(_) if self.is_permissive => {}
+                        Some(_) => return Err(LdapError::value_exists(name)),
+                    }
+                }
+            }
+            LdapModificationKind::Delete if texts.is_empty() => {
+                let had_default = attribute.default.take().is_some();
+                if attribute.values.is_empty() && !had_default && !self.is_permissive {
+                    return Err(LdapError::no_such_value(name));
+                }
+                attribute.values.clear();
+            }
+            LdapModificationKind::Delete => {
+                for value in given {
+                    match position(&attribute.values, &value) {
+                        Some(at) => drop(attribute.values.remove(at)),
+                        None if position(attribute.default.take().as_slice(), &value).is_some() => {
+                        }
+                        None if self.is_permissive => {}
+                        None => return Err(LdapError::no_such_value(name)),
+                    }
+                }
+            }
+        }
+        self.attributes.push(attribute);
+        Ok(())
+    }
+
+    /// Removes an attribute from the draft in order to change it. It has the stored values at first.
+    fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
+        if let Some(at) = self.attributes.iter().position(|it| it.name == name) {
+            return Ok(self.attributes.remove(at));
+        }
+        let mut rows = self.reading.schema().by_ldap_name(name);
+        let row = rows
+            .find(|row| row.kinds.contains(&self.kind))
+            .ok_or_else(|| {
+                let why =
+                    format!("entries of this kind have no attribute {name} that can be changed");
+                LdapError::new(LdapResultCode::UndefinedAttributeType, why)
+            })?;
+        if row.is_read_only() {
+            let why = format!("{name} is read-only, because the servers maintain it");
+            return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
+        }
+        let default = self.before.and_then(|it| default_value(it, name));
+        Ok(DraftAttribute {
+            name: name.to_owned(),
+            row,
+            values: self.stored(row.number).to_vec(),
+            default: default.map(AttributeValue::Text),
+        })
+    }
+
+    fn stored(&self, attribute: AttributeNumber) -> &'a [AttributeValue] {
+        self.before.map_or(&[], |it| it.values(attribute))
+    }
+
+    /// Parses a value. A reference to an existing account becomes its id, as it is stored.
+    fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, LdapError> {
+        let name = row.ldap_names().next().unwrap_or_default();
+        let value = values::parsed(self.tree, row, text);
+        let value = value.or_else(|error| error.unless_among(self.stored(row.number), text));
+        let value = value.map_err(|error| invalid(&name, &error))?;
+        if row.syntax != AttributeSyntax::Reference {
+            return Ok(value);
+        }
+        match (self.reading.referenced(&value)?, self.before) {
+            (Some(id), _) => Ok(id),
+            (None, None) => Err(invalid(
+                &name,
+                &format_args!("there is no account `{value}`"),
+            )),
+            (None, Some(_)) => Ok(value),
+        }
+    }
+
+    /// Checks the rules for the whole entry, and computes the edits.
+    fn finish(mut self) -> Result<LdapEntryChanges, LdapError> {
+        self.check_name()?;
+        if let Some(it) = self
+            .attributes
+            .iter()
+            .find(|it| it.values.len() > it.row.values_max)
+        {
+            return Err(too_many(&it.name, it.row));
+        }
+        let is_group_number =
+            |it: &DraftAttribute<'_>| self.kind.is_account() && it.name == "gidnumber";
+        let group_number = self.attributes.iter().position(is_group_number);
+        let group_number = group_number.map(|at| self.attributes.remove(at).values);
+        // If a request uses two names of an attribute, the later change counts, unless it is empty or changes nothing.
+        let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for it in &self.attributes {
+            let says_nothing = it.values.is_empty() || it.values == self.stored(it.row.number);
+            if !says_nothing || !values.contains_key(&it.row.number) {
+                values.insert(it.row.number, it.values.clone());
+            }
+        }
+        self.complete_names(&mut values);
+        let number = values
+            .get(&POSIX_NUMBER)
+            .map_or(self.stored(POSIX_NUMBER), Vec::as_slice);
+        let had_number = !self.stored(POSIX_NUMBER).is_empty();
+        let assigns =
+            !had_number && number.is_empty() && classes::asks_for_number(self.kind, &self.classes);
+        match group_number {
+            Some(mut other) if other != number => {
+                if had_number || number.is_empty() && !assigns || other.is_empty() {
+                    let why = "the gidNumber of an account is its uidNumber; add the account to the group instead";
+                    return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
+                }
+                self.changes.primary_group = other.pop();
+            }
+            Some(_) | None => {}
+        }
+        if let (Some(before), false) = (self.before, self.classes.is_empty()) {
+            let mut after = before.clone();
+            after.attributes.extend(values.clone());
+            classes::check_changes(
+                self.reading.schema(),
+                before,
+                &after,
+                &self.classes,
+                self.is_permissive,
+            )?;
+        }
+        let edits = values
+            .into_iter()
+            .map(|(attribute, values)| AttributeValuesEdit {
+                attribute,
+                action: match values.is_empty() {
+                    true => AttributeEditAction::Clear,
+                    false => AttributeEditAction::Replace(values),
+                },
+            });
+        let is_new = self.before.is_none();
+        let edits = edits.filter(|it| !is_new || it.action != AttributeEditAction::Clear);
+        self.changes.edits = edits
+            .chain(assigns.then(AttributeValuesEdit::assign_posix_number))
+            .collect();
+        Ok(self.changes)
+    }
+
+    /// Refuses modifications that remove the value which the entry's DN has (RFC 4511, 4.6).
+    fn check_name(&self) -> Result<(), LdapError> {
+        let by = LdapOrganizationalUnit::of(self.kind).named_by();
+        let Some(DraftAttribute { row, values, .. }) =
+            self.attributes.iter().find(|it| it.name == by)
+        else {
+            return Ok(());
+        };
+        let stays = |name| {
+            values
+                .iter()
+                .any(|it| row.syntax.key(it) == row.syntax.key(name))
+        };
+        if self.stored(row.number).iter().all(stays) {
+            return Ok(());
+        }
+        let why = format!(
+            "{by} names the entry: rename it by the operation Modify DN, as `ldapmodrdn` does"
+        );
+        Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
+    }
+
+    /// Gives a new person whose `cn` is blank a real name. Stores the given name that an entry shows, if a new family
+    /// name would hide it.
+    fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
+        let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());
+        let (attribute, text) = match self.before {
+            None if values.get(&REAL_NAME).is_some_and(Vec::is_empty) => {
+                let parts: Vec<_> = [GIVEN_NAME, FAMILY_NAME]
+                    .into_iter()
+                    .filter_map(text)
+                    .collect();
+                let joined = (!parts.is_empty()).then(|| parts.join(" "));
+                (REAL_NAME, joined.or_else(|| text(LOGIN_NAME)))
+            }
+            Some(before) if text(FAMILY_NAME).is_some() && !values.contains_key(&GIVEN_NAME) => {
+                let keeps_name = text(REAL_NAME).is_none_or(|it| it == before.text(REAL_NAME));
+                (
+                    GIVEN_NAME,
+                    default_value(before, "givenName").filter(|_| keeps_name),
+                )
+            }
+            Some(_) | None => return,
+        };
+        let row = self.reading.schema().by_number(attribute);
+        if let Some(value) = row
+            .zip(text)
+            .and_then(|(row, text)| row.syntax.parse(&text).ok())
+        {
+            values.insert(attribute, vec![value]);
+        }
+    }
+}
+
+fn too_many(name: &str, row: &SchemaAttribute) -> LdapError {
+    let why = match row.values_max {
+        1 => format!(
+            "{name} has one value at most: replace it, or delete the old one in the same request"
+        ),
+        most => format!("{name} has {most} values at most"),
+    };
+    LdapError::new(LdapResultCode::ConstraintViolation, why)
+}
+
+impl LdapEntryChanges {
+    /// Creates the request that changes the attributes and the password of an object.
+    pub(super) fn into_request(self, target: ObjectSelector) -> ObjectChangeRequest {
+        ObjectChangeRequest {
+            password: self.password.unwrap_or(RequestedPasswordChange::Keep),
+            current_password: self.current_password,
+            ..ObjectChangeRequest::new(target, self.edits)
+        }
+    }
+
+    /// Converts a change of the LDAP attribute `userPassword`. Clients send either the new password alone, or the
+    /// removal of the old password and then the new one.
+    fn add_password_change(&mut self, change: &LdapAttributeModification) -> Result<(), LdapError> {
+        let given = change.values.first();
+        match (change.action, given) {
+            (LdapModificationKind::Delete, Some(old)) => {
+                self.current_password = Some(password(old)?)
+            }
+            (LdapModificationKind::Delete | LdapModificationKind::Replace, None) => {
+                self.password = Some(RequestedPasswordChange::Remove);
+            }
+            (LdapModificationKind::Add | LdapModificationKind::Replace, Some(new)) => {
+                self.password = Some(match hash(new)? {
+                    Some(verifier) => RequestedPasswordChange::SetVerifier(verifier),
+                    None => RequestedPasswordChange::Set(password(new)?),
+                });
+            }
+            (LdapModificationKind::Add, None) => {}
+        }
+        Ok(())
+    }
+}
+
+/// Parses a password hash that another program computed, such as `{SSHA}…`. `None` if the text is a clear-text
+/// password.
+pub(super) fn hash(text: &str) -> Result<Option<StoredPasswordHash>, LdapError> {
+    let hash = has_hash_scheme(text).then(|| given_hash(text)).transpose();
+    hash.map_err(|error| invalid("userPassword", &error))
+}
+
+pub(super) fn password(text: impl AsRef<str>) -> Result<ClearTextPassword, LdapError> {
+    ClearTextPassword::parse(text.as_ref()).map_err(|error| invalid("userPassword", &error))
+}
+
+pub(super) fn invalid(name: &str, why: &impl std::fmt::Display) -> LdapError {
+    LdapError::new(INVALID, format!("{name}: {why}"))
+}
+
+/// Converts an attribute of an LDAP add request to a modification with text values. Fails if a value is not UTF-8.
+pub(super) fn added(
+    schema: &Schema,
+    attribute: LdapPartialAttribute,
+) -> Result<LdapAttributeModification, LdapError> {
+    let name = resolve(schema, &attribute.atype).to_ascii_lowercase();
+    let values = attribute.vals.into_iter().map(String::from_utf8);
+    let values = values.collect::<Result<Vec<_>, _>>();
+    let values = values.map_err(|_| invalid(&name, &"a value is not UTF-8"))?;
+    Ok(LdapAttributeModification {
+        name,
+        action: LdapModificationKind::Add,
+        values,
+    })
+}

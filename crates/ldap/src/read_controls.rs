@@ -1,0 +1,110 @@
+//! Controls of LDAP change requests: assertion (RFC 4528), pre-read and post-read (RFC 4527).
+
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{LdapOp, LdapResultCode},
+};
+use quorid_directory::{DirectoryObject, ObjectSelector, Revision};
+use quorid_service::AccessCheckedDirectoryReader;
+
+use super::{
+    controls::{LdapRequestControls, entry_read},
+    entry::{RequestedLdapAttributes, entry},
+    results::LdapError,
+    search::{assert, find_object},
+    session::{LdapRequestFailure, LdapServerSession},
+    tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
+};
+
+/// Version of an LDAP entry before its change, and the controls for the response to the change request.
+#[derive(Default)]
+pub(super) struct LdapPreReadAndPostReadState {
+    /// Version of the LDAP entry for which the request's controls were evaluated. The change is refused if the entry
+    /// has another version by then. `None` if the request has no controls that need the version.
+    pub(super) version: Option<Revision>,
+    controls: Vec<LdapControl>,
+    after: Option<RequestedLdapAttributes>,
+}
+
+impl LdapPreReadAndPostReadState {
+    /// Creates the state for an LDAP add request, whose entry does not exist yet.
+    pub(super) fn new_entry(beside: LdapRequestControls) -> Self {
+        Self {
+            after: beside.after,
+            ..Self::default()
+        }
+    }
+}
+
+impl LdapServerSession {
+    /// Evaluates the assertion, pre-read and post-read controls of an LDAP request before the change. Reads the entry
+    /// only if the request has one of these controls.
+    pub(super) async fn evaluate_controls(
+        &self,
+        unit: LdapOrganizationalUnit,
+        named: &ObjectSelector,
+        beside: &LdapRequestControls,
+    ) -> Result<LdapPreReadAndPostReadState, LdapRequestFailure> {
+        let wanted = [&beside.before, &beside.after];
+        if beside.assertion.is_none() && wanted.iter().all(|it| it.is_none()) {
+            return Ok(LdapPreReadAndPostReadState::default());
+        }
+        let reading = self.reading().await?;
+        let tree = &self.ldap.settings.tree;
+        let object = find_object(&reading, tree, unit, named)?;
+        if let Some(condition) = &beside.assertion {
+            let place = LdapEntryNamedByDn::Object(unit, named.clone());
+            assert(&reading, tree, &place, condition.clone()).await?;
+        }
+        let mut controls = Vec::new();
+        for (is_after, wanted) in [false, true].into_iter().zip(wanted) {
+            let Some(wanted) = wanted else { continue };
+            // The server also tries the post-read control before the change, because an error after the change could no
+            // longer stop the change.
+            let shown = self.shown(&reading, &object, wanted, is_after)?;
+            let shown = shown.ok_or_else(|| {
+                let why =
+                    "the group has too many members for a pre-read or post-read control: search for them";
+                LdapError::new(LdapResultCode::AdminLimitExceeded, why)
+            })?;
+            controls.extend((!is_after).then_some(shown));
+        }
+        Ok(LdapPreReadAndPostReadState {
+            version: Some(object.version),
+            controls,
+            after: beside.after.clone(),
+        })
+    }
+
+    /// Returns the response controls after a successful LDAP change. If the changed entry cannot be read, only the
+    /// post-read control is missing.
+    pub(super) async fn response_controls(
+        &self,
+        before: LdapPreReadAndPostReadState,
+        object: &DirectoryObject,
+    ) -> Vec<LdapControl> {
+        let mut controls = before.controls;
+        if let Some(wanted) = before.after
+            && let Ok(reading) = self.reading().await
+            && let Ok(shown) = self.shown(&reading, object, &wanted, true)
+        {
+            controls.extend(shown);
+        }
+        controls
+    }
+
+    /// Creates the LDAP pre-read or post-read control with an entry. `None` if the entry is a group with too many
+    /// members.
+    fn shown(
+        &self,
+        reading: &AccessCheckedDirectoryReader,
+        object: &DirectoryObject,
+        wanted: &RequestedLdapAttributes,
+        is_after: bool,
+    ) -> Result<Option<LdapControl>, LdapRequestFailure> {
+        let found = entry(reading, &self.ldap.settings.tree, object, wanted)?;
+        let entry = LdapOp::SearchResultEntry(found.entry).into();
+        let is_whole = found.lists.is_empty();
+        Ok(is_whole.then(|| entry_read(is_after, entry)))
+    }
+}

@@ -1,0 +1,240 @@
+//! Mapping from the server's errors to LDAP result codes (RFC 4511, appendix A).
+
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{LdapResult, LdapResultCode},
+};
+use quorid_directory::{GROUP_NAME, LOGIN_NAME, Rejection, WeakPasswordReason};
+use quorid_passwords::PasswordHashingError;
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{ServerUnavailable, ServiceError};
+use tonic::Code;
+
+use super::controls::LdapPasswordPolicyErrorCode;
+
+/// Error response to an LDAP request.
+#[derive(Debug)]
+pub(super) struct LdapError {
+    pub(super) code: LdapResultCode,
+    pub(super) message: String,
+    /// DN of the nearest existing entry above the requested one, if the requested entry does not exist.
+    pub(super) matched: String,
+    /// Reason for a refused password, for the LDAP password policy control.
+    pub(super) policy: Option<LdapPasswordPolicyErrorCode>,
+    /// LDAP response control for sorting, if the search results could not be sorted (RFC 2891, 1.2).
+    pub(super) unsorted: Option<LdapControl>,
+}
+
+impl LdapError {
+    pub(super) fn new(code: LdapResultCode, message: impl Into<String>) -> Self {
+        Self {
+            code,
+            message: message.into(),
+            matched: String::new(),
+            policy: None,
+            unsorted: None,
+        }
+    }
+
+    /// Error for adding a value that the attribute has already.
+    pub(super) fn value_exists(attribute: &str) -> Self {
+        let why = format!("{attribute} has this value already");
+        Self::new(LdapResultCode::AttributeOrValueExists, why)
+    }
+
+    /// Error for deleting a value that the attribute does not have.
+    pub(super) fn no_such_value(attribute: &str) -> Self {
+        let why = format!("{attribute} does not have the value that is to be deleted");
+        Self::new(LdapResultCode::NoSuchAttribute, why)
+    }
+
+    pub(super) fn no_such_object(matched: String) -> Self {
+        Self {
+            matched,
+            ..Self::new(LdapResultCode::NoSuchObject, "there is no such entry")
+        }
+    }
+}
+
+impl From<LdapError> for LdapResult {
+    fn from(refusal: LdapError) -> Self {
+        Self {
+            code: refusal.code,
+            matcheddn: refusal.matched,
+            message: refusal.message,
+            referral: Vec::new(),
+        }
+    }
+}
+
+/// Result of a successful LDAP request.
+pub(super) fn success() -> LdapResult {
+    LdapResult {
+        code: LdapResultCode::Success,
+        matcheddn: String::new(),
+        message: String::new(),
+        referral: Vec::new(),
+    }
+}
+
+impl From<ServiceError> for LdapError {
+    fn from(error: ServiceError) -> Self {
+        let code = match &error {
+            ServiceError::Rejected { rejection, .. } => rejected(rejection),
+            ServiceError::Denied(denied) => match denied {
+                AccessDenied::LoginNeeded
+                | AccessDenied::OperatorNeeded { .. }
+                | AccessDenied::HiddenAttribute { .. }
+                | AccessDenied::BarePassword
+                | AccessDenied::PasswordNeeded => LdapResultCode::InsufficentAccessRights,
+                AccessDenied::WrongPassword
+                | AccessDenied::PasswordChanged
+                | AccessDenied::SecondFactorNeeded
+                | AccessDenied::MalformedLogin
+                | AccessDenied::WrongToken
+                | AccessDenied::CertificateRevoked => LdapResultCode::InvalidCredentials,
+            },
+            // Many LDAP programs interpret the result `busy` as a failed server, and would try the same password at the
+            // next server.
+            ServiceError::TooManyFailures { .. } => LdapResultCode::InvalidCredentials,
+            ServiceError::Password(PasswordHashingError::Weak(_)) => {
+                LdapResultCode::ConstraintViolation
+            }
+            ServiceError::Password(PasswordHashingError::Busy { .. })
+            | ServiceError::TooManyWatchers { .. } => LdapResultCode::Busy,
+            ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => LdapResultCode::Other,
+            ServiceError::Unavailable(_) => LdapResultCode::Unavailable,
+            ServiceError::InsufficientStorage { .. } => LdapResultCode::AdminLimitExceeded,
+            ServiceError::Membership(_)
+            | ServiceError::ChangesGone { .. }
+            | ServiceError::SecretMissing
+            | ServiceError::NoChange { .. } => LdapResultCode::UnwillingToPerform,
+            ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {
+                LdapResultCode::Other
+            }
+        };
+        // The error text for a missing login recommends a client certificate, which few LDAP programs support.
+        let message = match matches!(error, ServiceError::Denied(AccessDenied::LoginNeeded)) {
+            true => "this directory is closed: bind as an account first".to_owned(),
+            false => error.to_string(),
+        };
+        Self {
+            policy: policy(&error),
+            ..Self::new(code, message)
+        }
+    }
+}
+
+/// Chooses the error code of the LDAP password policy control. Disabled, expired and missing accounts have no code, so
+/// that a failed login does not reveal which accounts exist.
+fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
+    Some(match error {
+        ServiceError::TooManyFailures { .. } => LdapPasswordPolicyErrorCode::AccountLocked,
+        ServiceError::Password(PasswordHashingError::Weak(WeakPasswordReason::Short {
+            ..
+        })) => LdapPasswordPolicyErrorCode::TooShort,
+        ServiceError::Password(PasswordHashingError::Weak(
+            WeakPasswordReason::Common
+            | WeakPasswordReason::LoginName
+            | WeakPasswordReason::RealName
+            | WeakPasswordReason::Predictable,
+        )) => LdapPasswordPolicyErrorCode::TooEasy,
+        ServiceError::Denied(AccessDenied::PasswordNeeded)
+        | ServiceError::Rejected {
+            rejection: Rejection::PasswordNeeded { .. },
+            ..
+        } => LdapPasswordPolicyErrorCode::OldPasswordNeeded,
+        ServiceError::Denied(
+            AccessDenied::LoginNeeded
+            | AccessDenied::OperatorNeeded { .. }
+            | AccessDenied::HiddenAttribute { .. }
+            | AccessDenied::BarePassword,
+        )
+        | ServiceError::Rejected {
+            rejection: Rejection::NotPermitted { .. },
+            ..
+        } => LdapPasswordPolicyErrorCode::NotAllowed,
+        ServiceError::Denied(_)
+        | ServiceError::Rejected { .. }
+        | ServiceError::Password(
+            PasswordHashingError::Busy { .. } | PasswordHashingError::Fault(_),
+        )
+        | ServiceError::Unavailable(_)
+        | ServiceError::TooManyWatchers { .. }
+        | ServiceError::InsufficientStorage { .. }
+        | ServiceError::Membership(_)
+        | ServiceError::ChangesGone { .. }
+        | ServiceError::SecretMissing
+        | ServiceError::NoChange { .. }
+        | ServiceError::Fault(_) => return None,
+    })
+}
+
+fn rejected(rejection: &Rejection) -> LdapResultCode {
+    match rejection {
+        Rejection::ValueTaken { attribute, .. }
+            if [LOGIN_NAME, GROUP_NAME].contains(&attribute.number) =>
+        {
+            LdapResultCode::EntryAlreadyExists
+        }
+        Rejection::ValueTaken { .. }
+        | Rejection::ReferenceInvalid { .. }
+        | Rejection::GroupCycle { .. } => LdapResultCode::ConstraintViolation,
+        Rejection::SchemaViolation { .. } | Rejection::WrongKind { .. } => {
+            LdapResultCode::ObjectClassViolation
+        }
+        Rejection::NotPermitted { .. }
+        | Rejection::AppNotOpen { .. }
+        | Rejection::SecondFactorNeeded { .. }
+        | Rejection::FreshLoginNeeded { .. }
+        | Rejection::FactorRefused { .. }
+        | Rejection::CodesLocked { .. }
+        | Rejection::OutOfScope { .. } => LdapResultCode::InsufficentAccessRights,
+        Rejection::NotFound { .. } | Rejection::NotDeleted { .. } => LdapResultCode::NoSuchObject,
+        Rejection::LimitExceeded { .. } => LdapResultCode::AdminLimitExceeded,
+        Rejection::PasswordNeeded { .. }
+        | Rejection::PasswordChanged { .. }
+        | Rejection::TokenEnded { .. } => LdapResultCode::InvalidCredentials,
+        Rejection::VersionMismatch { .. }
+        | Rejection::ChangedSince { .. }
+        | Rejection::MembersNotSettled { .. }
+        | Rejection::StagingFailed { .. } => LdapResultCode::Busy,
+        Rejection::NoChange { .. }
+        | Rejection::NotReversible { .. }
+        | Rejection::AttributeExists { .. }
+        | Rejection::TokenNotFound { .. }
+        | Rejection::NotReserved { .. }
+        | Rejection::FeatureLevel { .. }
+        | Rejection::LevelTooLow { .. }
+        | Rejection::RequestExpired { .. }
+        | Rejection::TimedRequestExpired { .. }
+        | Rejection::TimedRequestFromFuture { .. }
+        | Rejection::RequestReused { .. }
+        | Rejection::RequestFromFuture { .. } => LdapResultCode::UnwillingToPerform,
+    }
+}
+
+/// Returns the gRPC status code that corresponds to an LDAP result code. Metrics and traces use gRPC codes for all
+/// interfaces.
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "all that is left says what is wrong with the request"
+)]
+pub(super) fn counted_as(code: &LdapResultCode) -> Code {
+    match code {
+        LdapResultCode::Success | LdapResultCode::CompareTrue | LdapResultCode::CompareFalse => {
+            Code::Ok
+        }
+        LdapResultCode::InvalidCredentials => Code::Unauthenticated,
+        LdapResultCode::InsufficentAccessRights => Code::PermissionDenied,
+        LdapResultCode::NoSuchObject => Code::NotFound,
+        LdapResultCode::EntryAlreadyExists => Code::AlreadyExists,
+        LdapResultCode::Busy
+        | LdapResultCode::AdminLimitExceeded
+        | LdapResultCode::SizeLimitExceeded => Code::ResourceExhausted,
+        LdapResultCode::TimeLimitExceeded => Code::DeadlineExceeded,
+        LdapResultCode::Unavailable => Code::Unavailable,
+        LdapResultCode::Other => Code::Internal,
+        _ => Code::InvalidArgument,
+    }
+}

@@ -1,0 +1,129 @@
+//! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational units.
+
+use ldap3_proto::proto::{LdapFilter, LdapSearchResultEntry, OID_PASSWORD_MODIFY, OID_WHOAMI};
+use quorid_formats::ldap::{dn::same, usual_attribute_name};
+use quorid_runtime::build;
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+
+use super::{
+    START_TLS,
+    controls::SUPPORTED,
+    entry::{LdapEntryBuilder, RequestedLdapAttributes},
+    filter::pattern,
+    subschema::is_known,
+    tree::{LdapOrganizationalUnit, LdapTreeLayout, SCHEMA},
+};
+
+/// OIDs of the LDAP features that this server supports: absolute true and false filters (RFC 4526), all operational
+/// attributes (RFC 3673).
+const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.3", "1.3.6.1.4.1.4203.1.5.1"];
+
+/// Creates the root DSE, the LDAP entry with the capabilities of the server. `usn` is the revision of the directory, by
+/// which the LDAP client sssd detects new changes.
+pub(super) fn root(
+    tree: &LdapTreeLayout,
+    wanted: &RequestedLdapAttributes,
+    usn: u64,
+) -> Result<LdapSearchResultEntry, ServiceError> {
+    let mut entry = LdapEntryBuilder::new(String::new(), wanted);
+    entry.user("objectClass", || Ok(vec!["top"]))?;
+    for (name, values) in [
+        ("namingContexts", vec![tree.base()]),
+        ("subschemaSubentry", vec![SCHEMA]),
+        ("supportedLDAPVersion", vec!["3"]),
+        ("supportedControl", SUPPORTED.to_vec()),
+        (
+            "supportedExtension",
+            vec![START_TLS, OID_PASSWORD_MODIFY, OID_WHOAMI],
+        ),
+        ("supportedFeatures", FEATURES.to_vec()),
+        ("supportedSASLMechanisms", vec!["EXTERNAL"]),
+        ("vendorName", vec!["Quorid"]),
+        ("vendorVersion", vec![build::VERSION]),
+    ] {
+        // The LDAP standard defines the attributes of the root DSE as operational, but many programs only request `*`.
+        entry.add(name, wanted.has(name, true), || Ok(values))?;
+    }
+    for name in ["lastUSN", "highestCommittedUSN"] {
+        entry.operational(name, || Ok(vec![usn.to_string()]))?;
+    }
+    Ok(entry.done())
+}
+
+/// Creates the LDAP entries of the base DN and the organizational units.
+pub(super) fn units(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    wanted: &RequestedLdapAttributes,
+) -> Result<Vec<LdapSearchResultEntry>, ServiceError> {
+    let mut entries = Vec::new();
+    let base = tree.base_part();
+    let unit = |unit: LdapOrganizationalUnit| (tree.unit(unit), "ou", unit.name().to_owned());
+    let own = base.map(|part| {
+        (
+            tree.base().to_owned(),
+            part.attribute.as_str(),
+            part.value.clone(),
+        )
+    });
+    for (dn, by, name) in own.into_iter().chain(LdapOrganizationalUnit::ALL.map(unit)) {
+        let class = match by {
+            "dc" => vec!["top", "domain"],
+            "o" => vec!["top", "organization"],
+            _ => vec!["top", "organizationalUnit"],
+        };
+        let mut entry = LdapEntryBuilder::new(dn.clone(), wanted);
+        let structural = class.last().copied();
+        entry.user("objectClass", || Ok(class))?;
+        entry.user(by, || Ok(vec![name]))?;
+        entry.operational("structuralObjectClass", || {
+            Ok(structural.into_iter().collect())
+        })?;
+        entry.operational("entryDN", || Ok(vec![dn]))?;
+        entry.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
+        entry.operational("hasSubordinates", || Ok(vec!["TRUE"]))?;
+        entry.operational("entryUSN", || Ok(vec![reading.revision().to_string()]))?;
+        entries.push(entry.done());
+    }
+    Ok(entries)
+}
+
+/// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the result is undefined, as
+/// for an unknown attribute (RFC 4511, 4.5.1.7).
+pub(super) fn fits(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
+    let values = |name: &str| {
+        let own = entry.attributes.iter();
+        let mut own = own.filter(|it| it.atype.eq_ignore_ascii_case(usual_attribute_name(name)));
+        own.next().map_or(&[][..], |it| it.vals.as_slice())
+    };
+    let is_known = |name: &str| is_known(name) || !values(name).is_empty();
+    let any = |name: &str, fits: &dyn Fn(&str) -> bool| {
+        let mut texts = values(name).iter();
+        is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(fits)))
+    };
+    match filter {
+        LdapFilter::And(filters) => {
+            let said: Vec<_> = filters.iter().map(|it| fits(entry, it)).collect();
+            match said.contains(&Some(false)) {
+                true => Some(false),
+                false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| true),
+            }
+        }
+        LdapFilter::Or(filters) => {
+            let said: Vec<_> = filters.iter().map(|it| fits(entry, it)).collect();
+            match said.contains(&Some(true)) {
+                true => Some(true),
+                false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| false),
+            }
+        }
+        LdapFilter::Not(filter) => fits(entry, filter).map(|fits| !fits),
+        LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
+        LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
+            any(name, &|text| same(text, value))
+        }
+        LdapFilter::Substring(name, parts) => any(name, &|text| pattern(parts).matches(text)),
+        LdapFilter::GreaterOrEqual(..)
+        | LdapFilter::LessOrEqual(..)
+        | LdapFilter::Extensible(_) => None,
+    }
+}

@@ -1,0 +1,241 @@
+//! Sending of LDAP search results. The entry of a large group is sent in parts.
+
+use std::time::Duration;
+
+use ldap3_lber::structures::{Integer, Tag};
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{LdapMsg, LdapOp, LdapResultCode, LdapSearchResultEntry},
+};
+use quorid_directory::DirectoryObject;
+use quorid_formats::ldap::dn::LdapDistinguishedName;
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use tokio::time::Instant;
+
+use super::{
+    ber::{self, HEAD, OCTETS, SEQUENCE, SET},
+    connection::LdapMessageStream,
+    controls::{LdapDereferenceSpec, dereferenced},
+    entry::{AccountOrGroupLdapEntry, RequestedLdapAttributes, entry, entry_to_stream},
+    results::LdapError,
+    session::LdapRequestFailure,
+    tree::{LdapEntryNamedByDn, LdapTreeLayout},
+};
+
+/// BER tag of an entry in LDAP search results (RFC 4511, 4.5.2).
+const ENTRY: u8 = 0x64;
+/// Maximum number of referenced entries that an LDAP dereference control returns for one entry.
+const DEREFS_MAX: usize = 1_000;
+/// Maximum size in bytes of the LDAP dereference control that is returned for one entry.
+const DEREF_BYTES_MAX: usize = 1024 * 1024;
+
+/// State of an LDAP search while the server sends the results.
+pub(super) struct LdapSearchResponder<'a> {
+    pub(super) wire: &'a mut LdapMessageStream,
+    pub(super) id: i32,
+    pub(super) reading: AccessCheckedDirectoryReader,
+    pub(super) tree: &'a LdapTreeLayout,
+    pub(super) wanted: RequestedLdapAttributes,
+    pub(super) derefs: Vec<LdapDereferenceSpec>,
+    pub(super) needs_derefs: bool,
+    pub(super) deadline: Instant,
+}
+
+impl LdapSearchResponder<'_> {
+    /// Computes the deadline of an LDAP search from the client's time limit in seconds, but at most `most` from now. A
+    /// client that sends 0 sets no limit of its own.
+    pub(super) fn until(seconds: i32, most: Duration) -> Instant {
+        let asked = match u64::try_from(seconds) {
+            Ok(seconds @ 1..) => Duration::from_secs(seconds).min(most),
+            Ok(0) | Err(_) => most,
+        };
+        Instant::now() + asked
+    }
+
+    /// Fails if the client has disconnected or the LDAP search has exceeded its time limit.
+    pub(super) fn check_deadline(&self) -> Result<(), LdapRequestFailure> {
+        if self.wire.has_hung_up() {
+            return Err(LdapRequestFailure::Gone);
+        }
+        if Instant::now() > self.deadline {
+            let why = "the search takes too long: use a more specific filter, or an attribute with an index";
+            return Err(LdapError::new(LdapResultCode::TimeLimitExceeded, why).into());
+        }
+        Ok(())
+    }
+
+    pub(super) async fn send(
+        &mut self,
+        entry: LdapSearchResultEntry,
+    ) -> Result<(), LdapRequestFailure> {
+        let entry = LdapOp::SearchResultEntry(entry);
+        self.wire.queue(self.id, entry).await
+    }
+
+    /// Sends the LDAP entry of an account or group as a search result.
+    pub(super) async fn send_object(
+        &mut self,
+        object: &DirectoryObject,
+    ) -> Result<(), LdapRequestFailure> {
+        let controls: Vec<_> = match self.dereferenced(object)? {
+            Some(control) => control.into_iter().collect(),
+            None if self.needs_derefs => {
+                // After the error `unavailableCriticalExtension`, LDAP programs request the group's members and look
+                // them up one by one.
+                let why = "the entry has too many references for the dereference control";
+                let code = LdapResultCode::UnavailableCriticalExtension;
+                return Err(LdapError::new(code, why).into());
+            }
+            None => Vec::new(),
+        };
+        // An entry that is sent in pieces has no controls.
+        let found = match controls.is_empty() {
+            true => entry_to_stream(&self.reading, self.tree, object, &self.wanted)?,
+            false => entry(&self.reading, self.tree, object, &self.wanted)?,
+        };
+        if !found.lists.is_empty() {
+            return self.send_in_pieces(found).await;
+        }
+        let entry = LdapOp::SearchResultEntry(found.entry);
+        let message = LdapMsg::new_with_ctrls(self.id, entry, controls);
+        self.wire.feed(message).await
+    }
+
+    /// Sends an LDAP entry with long member lists. The message begins with its total length, so the server reads the
+    /// lists twice instead of holding them in memory.
+    async fn send_in_pieces(
+        &mut self,
+        found: AccountOrGroupLdapEntry,
+    ) -> Result<(), LdapRequestFailure> {
+        let AccountOrGroupLdapEntry { entry, lists } = found;
+        let short = entry
+            .attributes
+            .into_iter()
+            .map(Tag::from)
+            .map(ber::written);
+        let short: Vec<_> = short.flatten().collect();
+        let (mut sent_lists, mut attributes) = (Vec::new(), short.len());
+        for list in &lists {
+            let (mut members, mut length) = (list.members.clone(), 0);
+            while !members.have_ended() {
+                let next = list.next(&self.reading, self.tree, &self.wanted, &mut members)?;
+                length += next.iter().map(|it| HEAD + it.len()).sum::<usize>();
+                self.check_deadline()?;
+                self.reading.turn().await;
+            }
+            // An attribute without values is left out, as in an entry that is sent whole.
+            if length > 0 {
+                attributes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
+                sent_lists.push((list, length));
+            }
+        }
+        let name = HEAD + entry.dn.len();
+        let id = ber::written(Tag::Integer(Integer {
+            inner: self.id.into(),
+            ..Integer::default()
+        }));
+        let whole = name + HEAD + attributes;
+        let begun = [
+            &head(SEQUENCE, id.len() + HEAD + whole)?[..],
+            &id,
+            &head(ENTRY, whole)?,
+            &head(OCTETS, entry.dn.len())?,
+            entry.dn.as_bytes(),
+            &head(SEQUENCE, attributes)?,
+            &short,
+        ];
+        self.wire.feed(begun.concat()).await?;
+        for (list, length) in sent_lists {
+            let attribute = (HEAD + list.name.len()) + (HEAD + length);
+            let begun = [
+                &head(SEQUENCE, attribute)?[..],
+                &head(OCTETS, list.name.len())?,
+                list.name.as_bytes(),
+                &head(SET, length)?,
+            ];
+            self.wire.feed(begun.concat()).await?;
+            let mut members = list.members.clone();
+            while !members.have_ended() {
+                let next = list.next(&self.reading, self.tree, &self.wanted, &mut members);
+                // The first part of the LDAP entry has already been sent, so an error can only close the connection.
+                let next = next.map_err(|_| LdapRequestFailure::Gone)?;
+                let mut piece = Vec::new();
+                for value in next {
+                    piece.extend(head(OCTETS, value.len())?);
+                    piece.extend(value.into_bytes());
+                }
+                self.wire.feed(piece).await?;
+                self.reading.turn().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the LDAP dereference control for an object, with attributes of the entries to which the object refers.
+    /// The inner `None` means that the object has no references, the outer one that it has too many.
+    fn dereferenced(
+        &self,
+        object: &DirectoryObject,
+    ) -> Result<Option<Option<LdapControl>>, ServiceError> {
+        let (mut values, mut bytes) = (Vec::new(), 0);
+        for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
+            let only = RequestedLdapAttributes::new(
+                self.reading.schema(),
+                std::slice::from_ref(attribute),
+                false,
+            );
+            let own = entry(&self.reading, self.tree, object, &only)?;
+            let names = own.entry.attributes.into_iter().flat_map(|it| it.vals);
+            let names: Vec<_> = names.collect();
+            if !own.lists.is_empty() || names.len() + values.len() > DEREFS_MAX {
+                return Ok(None);
+            }
+            for name in names {
+                let Some(attributes) = self.attributes_of(&name, wanted)? else {
+                    continue;
+                };
+                let mut parts = vec![ber::octets(attribute.as_str()), ber::octets(name)];
+                if !attributes.is_empty() {
+                    parts.push(ber::tagged(0, ber::sequence(attributes)));
+                }
+                let value = ber::written(ber::sequence(parts));
+                bytes += value.len();
+                if bytes > DEREF_BYTES_MAX {
+                    return Ok(None);
+                }
+                values.push(value);
+            }
+        }
+        Ok(Some((!values.is_empty()).then(|| dereferenced(&values))))
+    }
+
+    /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry refers. `None` if the
+    /// DN is invalid or the entry does not exist.
+    fn attributes_of(
+        &self,
+        dn: &[u8],
+        wanted: &RequestedLdapAttributes,
+    ) -> Result<Option<Vec<Tag>>, ServiceError> {
+        let dn = std::str::from_utf8(dn)
+            .ok()
+            .and_then(|dn| LdapDistinguishedName::parse(dn).ok());
+        let Some(LdapEntryNamedByDn::Object(_, named)) = dn.map(|dn| self.tree.entry_kind(&dn))
+        else {
+            return Ok(None);
+        };
+        let Some(object) = self.reading.find(&named)? else {
+            return Ok(None);
+        };
+        let found = entry(&self.reading, self.tree, &object, wanted)?;
+        let attributes = found.entry.attributes.into_iter().map(Tag::from);
+        Ok(Some(attributes.collect()))
+    }
+}
+
+fn head(tag: u8, length: usize) -> Result<[u8; HEAD], LdapError> {
+    let length = u32::try_from(length).map_err(|_| {
+        let why = "the entry is too long: request fewer attributes";
+        LdapError::new(LdapResultCode::AdminLimitExceeded, why)
+    })?;
+    Ok(ber::begun(tag, length))
+}

@@ -1,0 +1,572 @@
+//! Processes the requests of an LDAP connection one after the other.
+
+use std::{sync::Arc, time::Duration};
+
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{
+        LdapBindCred, LdapBindRequest, LdapBindResponse, LdapExtendedRequest, LdapExtendedResponse,
+        LdapMsg, LdapOp, LdapResult, LdapResultCode, LdapSearchScope, OID_PASSWORD_MODIFY,
+        OID_WHOAMI,
+    },
+};
+use quorid_directory::{ClearTextPassword, CommonName, DirectoryObject, ObjectId, ObjectSelector};
+use quorid_formats::ldap::dn::same;
+use quorid_frontend::{
+    caller,
+    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    metrics::RequestMethodMetricLabel,
+};
+use quorid_net::{
+    ports::{RemotePartyInfoAndLimits, ShutdownPhase, TlsOrPlaintextStream},
+    tls::TlsCertificateHolderRole,
+};
+use quorid_runtime::{
+    seams::BoxedIo,
+    source::RateLimitedClientAddress,
+    turns::{REQUESTS, turn},
+};
+use quorid_service::{
+    AccessCheckedDirectoryReader, LoginCredentials, ReadConsistency, RequestingClient,
+    ServerUnavailable, ServiceError,
+};
+use tokio::sync::watch;
+use tokio_util::either::Either;
+use tonic::Code;
+use tracing::debug;
+
+use super::{
+    START_TLS, SharedLdapServerState,
+    connection::{LdapMessageStream, LdapRequest},
+    controls::{LdapRequestControls, password_policy},
+    filter_limits::factor,
+    results::{LdapError, counted_as, success},
+    search::parse,
+};
+
+/// Number of `Abandon` requests that an LDAP client may send in addition to the number of its other requests.
+const ABANDONED_MAX: usize = 100;
+/// Maximum time for the response to an LDAP request. After this time, the server closes the connection, because a slow
+/// response keeps old data of the directory in memory.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(120);
+
+/// Reason why an LDAP request has no result.
+#[derive(Debug)]
+pub(super) enum LdapRequestFailure {
+    Refused(LdapError),
+    /// The LDAP client has disconnected or does not read the response.
+    Gone,
+}
+
+impl From<LdapError> for LdapRequestFailure {
+    fn from(refusal: LdapError) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<ServiceError> for LdapRequestFailure {
+    fn from(error: ServiceError) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
+/// Identity as which an LDAP connection is authenticated.
+enum LdapBindIdentity {
+    Anonymous,
+    Operator(CommonName),
+    /// The LDAP connection is bound to an account: its id, and its credentials without the
+    /// password.
+    Account(ObjectId, LoginCredentials),
+}
+
+/// LDAP connection with its authenticated identity.
+pub(super) struct LdapServerSession {
+    pub(super) ldap: Arc<SharedLdapServerState>,
+    remote: RemotePartyInfoAndLimits,
+    is_encrypted: bool,
+    identity: LdapBindIdentity,
+    /// True if the current LDAP request has already passed a read barrier, so that its later reads
+    /// need no other one.
+    state_is_current: bool,
+}
+
+/// Next step of an LDAP connection after a response.
+enum LdapConnectionNextStep {
+    Next,
+    End,
+    StartTls,
+}
+
+/// Processes the requests of an LDAP connection. Returns the connection if the client requested StartTLS, or `None`
+/// when the connection ends.
+pub(super) async fn serve(
+    ldap: Arc<SharedLdapServerState>,
+    stream: TlsOrPlaintextStream,
+    remote: RemotePartyInfoAndLimits,
+    mut phase: watch::Receiver<ShutdownPhase>,
+) -> Option<BoxedIo> {
+    let mut session = LdapServerSession {
+        ldap,
+        is_encrypted: matches!(stream, Either::Left(_)),
+        remote,
+        identity: LdapBindIdentity::Anonymous,
+        state_is_current: false,
+    };
+    let all = session.ldap.frontend.long_answers.clone();
+    let mut wire = LdapMessageStream::new(stream, session.remote.clone(), all);
+    let mut may_abandon = ABANDONED_MAX;
+    loop {
+        let next = tokio::select! {
+            next = wire.next() => next?,
+            () = ShutdownPhase::Closing.reached(&mut phase) => {
+                wire.notice(LdapResultCode::Unavailable, "this server is shutting down").await;
+                return None;
+            }
+        };
+        let request = match next {
+            Ok(request) => request,
+            Err(error) => {
+                debug!(
+                    "{} sent no message of LDAP: {error}",
+                    session.remote.address
+                );
+                let why = "the message is malformed or too long";
+                wire.notice(LdapResultCode::ProtocolError, why).await;
+                return None;
+            }
+        };
+        // The server finishes each LDAP request before it reads the next one, so an `Abandon` request has no effect.
+        let left = match matches!(request.op, LdapOp::AbandonRequest(_)) {
+            true => may_abandon.checked_sub(1),
+            false => Some(may_abandon + 1),
+        };
+        let Some(left) = left else {
+            session.remote.has_flooded();
+            let why = "the connection has sent too many Abandon requests";
+            wire.notice(LdapResultCode::Busy, why).await;
+            return None;
+        };
+        may_abandon = left;
+        match session.answer(&mut wire, request).await {
+            Ok(LdapConnectionNextStep::Next) => {}
+            Ok(LdapConnectionNextStep::StartTls) => {
+                return wire.into_stream();
+            }
+            Ok(LdapConnectionNextStep::End)
+            | Err(LdapRequestFailure::Gone | LdapRequestFailure::Refused(_)) => {
+                return None;
+            }
+        }
+        if wire.has_more() {
+            // An LDAP client that sends many requests at once lets other clients use the thread between two requests.
+            turn(
+                &REQUESTS,
+                Some(RateLimitedClientAddress::of(session.remote.address.ip())),
+            )
+            .await;
+        }
+    }
+}
+
+/// Function that converts an LDAP result to the final message of a response.
+type LdapResponseConstructor = fn(LdapResult) -> LdapOp;
+
+/// Returns the name of an LDAP request in metrics and traces, and the constructor of its response. `None` for messages
+/// without a response.
+fn named(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructor)> {
+    let extended = |res| {
+        LdapOp::ExtendedResponse(LdapExtendedResponse {
+            res,
+            name: None,
+            value: None,
+        })
+    };
+    let bind = |res| {
+        LdapOp::BindResponse(LdapBindResponse {
+            res,
+            saslcreds: None,
+        })
+    };
+    Some(match op {
+        LdapOp::BindRequest(_) => ("ldap/bind", bind),
+        LdapOp::SearchRequest(_) => ("ldap/search", LdapOp::SearchResultDone),
+        LdapOp::CompareRequest(_) => ("ldap/compare", LdapOp::CompareResult),
+        LdapOp::AddRequest(_) => ("ldap/add", LdapOp::AddResponse),
+        LdapOp::ModifyRequest(_) => ("ldap/modify", LdapOp::ModifyResponse),
+        LdapOp::ModifyDNRequest(_) => ("ldap/modify_dn", LdapOp::ModifyDNResponse),
+        LdapOp::DelRequest(_) => ("ldap/delete", LdapOp::DelResponse),
+        LdapOp::ExtendedRequest(_) => ("ldap/extended", extended),
+        LdapOp::UnbindRequest
+        | LdapOp::AbandonRequest(_)
+        | LdapOp::BindResponse(_)
+        | LdapOp::SearchResultEntry(_)
+        | LdapOp::SearchResultDone(_)
+        | LdapOp::SearchResultReference(_)
+        | LdapOp::ModifyResponse(_)
+        | LdapOp::AddResponse(_)
+        | LdapOp::DelResponse(_)
+        | LdapOp::ModifyDNResponse(_)
+        | LdapOp::CompareResult(_)
+        | LdapOp::ExtendedResponse(_)
+        | LdapOp::IntermediateResponse(_) => return None,
+    })
+}
+
+impl LdapServerSession {
+    async fn answer(
+        &mut self,
+        wire: &mut LdapMessageStream,
+        request: LdapRequest,
+    ) -> Result<LdapConnectionNextStep, LdapRequestFailure> {
+        let Some((name, respond)) = named(&request.op) else {
+            return Ok(match matches!(request.op, LdapOp::AbandonRequest(_)) {
+                true => LdapConnectionNextStep::Next,
+                false => LdapConnectionNextStep::End,
+            });
+        };
+        let id = request.id;
+        let schema = self.ldap.frontend.service.schema();
+        let beside = LdapRequestControls::new(&schema, &request.op, &request.controls);
+        let wants_policy = beside.as_ref().is_ok_and(|it| it.password_policy);
+        let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
+        let envelope = RequestEnvelope {
+            frontend: &frontend,
+            method: RequestMethodMetricLabel::named(name),
+            parent: None,
+            remote: Some(&remote),
+            deadline: ANSWERED_WITHIN,
+        };
+        let work = async { self.done(wire, id, request.op, beside?).await };
+        let unanswered = |why| match why {
+            RequestRefusalOrTimeout::Refused => {
+                let why = "too many requests from your address are still being processed";
+                Err(LdapError::new(LdapResultCode::Busy, why).into())
+            }
+            RequestRefusalOrTimeout::TimedOut => Err(LdapRequestFailure::Gone),
+        };
+        let code = |answered: &Result<(LdapOp, _, _), LdapRequestFailure>| match answered {
+            Ok((last, _, _)) => counted_as(&result(last)),
+            Err(LdapRequestFailure::Refused(refusal)) => counted_as(&refusal.code),
+            Err(LdapRequestFailure::Gone) => Code::Cancelled,
+        };
+        // `_permit` counts the LDAP request towards the client's concurrency limit until the
+        // response has been sent.
+        let (answered, _permit) = envelope.run(work, unanswered, code).await;
+        let mut policy = None;
+        let (last, mut controls, then) = match answered {
+            Ok((last, controls, then)) => (last, controls, then),
+            Err(LdapRequestFailure::Refused(mut refusal)) => {
+                policy = refusal.policy;
+                let controls = refusal.unsorted.take().into_iter().collect();
+                (
+                    respond(refusal.into()),
+                    controls,
+                    LdapConnectionNextStep::Next,
+                )
+            }
+            Err(LdapRequestFailure::Gone) => return Err(LdapRequestFailure::Gone),
+        };
+        controls.extend(wants_policy.then(|| password_policy(policy)));
+        wire.feed(LdapMsg::new_with_ctrls(id, last, controls))
+            .await?;
+        wire.flush().await?;
+        Ok(then)
+    }
+
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "only requests come here, and not those without an answer"
+    )]
+    async fn done(
+        &mut self,
+        wire: &mut LdapMessageStream,
+        id: i32,
+        asked: LdapOp,
+        beside: LdapRequestControls,
+    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), LdapRequestFailure> {
+        let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
+        let is_harmless = match &asked {
+            LdapOp::ExtendedRequest(asked) => asked.name == START_TLS,
+            // LDAP clients read the root DSE before StartTLS to find out whether the server supports StartTLS.
+            LdapOp::SearchRequest(asked) => {
+                asked.base.is_empty() && asked.scope == LdapSearchScope::Base
+            }
+            LdapOp::BindRequest(asked) => asked.dn.is_empty(),
+            _ => false,
+        };
+        if needs_tls && !is_harmless {
+            let why = "this server requires TLS: use StartTLS or ldaps";
+            return Err(LdapError::new(LdapResultCode::ConfidentialityRequired, why).into());
+        }
+        let changes = matches!(
+            asked,
+            LdapOp::AddRequest(_)
+                | LdapOp::ModifyRequest(_)
+                | LdapOp::ModifyDNRequest(_)
+                | LdapOp::DelRequest(_)
+        );
+        self.state_is_current = false;
+        if changes {
+            let service = &self.ldap.frontend.service;
+            service.read_barrier(&self.caller()?).await?;
+            self.state_is_current = true;
+        }
+        let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
+        match asked {
+            LdapOp::BindRequest(asked) => {
+                wire.allow_long_messages(false);
+                self.bind(asked).await?;
+                wire.allow_long_messages(!matches!(self.identity, LdapBindIdentity::Anonymous));
+                let response = LdapBindResponse {
+                    res: success(),
+                    saslcreds: None,
+                };
+                done(LdapOp::BindResponse(response), Vec::new())
+            }
+            LdapOp::SearchRequest(mut asked) => {
+                factor(&mut asked.filter);
+                let controls = self.search(wire, id, &asked, beside).await?;
+                done(LdapOp::SearchResultDone(success()), controls)
+            }
+            LdapOp::CompareRequest(asked) => {
+                let result = self.compare(asked, beside).await?;
+                done(LdapOp::CompareResult(result), Vec::new())
+            }
+            LdapOp::AddRequest(asked) => {
+                let (result, controls) = self.add(asked, beside).await?;
+                done(LdapOp::AddResponse(result), controls)
+            }
+            LdapOp::ModifyRequest(asked) => {
+                let (result, controls) = self.modify(asked, beside).await?;
+                done(LdapOp::ModifyResponse(result), controls)
+            }
+            LdapOp::ModifyDNRequest(asked) => {
+                let controls = self.rename(asked, beside).await?;
+                done(LdapOp::ModifyDNResponse(success()), controls)
+            }
+            LdapOp::DelRequest(dn) => {
+                let controls = self.delete(&dn, beside).await?;
+                done(LdapOp::DelResponse(success()), controls)
+            }
+            LdapOp::ExtendedRequest(asked) => self.extended(asked).await,
+            _ => Err(LdapRequestFailure::Gone),
+        }
+    }
+
+    async fn extended(
+        &mut self,
+        asked: LdapExtendedRequest,
+    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), LdapRequestFailure> {
+        let response = |res, name: Option<&str>, value| {
+            LdapOp::ExtendedResponse(LdapExtendedResponse {
+                res,
+                name: name.map(str::to_owned),
+                value,
+            })
+        };
+        match asked.name.as_str() {
+            START_TLS if self.is_encrypted => {
+                let why = "this connection has TLS already";
+                Err(LdapError::new(LdapResultCode::OperationsError, why).into())
+            }
+            START_TLS => Ok((
+                response(success(), Some(START_TLS), None),
+                Vec::new(),
+                LdapConnectionNextStep::StartTls,
+            )),
+            OID_WHOAMI => {
+                let name = self.own_name().await?;
+                Ok((
+                    response(success(), None, Some(name.into())),
+                    Vec::new(),
+                    LdapConnectionNextStep::Next,
+                ))
+            }
+            OID_PASSWORD_MODIFY => {
+                let result = self.change_password(&asked).await?;
+                Ok((
+                    response(result, None, None),
+                    Vec::new(),
+                    LdapConnectionNextStep::Next,
+                ))
+            }
+            _ => {
+                let why = "the extended operation is not supported";
+                Err(LdapError::new(LdapResultCode::ProtocolError, why).into())
+            }
+        }
+    }
+
+    async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), LdapRequestFailure> {
+        // A failed bind leaves the LDAP connection unauthenticated (RFC 4511, 4.2.1).
+        self.identity = LdapBindIdentity::Anonymous;
+        if asked.version != 3 {
+            let why = "this server speaks version 3 of LDAP";
+            return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
+        }
+        let wrong = || {
+            let why = "the password is wrong, or no such account can log in now";
+            LdapError::new(LdapResultCode::InvalidCredentials, why)
+        };
+        match asked.cred {
+            LdapBindCred::Simple(password) if asked.dn.is_empty() && password.is_empty() => {}
+            LdapBindCred::Simple(password) if password.is_empty() => {
+                // Some programs send a bind with an empty password that a user entered, and would interpret success as
+                // a login (RFC 4513, 5.1.2).
+                let why = "a bind with a name needs a password";
+                return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
+            }
+            LdapBindCred::Simple(password) => {
+                let password = ClearTextPassword::parse(&password).map_err(|_| wrong())?;
+                let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
+                let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
+                let caller = RequestingClient {
+                    login: Some(login),
+                    ..caller(&self.remote)?
+                };
+                let service = &self.ldap.frontend.service;
+                let verified =
+                    self.with_current_state(|consistency| service.log_in(&caller, consistency));
+                let (account, login) = verified.await?;
+                self.identity = LdapBindIdentity::Account(account, login);
+            }
+            LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
+                let TlsCertificateHolderRole::Operator(name) = &self.remote.holder else {
+                    let why = "EXTERNAL needs an operator's certificate on the connection";
+                    return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
+                };
+                let name = CommonName::of_certificate(name);
+                if !self.names_operator(&asked.credentials, &name) {
+                    let why = "EXTERNAL acts as the certificate's operator only: send no other authorization identity";
+                    return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
+                }
+                self.identity = LdapBindIdentity::Operator(name);
+            }
+            LdapBindCred::SASL(_) | LdapBindCred::Unsupported => {
+                let why = "this server supports simple binds and the SASL mechanism EXTERNAL";
+                return Err(LdapError::new(LdapResultCode::AuthMethodNotSupported, why).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the authorization identity of a SASL bind is empty or names this operator (RFC 4513, 5.2.1.8).
+    fn names_operator(&self, identity: &[u8], operator: &CommonName) -> bool {
+        let own_dn = self.ldap.settings.tree.operator(operator.as_str());
+        match str::from_utf8(identity).map(|it| it.split_once(':')) {
+            Ok(Some(("u", name))) => name == operator.as_str(),
+            Ok(Some(("dn", dn))) => parse(dn).is_ok_and(|dn| same(&dn.to_string(), &own_dn)),
+            Ok(_) | Err(_) => identity.is_empty(),
+        }
+    }
+
+    /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.
+    pub(super) fn caller(&self) -> Result<RequestingClient, ServiceError> {
+        let caller = RequestingClient {
+            state_is_current: self.state_is_current,
+            ..caller(&self.remote)?
+        };
+        Ok(match &self.identity {
+            LdapBindIdentity::Operator(_) => caller,
+            LdapBindIdentity::Anonymous => RequestingClient {
+                operator: None,
+                certificate: None,
+                ..caller
+            },
+            LdapBindIdentity::Account(_, login) => RequestingClient {
+                operator: None,
+                certificate: None,
+                login: Some(login.clone()),
+                ..caller
+            },
+        })
+    }
+
+    /// Id of the account to which the LDAP connection is bound. `None` for anonymous clients and
+    /// operators.
+    pub(super) fn own_account(&self) -> Option<ObjectId> {
+        match &self.identity {
+            LdapBindIdentity::Account(account, _) => Some(*account),
+            LdapBindIdentity::Anonymous | LdapBindIdentity::Operator(_) => None,
+        }
+    }
+
+    /// Keeps the connection logged in after the client changed its own password.
+    pub(super) fn update_own_password(&mut self, changed: &DirectoryObject) {
+        if let LdapBindIdentity::Account(
+            account,
+            LoginCredentials::Verified {
+                password_version, ..
+            },
+        ) = &mut self.identity
+            && *account == changed.id
+            && let Some(version) = changed.password_version
+        {
+            *password_version = version;
+        }
+    }
+
+    /// Returns the authenticated identity as a DN, for the LDAP request `Who am I?` (RFC 4532).
+    async fn own_name(&self) -> Result<String, LdapRequestFailure> {
+        let tree = &self.ldap.settings.tree;
+        Ok(match &self.identity {
+            LdapBindIdentity::Anonymous => String::new(),
+            LdapBindIdentity::Operator(name) => format!("dn:{}", tree.operator(name.as_str())),
+            LdapBindIdentity::Account(account, _) => {
+                let account = self
+                    .reading()
+                    .await?
+                    .find(&ObjectSelector::AccountId(*account))?;
+                let account = account.map(|it| tree.entry(it.kind, it.login_name()));
+                account.map_or_else(String::new, |dn| format!("dn:{dn}"))
+            }
+        })
+    }
+
+    /// Returns read access to the current state of the directory.
+    pub(super) async fn reading(&self) -> Result<AccessCheckedDirectoryReader, LdapRequestFailure> {
+        let caller = self.caller()?;
+        let service = &self.ldap.frontend.service;
+        self.with_current_state(|consistency| service.reading(&caller, consistency))
+            .await
+    }
+
+    /// Runs a read request with linearizable consistency. If the Raft cluster has no leader and `ldap.stale_reads` is
+    /// set, repeats the request with the local state of this server, which may be old.
+    async fn with_current_state<T, F: Future<Output = Result<T, ServiceError>>>(
+        &self,
+        ask: impl Fn(ReadConsistency) -> F,
+    ) -> Result<T, LdapRequestFailure> {
+        let asked = ask(ReadConsistency::Linearizable).await;
+        let no_leader = matches!(
+            asked,
+            Err(ServiceError::Unavailable(
+                ServerUnavailable::NoQuorum
+                    | ServerUnavailable::NotLeader { .. }
+                    | ServerUnavailable::OutcomeUnknown
+            ))
+        );
+        match no_leader && self.ldap.settings.stale_reads {
+            true => Ok(ask(ReadConsistency::Stale).await?),
+            false => Ok(asked?),
+        }
+    }
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "these are all that a request ends with"
+)]
+fn result(op: &LdapOp) -> LdapResultCode {
+    match op {
+        LdapOp::BindResponse(response) => response.res.code.clone(),
+        LdapOp::ExtendedResponse(response) => response.res.code.clone(),
+        LdapOp::SearchResultDone(result)
+        | LdapOp::CompareResult(result)
+        | LdapOp::AddResponse(result)
+        | LdapOp::ModifyResponse(result)
+        | LdapOp::ModifyDNResponse(result)
+        | LdapOp::DelResponse(result) => result.code.clone(),
+        _ => LdapResultCode::Other,
+    }
+}

@@ -1,0 +1,289 @@
+//! Server-side sorting of LDAP search results (RFC 2891).
+
+use std::cmp::Ordering;
+
+use ldap3_lber::structure::StructureTag;
+use ldap3_proto::proto::LdapResultCode;
+use quorid_directory::{DirectoryObject, ObjectId, Schema, SearchFilter};
+use quorid_formats::ldap::usual_attribute_name;
+use quorid_service::ServiceError;
+
+use super::{
+    ber,
+    entry::{RequestedLdapAttributes, entry},
+    search_responder::LdapSearchResponder,
+    session::LdapRequestFailure,
+    subschema::{is_known, resolve},
+};
+
+/// Maximum number of entries that the server sorts for an LDAP search without paged results.
+pub(super) const SORTED_MAX: usize = 10_000;
+/// Number of entries that a sorted LDAP search collects beyond its limit before it sorts the list and drops the excess.
+/// With these spare entries, the list is sorted less often.
+const SPARE: usize = 256;
+/// Number of bytes at the start of an attribute value that count for sorting.
+const TEXT_BYTES_MAX: usize = 100;
+/// Maximum number of attributes by which an LDAP search can sort.
+const KEYS_MAX: usize = 10;
+/// Matching rules that the server accepts for the sorting of LDAP search results. The rules have no effect, because
+/// each attribute has its own order, which ignores case.
+const RULES: [&str; 10] = [
+    "caseIgnoreOrderingMatch",
+    "2.5.13.3",
+    "caseExactOrderingMatch",
+    "2.5.13.6",
+    "integerOrderingMatch",
+    "2.5.13.15",
+    "generalizedTimeOrderingMatch",
+    "2.5.13.28",
+    "numericStringOrderingMatch",
+    "2.5.13.9",
+];
+/// LDAP attributes with numeric values, which are sorted as numbers.
+const NUMBERS: [&str; 4] = ["uidNumber", "gidNumber", "entryUSN", "shadowExpire"];
+
+/// Sort order that a client requests for LDAP search results.
+#[derive(Debug)]
+pub(super) struct LdapSortControl {
+    pub(super) keys: Vec<LdapSortKey>,
+    /// Whether the LDAP search must fail if the server cannot sort the results.
+    pub(super) is_critical: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct LdapSortKey {
+    attribute: String,
+    rule: Option<String>,
+    /// Whether the search results are sorted by this attribute in descending order.
+    is_reverse: bool,
+}
+
+/// Position of an LDAP entry in sorted search results: the entry's lowest value of each sort attribute, and its id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct LdapSortCursor {
+    texts: Vec<Option<String>>,
+    pub(super) id: ObjectId,
+}
+
+/// Reason why the server cannot sort LDAP search results: a result code, and the attribute that caused it.
+#[derive(Debug)]
+pub(super) struct LdapSortError(pub(super) LdapResultCode, pub(super) Option<String>);
+
+impl LdapSortKey {
+    pub(super) fn read(value: StructureTag) -> Option<Self> {
+        let mut parts = value.expect_constructed()?.into_iter().peekable();
+        Some(Self {
+            attribute: ber::text(parts.next()?)?,
+            rule: match parts.next_if(|part| ber::is_tagged(part, 0)) {
+                Some(rule) => Some(ber::text(rule)?),
+                None => None,
+            },
+            is_reverse: parts
+                .next_if(|part| ber::is_tagged(part, 1))
+                .is_some_and(ber::flag),
+        })
+    }
+}
+
+impl LdapSortControl {
+    /// Checks that this server can sort by the requested attributes and matching rules.
+    pub(super) fn check(&self, schema: &Schema) -> Result<(), LdapSortError> {
+        if !(1..=KEYS_MAX).contains(&self.keys.len()) {
+            return Err(LdapSortError(LdapResultCode::UnwillingToPerform, None));
+        }
+        for LdapSortKey {
+            attribute, rule, ..
+        } in &self.keys
+        {
+            let is_known = is_known(attribute)
+                || schema
+                    .by_ldap_name(usual_attribute_name(attribute))
+                    .next()
+                    .is_some();
+            let has_rule = rule
+                .as_ref()
+                .is_none_or(|rule| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule)));
+            let why = match (is_known, has_rule) {
+                (true, true) => continue,
+                (false, _) => LdapResultCode::NoSuchAttribute,
+                (true, false) => LdapResultCode::InappropriateMatching,
+            };
+            return Err(LdapSortError(why, Some(attribute.clone())));
+        }
+        Ok(())
+    }
+
+    fn compare(&self, one: &LdapSortCursor, other: &LdapSortCursor) -> Ordering {
+        let texts = one.texts.iter().zip(&other.texts);
+        let by_keys = self.keys.iter().zip(texts).map(|(key, (one, other))| {
+            let order = match (one, other) {
+                (Some(one), Some(other)) => one.cmp(other),
+                // Search results without a value for the sort attribute are last, or first in descending order.
+                (one, other) => other.is_some().cmp(&one.is_some()),
+            };
+            match key.is_reverse {
+                true => order.reverse(),
+                false => order,
+            }
+        });
+        let by_keys = by_keys.fold(Ordering::Equal, Ordering::then);
+        by_keys.then(one.id.cmp(&other.id))
+    }
+}
+
+impl LdapSortCursor {
+    /// Encodes the sort position as the cookie for the next page of search results.
+    pub(super) fn cookie(&self) -> Vec<u8> {
+        let mut cookie = self.id.as_bytes().to_vec();
+        for text in &self.texts {
+            let text = text.as_deref();
+            cookie.push(text.map_or(u8::MAX, |it| u8::try_from(it.len()).unwrap_or(0)));
+            cookie.extend(text.unwrap_or_default().bytes());
+        }
+        cookie
+    }
+
+    /// Decodes a sort position from the cookie of a page of search results. `None` if the cookie is invalid.
+    pub(super) fn of_cookie(cookie: &[u8]) -> Option<Self> {
+        let (id, mut rest) = cookie.split_first_chunk::<16>()?;
+        let mut texts = Vec::new();
+        while let Some((length, after)) = rest.split_first() {
+            (texts, rest) = match *length {
+                u8::MAX => (with(texts, None), after),
+                length => {
+                    let (text, after) = after.split_at_checked(length.into())?;
+                    let text = std::str::from_utf8(text).ok()?;
+                    (with(texts, Some(text.to_owned())), after)
+                }
+            };
+        }
+        Some(Self {
+            texts,
+            id: ObjectId::from_bytes(*id),
+        })
+    }
+}
+
+fn with<T>(mut all: Vec<T>, one: T) -> Vec<T> {
+    all.push(one);
+    all
+}
+
+impl LdapSearchResponder<'_> {
+    /// Returns the sort positions of the first `count` search results after the position `after`, and whether more
+    /// results follow.
+    pub(super) async fn first(
+        &mut self,
+        filter: SearchFilter,
+        order: &LdapSortControl,
+        after: Option<&LdapSortCursor>,
+        count: usize,
+    ) -> Result<(Vec<LdapSortCursor>, bool), LdapRequestFailure> {
+        let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
+        let wanted = RequestedLdapAttributes::new(self.reading.schema(), &wanted, false);
+        let (mut spots, mut more) = (Vec::new(), false);
+        let mut search = self.reading.search(filter, None).await?;
+        loop {
+            let has_ended = search.has_ended();
+            if has_ended || spots.len() >= 2 * count + SPARE {
+                spots.sort_unstable_by(|one, other| order.compare(one, other));
+                more |= spots.len() > count;
+                spots.truncate(count);
+            }
+            if has_ended {
+                return Ok((spots, more));
+            }
+            for object in self.reading.next(&mut search, usize::MAX).await? {
+                let spot = self.spot(order, &wanted, &object)?;
+                if after.is_none_or(|after| order.compare(&spot, after).is_gt()) {
+                    spots.push(spot);
+                }
+            }
+            self.check_deadline()?;
+        }
+    }
+
+    fn spot(
+        &self,
+        order: &LdapSortControl,
+        wanted: &RequestedLdapAttributes,
+        object: &DirectoryObject,
+    ) -> Result<LdapSortCursor, ServiceError> {
+        let shown = entry(&self.reading, self.tree, object, wanted)?.entry;
+        let text = |key: &LdapSortKey| {
+            let name = resolve(self.reading.schema(), &key.attribute);
+            let mut own = shown.attributes.iter();
+            let own = own.find(|it| it.atype.eq_ignore_ascii_case(name))?;
+            let texts = own.vals.iter().map(|value| sortable(name, value));
+            texts.min()
+        };
+        Ok(LdapSortCursor {
+            texts: order.keys.iter().map(text).collect(),
+            id: object.id,
+        })
+    }
+}
+
+/// Converts an attribute value to a text that sorts in the same order as the value.
+fn sortable(name: &str, value: &[u8]) -> String {
+    let text = String::from_utf8_lossy(value);
+    // The sort text is shortened before and after its conversion to lower case, because a letter can take more bytes in
+    // lower case.
+    let mut text = text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_lowercase();
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    match NUMBERS.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+        true => format!("{text:0>20}"),
+        false => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spot(texts: &[Option<&str>], id: u8) -> LdapSortCursor {
+        LdapSortCursor {
+            texts: texts.iter().map(|text| text.map(str::to_owned)).collect(),
+            id: ObjectId::from_bytes([id; 16]),
+        }
+    }
+
+    #[test]
+    fn entries_without_a_value_are_last_and_first_in_descending_order() {
+        let key = |is_reverse| LdapSortKey {
+            attribute: "sn".to_owned(),
+            rule: None,
+            is_reverse,
+        };
+        let [none, lima, silva] = [None, Some("lima"), Some("silva")].map(|it| spot(&[it], 1));
+        for (is_reverse, expected) in [
+            (false, [&lima, &silva, &none]),
+            (true, [&none, &silva, &lima]),
+        ] {
+            let order = LdapSortControl {
+                keys: vec![key(is_reverse)],
+                is_critical: false,
+            };
+            let mut all = [&silva, &none, &lima];
+            all.sort_by(|one, other| order.compare(one, other));
+            assert_eq!(all, expected);
+        }
+        assert!(sortable("uidNumber", b"9") < sortable("uidnumber", b"10"));
+    }
+
+    #[test]
+    fn sort_position_survives_encoding_as_cookie() {
+        let long = "é".repeat(TEXT_BYTES_MAX);
+        let long = sortable("cn", long.as_bytes());
+        for texts in [
+            &[][..],
+            &[None],
+            &[Some("lima"), None, Some(""), Some(&long)],
+        ] {
+            let spot = spot(texts, 7);
+            assert_eq!(LdapSortCursor::of_cookie(&spot.cookie()), Some(spot));
+        }
+        assert_eq!(LdapSortCursor::of_cookie(&[7; 15]), None);
+        assert_eq!(LdapSortCursor::of_cookie(&[7; 18]), None);
+    }
+}

@@ -1,0 +1,286 @@
+//! Structure of the LDAP tree: people, services and groups, each below an organizational unit.
+
+use std::fmt;
+
+use ldap3_proto::proto::LdapResultCode;
+use quorid_directory::{LoginName, ObjectKind, ObjectSelector, ValidatedGroupName};
+use quorid_formats::ldap::dn::{
+    EscapedDnValue, InvalidDistinguishedName, LdapDistinguishedName, RelativeDistinguishedName,
+    same,
+};
+
+use super::results::LdapError;
+
+/// DN of the subschema entry, which describes attributes and object classes.
+pub(super) const SCHEMA: &str = "cn=Subschema";
+
+/// LDAP tree below the configured base DN.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LdapTreeLayout {
+    base: LdapDistinguishedName,
+    /// Base DN as text. The LDAP entries of all accounts and groups are below this DN.
+    text: String,
+}
+
+/// Organizational unit of the LDAP tree that holds all objects of one kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LdapOrganizationalUnit {
+    People,
+    Services,
+    Groups,
+}
+
+/// Kind of the LDAP entry to which a DN refers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum LdapEntryNamedByDn {
+    Root,
+    Schema,
+    Base,
+    Unit(LdapOrganizationalUnit),
+    /// The DN is that of an account or group, which need not exist.
+    Object(LdapOrganizationalUnit, ObjectSelector),
+    /// No LDAP entry can have this DN. `matched` is the DN of the nearest existing entry.
+    Nowhere {
+        matched: String,
+    },
+}
+
+impl LdapOrganizationalUnit {
+    pub(super) const ALL: [Self; 3] = [Self::People, Self::Services, Self::Groups];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::People => "people",
+            Self::Services => "services",
+            Self::Groups => "groups",
+        }
+    }
+
+    pub(super) fn of(kind: ObjectKind) -> Self {
+        match kind {
+            ObjectKind::Person => Self::People,
+            ObjectKind::Service => Self::Services,
+            ObjectKind::Group => Self::Groups,
+        }
+    }
+
+    pub(super) fn kind(self) -> ObjectKind {
+        match self {
+            Self::People => ObjectKind::Person,
+            Self::Services => ObjectKind::Service,
+            Self::Groups => ObjectKind::Group,
+        }
+    }
+
+    pub(super) fn kinds(self) -> &'static [ObjectKind] {
+        match self {
+            Self::People => ObjectKind::PERSONS,
+            Self::Services => &[ObjectKind::Service],
+            Self::Groups => ObjectKind::GROUPS,
+        }
+    }
+
+    /// Name of the attribute in the first component of the DNs in an organizational unit, such as `uid` for people.
+    pub(super) fn named_by(self) -> &'static str {
+        match self {
+            Self::People | Self::Services => "uid",
+            Self::Groups => "cn",
+        }
+    }
+}
+
+impl LdapTreeLayout {
+    /// Creates the LDAP tree below a base DN such as `dc=example,dc=org`. Fails if the DN is invalid or empty.
+    pub fn below(base: &str) -> Result<Self, InvalidDistinguishedName> {
+        let base = LdapDistinguishedName::parse(base)?;
+        if base.parts().is_empty() {
+            return Err(InvalidDistinguishedName::Part);
+        }
+        let text = base.to_string();
+        Ok(Self { base, text })
+    }
+
+    pub(super) fn base(&self) -> &str {
+        &self.text
+    }
+
+    /// First component of the LDAP tree's base DN.
+    pub(super) fn base_part(&self) -> Option<&RelativeDistinguishedName> {
+        self.base.parts().first()
+    }
+
+    pub(super) fn unit(&self, unit: LdapOrganizationalUnit) -> String {
+        format!("ou={},{}", unit.name(), self.text)
+    }
+
+    /// DN of the LDAP entry of an account or group.
+    pub fn entry(&self, kind: ObjectKind, name: &str) -> String {
+        let unit = LdapOrganizationalUnit::of(kind);
+        let (by, name) = (unit.named_by(), EscapedDnValue(name));
+        format!("{by}={name},ou={},{}", unit.name(), self.text)
+    }
+
+    /// DN that identifies an operator. Operators have no LDAP entry.
+    pub(super) fn operator(&self, name: &str) -> String {
+        format!("cn={},ou=operators,{}", EscapedDnValue(name), self.text)
+    }
+
+    pub(super) fn entry_kind(&self, dn: &LdapDistinguishedName) -> LdapEntryNamedByDn {
+        if dn.parts().is_empty() {
+            return LdapEntryNamedByDn::Root;
+        }
+        if let [only] = dn.parts()
+            && only.attribute == "cn"
+            && same(&only.value, "Subschema")
+        {
+            return LdapEntryNamedByDn::Schema;
+        }
+        let nowhere = |matched: String| LdapEntryNamedByDn::Nowhere { matched };
+        let Some(below) = dn.below(&self.base) else {
+            return nowhere(String::new());
+        };
+        let Some((last, above)) = below.split_last() else {
+            return LdapEntryNamedByDn::Base;
+        };
+        let unit = LdapOrganizationalUnit::ALL
+            .into_iter()
+            .find(|unit| is_unit(last, *unit));
+        let Some(unit) = unit else {
+            return nowhere(self.text.clone());
+        };
+        match above {
+            [] => LdapEntryNamedByDn::Unit(unit),
+            [part] if part.attribute == unit.named_by() => match selector(unit, &part.value) {
+                Some(selector) => LdapEntryNamedByDn::Object(unit, selector),
+                None => nowhere(self.unit(unit)),
+            },
+            _ => nowhere(self.unit(unit)),
+        }
+    }
+
+    /// Returns the organizational unit and name of an account or group, which need not exist. Fails for other entries.
+    pub(super) fn object(
+        &self,
+        entry: LdapEntryNamedByDn,
+    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+        match entry {
+            LdapEntryNamedByDn::Object(unit, named) => Ok((unit, named)),
+            LdapEntryNamedByDn::Nowhere { matched } => Err(LdapError::no_such_object(matched)),
+            LdapEntryNamedByDn::Root
+            | LdapEntryNamedByDn::Schema
+            | LdapEntryNamedByDn::Base
+            | LdapEntryNamedByDn::Unit(_) => Err(self.misplaced()),
+        }
+    }
+
+    /// Error for a DN that no account or group can have.
+    pub(super) fn misplaced(&self) -> LdapError {
+        let why = format!(
+            "entries are uid=NAME,ou=people,{self} or uid=NAME,ou=services,{self} or cn=NAME,ou=groups,{self}"
+        );
+        LdapError::new(LdapResultCode::NamingViolation, why)
+    }
+
+    /// Returns the login name in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,
+    /// because some programs build the DN for a different tree.
+    pub(super) fn login_name(&self, dn: &LdapDistinguishedName) -> Option<LoginName> {
+        let own = dn.below(&self.base)?.first()?;
+        let name = LoginName::parse(&own.value).ok()?;
+        (own.attribute == "uid").then_some(name)
+    }
+}
+
+/// Formats the base DN of the LDAP tree.
+impl fmt::Display for LdapTreeLayout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+fn is_unit(part: &RelativeDistinguishedName, unit: LdapOrganizationalUnit) -> bool {
+    part.attribute == "ou" && same(&part.value, unit.name())
+}
+
+/// Creates a selector for the account or group with a name. `None` if the name is invalid.
+fn selector(unit: LdapOrganizationalUnit, name: &str) -> Option<ObjectSelector> {
+    match unit {
+        LdapOrganizationalUnit::People | LdapOrganizationalUnit::Services => {
+            LoginName::parse(name).ok().map(ObjectSelector::LoginName)
+        }
+        LdapOrganizationalUnit::Groups => ValidatedGroupName::parse(name)
+            .ok()
+            .map(ObjectSelector::GroupName),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_dn_has_an_entry_type() {
+        let tree = LdapTreeLayout::below("dc=example, dc=org").expect("valid");
+        let login = |name| ObjectSelector::LoginName(LoginName::parse(name).expect("valid"));
+        let nowhere = |matched: &str| LdapEntryNamedByDn::Nowhere {
+            matched: matched.to_owned(),
+        };
+        for (dn, expected) in [
+            ("", LdapEntryNamedByDn::Root),
+            ("CN=subschema", LdapEntryNamedByDn::Schema),
+            ("DC=Example,DC=org", LdapEntryNamedByDn::Base),
+            (
+                "ou=People,dc=example,dc=org",
+                LdapEntryNamedByDn::Unit(LdapOrganizationalUnit::People),
+            ),
+            (
+                "uid=Ana,ou=people,dc=example,dc=org",
+                LdapEntryNamedByDn::Object(LdapOrganizationalUnit::People, login("ana")),
+            ),
+            (
+                "uid=gitea,ou=services,dc=example,dc=org",
+                LdapEntryNamedByDn::Object(LdapOrganizationalUnit::Services, login("gitea")),
+            ),
+            (
+                "cn=ana,ou=people,dc=example,dc=org",
+                nowhere("ou=people,dc=example,dc=org"),
+            ),
+            ("ou=x,dc=example,dc=org", nowhere("dc=example,dc=org")),
+            ("dc=org", nowhere("")),
+        ] {
+            assert_eq!(
+                tree.entry_kind(&LdapDistinguishedName::parse(dn).expect("valid")),
+                expected,
+                "{dn}"
+            );
+        }
+        let group = tree.entry(ObjectKind::Group, "R+D");
+        assert_eq!(group, r"cn=R\+D,ou=groups,dc=example,dc=org");
+        let named = ObjectSelector::GroupName(ValidatedGroupName::parse("R+D").expect("valid"));
+        let found = tree.entry_kind(&LdapDistinguishedName::parse(&group).expect("valid"));
+        assert_eq!(
+            found,
+            LdapEntryNamedByDn::Object(LdapOrganizationalUnit::Groups, named)
+        );
+        assert!(LdapTreeLayout::below("").is_err());
+    }
+
+    #[test]
+    fn people_log_in_by_uid_anywhere_below_the_base() {
+        let tree = LdapTreeLayout::below("dc=example,dc=org").expect("valid");
+        let name = |dn| tree.login_name(&LdapDistinguishedName::parse(dn).expect("valid"));
+        let ana = LoginName::parse("ana").expect("valid");
+        for dn in [
+            "uid=ana,ou=people,dc=example,dc=org",
+            "uid=ANA,cn=users,cn=accounts,dc=example,dc=org",
+        ] {
+            assert_eq!(name(dn), Some(ana.clone()), "{dn}");
+        }
+        for dn in [
+            "cn=ana,ou=people,dc=example,dc=org",
+            "uid=ana,dc=example,dc=com",
+            "dc=example,dc=org",
+        ] {
+            assert_eq!(name(dn), None, "{dn}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Conversion of attribute values between the formats of LDAP and Quorid.
+
+use prost_types::Timestamp;
+use quorid_directory::{
+    AttributeValue, InvalidAttributeValue, ObjectId, ObjectSelector, SchemaAttribute, Time,
+};
+use quorid_formats::ldap::{LdapValueFormat, dn::LdapDistinguishedName, parse_time};
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+
+use super::tree::{LdapEntryNamedByDn, LdapTreeLayout};
+
+/// Converts a stored attribute value to LDAP format. `None` if the value refers to an account that no longer exists.
+pub(super) fn shown(
+    reading: &AccessCheckedDirectoryReader,
+    tree: &LdapTreeLayout,
+    attribute: &SchemaAttribute,
+    value: &AttributeValue,
+) -> Result<Option<String>, ServiceError> {
+    let text = value.to_string();
+    Ok(match LdapValueFormat::of(attribute.syntax) {
+        LdapValueFormat::Flag => Some(text.to_uppercase()),
+        LdapValueFormat::Time => text.parse().ok().map(time_of),
+        LdapValueFormat::Account => match text.parse::<ObjectId>() {
+            Ok(id) => {
+                let account = reading.find(&ObjectSelector::AccountId(id))?;
+                account.map(|it| tree.entry(it.kind, it.login_name()))
+            }
+            Err(_) => None,
+        },
+        LdapValueFormat::Alike => Some(text),
+    })
+}
+
+/// Parses an attribute value that an LDAP client sent.
+pub(super) fn parsed(
+    tree: &LdapTreeLayout,
+    attribute: &SchemaAttribute,
+    text: &str,
+) -> Result<AttributeValue, InvalidAttributeValue> {
+    let other = match LdapValueFormat::of(attribute.syntax) {
+        LdapValueFormat::Time => parse_time(text).map(|time| timestamp(time).to_string()),
+        LdapValueFormat::Account => account_named(tree, text),
+        LdapValueFormat::Flag | LdapValueFormat::Alike => None,
+    };
+    attribute.syntax.parse(other.as_deref().unwrap_or(text))
+}
+
+fn account_named(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
+    match tree.entry_kind(&LdapDistinguishedName::parse(dn).ok()?) {
+        LdapEntryNamedByDn::Object(_, ObjectSelector::LoginName(name)) => Some(name.to_string()),
+        LdapEntryNamedByDn::Object(..)
+        | LdapEntryNamedByDn::Root
+        | LdapEntryNamedByDn::Schema
+        | LdapEntryNamedByDn::Base
+        | LdapEntryNamedByDn::Unit(_)
+        | LdapEntryNamedByDn::Nowhere { .. } => None,
+    }
+}
+
+/// Formats a time as a stored attribute value, such as `2026-12-31T18:00:00Z`.
+pub(super) fn stored(time: Time) -> AttributeValue {
+    AttributeValue::Text(timestamp(time).to_string())
+}
+
+/// Formats a time in LDAP format, such as `20261231180000Z`.
+pub(super) fn time(time: Time) -> String {
+    time_of(timestamp(time))
+}
+
+fn time_of(time: Timestamp) -> String {
+    let seconds = time.seconds;
+    let text = Timestamp { seconds, nanos: 0 }.to_string();
+    text.replace(['-', ':', 'T'], "")
+}
+
+fn timestamp(time: Time) -> Timestamp {
+    let seconds = i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX);
+    Timestamp { seconds, nanos: 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_written_in_whole_seconds() {
+        assert_eq!(time(Time(1_798_740_000_999)), "20261231180000Z");
+    }
+}

@@ -1,0 +1,388 @@
+//! TLS certificates of a cluster: creates the certificate authority, and certificates for servers
+//! and operators.
+//!
+//! Each cluster has one certificate authority. The organisational unit of a certificate states its
+//! purpose: `quorid-server` or `quorid-operator`. A server's certificate contains the hosts under
+//! which clients reach the server, and `<server name>.server.quorid`, which the other servers
+//! verify.
+//!
+//! Files are created atomically, and keys have mode 0600. An existing certificate is replaced only
+//! on request. The files of an authority are never replaced, because all certificates of the
+//! cluster depend on them.
+
+mod error;
+mod inspect;
+mod remote_keys;
+
+use std::{
+    fs,
+    io::{self, Write as _},
+    net::IpAddr,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType,
+};
+
+use quorid_api::pem::{self, PemError};
+
+pub use error::CertificateFileError;
+pub use inspect::{CertificateDetails, CertificatePurpose, facts, inspect};
+pub use remote_keys::{NewCertificateSubject, can_sign, check_applicant, key_of, sign_for};
+
+use crate::tls::{OPERATOR_UNIT, PEER_DOMAIN, SERVER_UNIT, is_host_label, peer_server_name};
+
+/// Organisational unit in the certificate of a cluster's authority.
+pub const AUTHORITY_UNIT: &str = "quorid-ca";
+/// Default validity of a cluster's certificate authority: ten years, in days.
+pub const AUTHORITY_DAYS: u32 = 3_653;
+/// Default validity of a server's or operator's certificate, in days.
+pub const LEAF_DAYS: u32 = 825;
+/// Maximum validity of a certificate: a hundred years, in days.
+pub const DAYS_MAX: u32 = 36_525;
+
+/// Time before its creation from which a certificate is valid, so that machines whose clock is
+/// behind accept it.
+pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(3_600);
+const AUTHORITY_NAME: &str = "ca";
+
+/// Paths of a certificate and its private key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateAndKeyPaths {
+    /// Path of the certificate, PEM.
+    pub certificate: PathBuf,
+    /// Path of the private key, PEM. Only its owner can read the file.
+    pub key: PathBuf,
+}
+
+impl CertificateAndKeyPaths {
+    /// Returns the paths `<name>.crt` and `<name>.key` in `dir`.
+    pub fn named(dir: &Path, name: &str) -> Self {
+        Self {
+            certificate: dir.join(format!("{name}.crt")),
+            key: dir.join(format!("{name}.key")),
+        }
+    }
+
+    /// Returns the paths of the certificate authority's files in `dir`: `ca.crt` and `ca.key`.
+    pub fn authority(dir: &Path) -> Self {
+        Self::named(dir, AUTHORITY_NAME)
+    }
+}
+
+/// Options for creating a server's or operator's certificate.
+#[derive(Clone, Debug)]
+pub struct CertificateCreationOptions {
+    /// Directory with the files `ca.crt` and `ca.key` of the certificate authority.
+    pub ca_dir: PathBuf,
+    /// Directory for the new certificate and key; created if it is missing.
+    pub out_dir: PathBuf,
+    /// Validity of the new certificate in days. The certificate never outlives that of the
+    /// authority.
+    pub days: u32,
+    /// True if an existing certificate with the same name is replaced.
+    pub force: bool,
+}
+
+impl CertificateCreationOptions {
+    /// Returns options for creating a certificate in the directory of the authority, with the
+    /// default validity. Existing files are not replaced.
+    pub fn in_dir(dir: &Path) -> Self {
+        Self {
+            ca_dir: dir.to_owned(),
+            out_dir: dir.to_owned(),
+            days: LEAF_DAYS,
+            force: false,
+        }
+    }
+}
+
+/// Creates the certificate authority of a cluster, with the files `ca.crt` and `ca.key` in `dir`.
+/// It is valid for `days`.
+pub fn make_ca(dir: &Path, days: u32) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+    let files = CertificateAndKeyPaths::authority(dir);
+    refuse_overwriting(
+        &files,
+        ": every certificate of its cluster depends on it; name another directory with --out",
+    )?;
+    let key = KeyPair::generate()?;
+    // The certificate authorities of two clusters need different names, because TLS libraries
+    // select an authority by its name.
+    #[allow(clippy::disallowed_methods, reason = "no server makes an authority")]
+    let common_name = format!("Quorid cluster CA {:08x}", rand::random::<u32>());
+    let mut params = params(&common_name, AUTHORITY_UNIT, expiry(days));
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![
+        KeyUsagePurpose::KeyCertSign,
+        KeyUsagePurpose::CrlSign,
+        KeyUsagePurpose::DigitalSignature,
+    ];
+    let certificate = params.self_signed(&key)?;
+    write_pair(&files, &key, &certificate.pem(), false)?;
+    Ok(files)
+}
+
+/// Creates the TLS certificate of the server `name`, which clients reach under `hosts`. If `hosts`
+/// is empty, the hosts of the replaced certificate are reused.
+pub fn make_server(
+    name: &str,
+    hosts: &[String],
+    options: &CertificateCreationOptions,
+) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+    check_server_name(name)?;
+    let replaced = match options.force && hosts.is_empty() {
+        true => hosts_before(name, &options.out_dir),
+        false => Vec::new(),
+    };
+    let hosts = if hosts.is_empty() { &replaced } else { hosts };
+    make_leaf(name, server(name, hosts)?, options)
+}
+
+/// Returns an error if `name` is not a valid server name.
+pub fn check_server_name(name: &str) -> Result<(), CertificateFileError> {
+    match is_host_label(name) && name != AUTHORITY_NAME {
+        true => Ok(()),
+        false => Err(CertificateFileError::ServerName(name.to_owned())),
+    }
+}
+
+/// Creates the unsigned content of a server's certificate.
+fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertificateFileError> {
+    check_server_name(name)?;
+    if hosts.is_empty() {
+        return Err(CertificateFileError::NoHost(name.to_owned()));
+    }
+    let mut alternatives = hosts
+        .iter()
+        .map(|host| client_host(host))
+        .collect::<Result<Vec<_>, _>>()?;
+    alternatives.push(host_name(&peer_server_name(name))?);
+    let mut params = params(name, SERVER_UNIT, 0);
+    params.subject_alt_names = alternatives;
+    params.extended_key_usages = vec![
+        ExtendedKeyUsagePurpose::ServerAuth,
+        ExtendedKeyUsagePurpose::ClientAuth,
+    ];
+    Ok(params)
+}
+
+/// Returns the host names for clients in the existing certificate of server `name` in `dir`; empty
+/// if there is none.
+fn hosts_before(name: &str, dir: &Path) -> Vec<String> {
+    let before = inspect(&CertificateAndKeyPaths::named(dir, name).certificate);
+    let before = before.map_or_else(|_| Vec::new(), |mut all| all.swap_remove(0).hosts);
+    let for_clients = |host: &String| *host != peer_server_name(name);
+    before.into_iter().filter(for_clients).collect()
+}
+
+/// Creates the certificate of the operator `name`. Operators have all rights.
+pub fn make_operator(
+    name: &str,
+    options: &CertificateCreationOptions,
+) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+    make_leaf(name, operator(name)?, options)
+}
+
+/// Creates the unsigned content of an operator's certificate.
+fn operator(name: &str) -> Result<CertificateParams, CertificateFileError> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
+    let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == AUTHORITY_NAME {
+        return Err(CertificateFileError::CommonName(name.to_owned()));
+    }
+    let mut params = params(name, OPERATOR_UNIT, 0);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    Ok(params)
+}
+
+fn make_leaf(
+    name: &str,
+    params: CertificateParams,
+    options: &CertificateCreationOptions,
+) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+    let files = CertificateAndKeyPaths::named(&options.out_dir, name);
+    if !options.force {
+        refuse_overwriting(&files, "; replace it with --force")?;
+    }
+    let key = KeyPair::generate()?;
+    let certificate = sign(params, &key, &options.ca_dir, options.days)?;
+    write_pair(&files, &key, &certificate, options.force)?;
+    Ok(files)
+}
+
+/// Signs a certificate for this public key with the certificate authority in `ca_dir`. Returns the
+/// certificate in PEM.
+fn sign(
+    mut params: CertificateParams,
+    key: &impl PublicKeyData,
+    ca_dir: &Path,
+    days: u32,
+) -> Result<String, CertificateFileError> {
+    let (issuer, authority_expiry) = read_authority(ca_dir)?;
+    let expires = Duration::from_secs(expiry(days).min(authority_expiry));
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + expires;
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.use_authority_key_identifier_extension = true;
+    Ok(params.signed_by(key, &issuer)?.pem())
+}
+
+/// Reads the certificate authority in `dir` for signing. Also returns when its certificate expires,
+/// in seconds since 1970.
+fn read_authority(dir: &Path) -> Result<(Issuer<'static, KeyPair>, u64), CertificateFileError> {
+    let files = CertificateAndKeyPaths::authority(dir);
+    let unusable = |error| CertificateFileError::Authority { error };
+    let certificate_error = |problem| {
+        unusable(PemError::new(
+            "the CA certificate",
+            &files.certificate,
+            problem,
+        ))
+    };
+    let certificates = pem::certificates("the CA certificate", &files.certificate);
+    let certificate = certificates.map_err(unusable)?.swap_remove(0);
+    let facts = facts(&certificate).map_err(certificate_error)?;
+    let key = pem::private_key(&files.key).map_err(unusable)?;
+    let expires = u64::try_from(facts.not_after).unwrap_or(0);
+    if expires <= now() {
+        return Err(CertificateFileError::AuthorityExpired(files.certificate));
+    }
+    let key = KeyPair::try_from(&key)
+        .map_err(|error| unusable(PemError::new("the private key", &files.key, error)))?;
+    if facts.public_key != key.public_key_raw() {
+        return Err(CertificateFileError::AuthorityMismatch {
+            certificate: files.certificate,
+            key: files.key,
+        });
+    }
+    let issuer = Issuer::from_ca_cert_der(&certificate, key)
+        .map_err(|error| certificate_error(error.to_string()))?;
+    Ok((issuer, expires))
+}
+
+fn params(common_name: &str, unit: &str, expires: u64) -> CertificateParams {
+    let mut subject = DistinguishedName::new();
+    subject.push(DnType::CommonName, common_name);
+    subject.push(DnType::OrganizationalUnitName, unit);
+    let mut params = CertificateParams::default();
+    params.distinguished_name = subject;
+    let epoch = rcgen::date_time_ymd(1970, 1, 1);
+    params.not_before = epoch + Duration::from_secs(now()).saturating_sub(CLOCK_SKEW);
+    params.not_after = epoch + Duration::from_secs(expires);
+    params
+}
+
+#[allow(clippy::disallowed_methods, reason = "no server makes certificates")]
+fn now() -> u64 {
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs())
+}
+
+fn expiry(days: u32) -> u64 {
+    now() + u64::from(days.clamp(1, DAYS_MAX)) * 86_400
+}
+
+/// Validates a host name or address under which clients reach a server. Refuses names in the domain
+/// of the servers (`.server.quorid`), because a certificate with such a name could impersonate
+/// another server.
+fn client_host(host: &str) -> Result<SanType, CertificateFileError> {
+    if host.to_ascii_lowercase().ends_with(PEER_DOMAIN) {
+        return Err(CertificateFileError::PeerName(host.to_owned()));
+    }
+    host_name(host)
+}
+
+fn host_name(host: &str) -> Result<SanType, CertificateFileError> {
+    if let Ok(address) = host.parse::<IpAddr>() {
+        return Ok(SanType::IpAddress(address));
+    }
+    let invalid = || CertificateFileError::Host(host.to_owned());
+    let lower = host.to_ascii_lowercase();
+    // A host of digits and dots that is no valid IPv4 address is probably a mistyped address, not a
+    // host name.
+    let numeric = lower.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+    // Host names with underscores are accepted, because Docker Compose generates them and its DNS
+    // resolves them.
+    let is_label = |label: &str| is_host_label(&label.replace('_', "a"));
+    if lower.len() > 253 || numeric || !lower.split('.').all(is_label) {
+        return Err(invalid());
+    }
+    lower
+        .as_str()
+        .try_into()
+        .map(SanType::DnsName)
+        .map_err(|_| invalid())
+}
+
+fn refuse_overwriting(
+    files: &CertificateAndKeyPaths,
+    remedy: &'static str,
+) -> Result<(), CertificateFileError> {
+    for path in [&files.key, &files.certificate] {
+        if path.symlink_metadata().is_ok() {
+            return Err(CertificateFileError::Exists {
+                path: path.clone(),
+                remedy,
+            });
+        }
+    }
+    Ok(())
+}
+
+fn write_pair(
+    files: &CertificateAndKeyPaths,
+    key: &KeyPair,
+    certificate: &str,
+    force: bool,
+) -> Result<(), CertificateFileError> {
+    write_file(&files.key, &key.serialize_pem(), 0o600, force)?;
+    write_file(&files.certificate, certificate, 0o644, force)
+}
+
+/// Writes a file atomically with the permissions `mode`. Replaces an existing file only with
+/// `force`, and keeps its owner and permissions then.
+pub fn write_file(
+    path: &Path,
+    content: &str,
+    mode: u32,
+    force: bool,
+) -> Result<(), CertificateFileError> {
+    put_in_place(path, content, mode, force).map_err(|error| CertificateFileError::Write {
+        path: path.to_owned(),
+        error,
+    })
+}
+
+/// Writes to a temporary file, syncs the file and renames it, so that no reader sees an incomplete
+/// file.
+fn put_in_place(path: &Path, content: &str, mode: u32, force: bool) -> io::Result<()> {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let dir = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
+    fs::create_dir_all(dir)?;
+    let mut file = tempfile::Builder::new()
+        .permissions(fs::Permissions::from_mode(mode))
+        .tempfile_in(dir)?;
+    file.write_all(content.as_bytes())?;
+    if force {
+        quorid_runtime::atomic_file::inherit_access(file.as_file(), path)?;
+    }
+    file.as_file().sync_all()?;
+    if force {
+        file.persist(path)?;
+    } else {
+        file.persist_noclobber(path)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests;

@@ -1,0 +1,484 @@
+//! Slots that limit the number of connections to a port. The slots are shared fairly between client
+//! addresses, so that no unauthenticated client can occupy all of them.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    net::SocketAddr,
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use quorid_runtime::source::RateLimitedClientAddress;
+use tokio::{
+    sync::{Notify, watch},
+    time::{Duration, Instant},
+};
+
+use super::load::{ActiveClientAddressCount, InFlightCountsOfClientAddress};
+
+/// One client address must leave 1/`LEFT` (a quarter) of a port's connection slots to other
+/// addresses.
+const LEFT: usize = 4;
+/// Number of additional connection slots that are reserved for clients with a certificate. Any
+/// client may use one during the TLS handshake, but loses it after that if it has no certificate.
+/// When all of them are in use, the slowest handshake is aborted.
+const RESERVED_SLOTS: usize = 64;
+/// One client address may use at most 1/`KEPT_SHARES` (an eighth) of the reserved connection slots
+/// for concurrent TLS handshakes.
+const KEPT_SHARES: usize = 8;
+/// Time after a flood of HTTP/2 frames during which only clients with a certificate can connect
+/// from the same address.
+const BARRED: Duration = Duration::from_secs(10);
+
+/// Connection slots of one or several ports.
+///
+/// When all slots are in use, each address can still get an equal share: connections of addresses
+/// with more than their share are closed.
+pub struct ConnectionSlotPool {
+    held: Arc<SharedConnectionSlotTable>,
+    /// Number of connections to the port that are still open, including those that the server is
+    /// closing.
+    living: watch::Sender<usize>,
+}
+
+struct SharedConnectionSlotTable(Mutex<ConnectionSlotTable>);
+
+#[derive(Default)]
+struct ConnectionSlotTable {
+    max: usize,
+    /// Number of normal connection slots in use, without those that are reserved for clients with a
+    /// certificate.
+    open: usize,
+    kept: usize,
+    sources: HashMap<RateLimitedClientAddress, ClientAddressConnectionSlots>,
+    /// Reserved connection slots whose clients have not shown a certificate yet, the oldest first.
+    unproven: BTreeMap<u64, (RateLimitedClientAddress, Arc<Notify>)>,
+    barred: HashMap<RateLimitedClientAddress, Instant>,
+    /// Number of connection slots that were ever assigned. It gives each new slot a unique number.
+    counted: u64,
+    loads: ActiveClientAddressCount,
+}
+
+struct ClientAddressConnectionSlots {
+    open: usize,
+    /// Connection slots of this client address that may be given to another address, because their
+    /// clients have no certificate.
+    lent: BTreeMap<u64, Arc<Notify>>,
+    /// Number of reserved connection slots whose clients have not shown a certificate yet.
+    unproven: usize,
+    load: Arc<InFlightCountsOfClientAddress>,
+}
+
+/// Connection slot of one client. Dropping it makes the slot free for another client.
+pub(super) struct ConnectionSlot {
+    source: RateLimitedClientAddress,
+    held: Arc<SharedConnectionSlotTable>,
+    living: watch::Sender<usize>,
+    kind: ConnectionSlotStatus,
+    number: u64,
+    lost: Arc<Notify>,
+    load: Arc<InFlightCountsOfClientAddress>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ConnectionSlotStatus {
+    Revocable,
+    Open,
+    Handshaking(ConnectionSlotRefusalReason),
+    Kept,
+}
+
+/// Reason why a new connection gets no slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ConnectionSlotRefusalReason {
+    /// All connection slots of the port are in use. The field is their number.
+    All(usize),
+    /// The client's address has as many connections as it may have. The field is this number.
+    Share(usize),
+    /// The client's address has recently flooded a connection with HTTP/2 frames.
+    Barred,
+}
+
+impl fmt::Display for ConnectionSlotRefusalReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::All(max) => write!(f, "all {max} connections are in use"),
+            Self::Share(max) => write!(f, "its address has {max} connections already"),
+            Self::Barred => {
+                let seconds = BARRED.as_secs();
+                write!(
+                    f,
+                    "its address sent a flood of frames less than {seconds} s ago"
+                )
+            }
+        }
+    }
+}
+
+impl ConnectionSlotPool {
+    /// Creates `max` connection slots, of which one address can have three quarters. There are
+    /// `RESERVED_SLOTS` additional slots for clients with a certificate.
+    #[must_use]
+    pub fn new(max: usize) -> Self {
+        let taken = ConnectionSlotTable {
+            max,
+            ..ConnectionSlotTable::default()
+        };
+        Self {
+            held: Arc::new(SharedConnectionSlotTable(Mutex::new(taken))),
+            living: watch::Sender::new(0),
+        }
+    }
+
+    /// Assigns a connection slot to a new connection from this address.
+    pub(super) fn take(
+        &self,
+        address: SocketAddr,
+    ) -> Result<ConnectionSlot, ConnectionSlotRefusalReason> {
+        let source = RateLimitedClientAddress::of(address.ip());
+        let mut taken = self.held.0.lock();
+        // A client address that has recently sent a flood of frames may do one TLS handshake at a
+        // time, because many handshakes would be another flood.
+        let (room, at_once) = match taken.is_barred(source) {
+            true => (Err(ConnectionSlotRefusalReason::Barred), 1),
+            false => (taken.make_room(source), RESERVED_SLOTS / KEPT_SHARES),
+        };
+        let kind = match room {
+            Ok(()) => ConnectionSlotStatus::Revocable,
+            Err(full) => {
+                let unproven = taken.sources.get(&source).map_or(0, |it| it.unproven);
+                let crowded = unproven >= at_once;
+                if crowded || taken.kept == RESERVED_SLOTS && !taken.dismiss_slowest() {
+                    return Err(full);
+                }
+                ConnectionSlotStatus::Handshaking(full)
+            }
+        };
+        Ok(self.assign(&mut taken, source, kind, Arc::default()))
+    }
+
+    /// Assigns a connection slot to a request that a reverse proxy passes on from this address.
+    /// `lost` is notified when the slot is given to another client.
+    pub(super) fn take_for_request(
+        &self,
+        address: SocketAddr,
+        lost: Arc<Notify>,
+    ) -> Result<ConnectionSlot, ConnectionSlotRefusalReason> {
+        let source = RateLimitedClientAddress::of(address.ip());
+        let mut taken = self.held.0.lock();
+        if taken.is_barred(source) {
+            return Err(ConnectionSlotRefusalReason::Barred);
+        }
+        taken.make_room(source)?;
+        Ok(self.assign(&mut taken, source, ConnectionSlotStatus::Revocable, lost))
+    }
+
+    fn assign(
+        &self,
+        taken: &mut ConnectionSlotTable,
+        source: RateLimitedClientAddress,
+        kind: ConnectionSlotStatus,
+        lost: Arc<Notify>,
+    ) -> ConnectionSlot {
+        taken.counted += 1;
+        let number = taken.counted;
+        if kind == ConnectionSlotStatus::Revocable {
+            taken.open += 1;
+        } else {
+            taken.kept += 1;
+            let guest = (source, Arc::clone(&lost));
+            taken.unproven.insert(number, guest);
+        }
+        let counts = taken.of(source);
+        if kind == ConnectionSlotStatus::Revocable {
+            counts.open += 1;
+            counts.lent.insert(number, Arc::clone(&lost));
+        } else {
+            counts.unproven += 1;
+        }
+        self.living.send_modify(|number| *number += 1);
+        ConnectionSlot {
+            source,
+            held: Arc::clone(&self.held),
+            living: self.living.clone(),
+            kind,
+            number,
+            lost,
+            load: Arc::clone(&counts.load),
+        }
+    }
+
+    /// Waits until all connections of the port have ended.
+    pub(super) async fn all_free(&self) {
+        let mut living = self.living.subscribe();
+        // `wait_for` cannot fail here, because `self` owns the sender.
+        drop(living.wait_for(|number| *number == 0).await);
+    }
+}
+
+impl ConnectionSlotTable {
+    fn of(&mut self, source: RateLimitedClientAddress) -> &mut ClientAddressConnectionSlots {
+        let (loads, max) = (&self.loads, self.max);
+        self.sources
+            .entry(source)
+            .or_insert_with(|| ClientAddressConnectionSlots {
+                open: 0,
+                lent: BTreeMap::new(),
+                unproven: 0,
+                load: Arc::new(InFlightCountsOfClientAddress::beside(loads, max)),
+            })
+    }
+
+    fn is_barred(&mut self, source: RateLimitedClientAddress) -> bool {
+        if self.barred.is_empty() {
+            return false;
+        }
+        let now = Instant::now();
+        self.barred.retain(|_, until| *until > now);
+        self.barred.contains_key(&source)
+    }
+
+    fn forget_unused(&mut self, source: RateLimitedClientAddress) {
+        if let Some(counts) = self.sources.get(&source)
+            && counts.open + counts.unproven == 0
+        {
+            self.sources.remove(&source);
+        }
+    }
+
+    /// Aborts the TLS handshake that has occupied a reserved connection slot for the longest time.
+    /// Returns false if all reserved slots belong to clients with a certificate.
+    fn dismiss_slowest(&mut self) -> bool {
+        let Some((_, (source, slowest))) = self.unproven.pop_first() else {
+            return false;
+        };
+        slowest.notify_one();
+        self.kept -= 1;
+        self.of(source).unproven -= 1;
+        self.forget_unused(source);
+        true
+    }
+
+    /// Makes sure that a normal connection slot is free. If necessary, closes a connection of the
+    /// client address that exceeds its share the most.
+    fn make_room(
+        &mut self,
+        source: RateLimitedClientAddress,
+    ) -> Result<(), ConnectionSlotRefusalReason> {
+        let max = self.max;
+        let own = self.sources.get(&source).map_or(0, |it| it.open);
+        let share = max - max / LEFT;
+        if own >= share {
+            return Err(ConnectionSlotRefusalReason::Share(share));
+        }
+        if self.open < max {
+            return Ok(());
+        }
+        let sources = self.sources.len() + usize::from(own == 0);
+        let for_each = max / sources;
+        if own >= for_each {
+            return Err(ConnectionSlotRefusalReason::All(max));
+        }
+        let sources = self.sources.values_mut();
+        let greedy = sources.filter(|it| it.open > for_each && !it.lent.is_empty());
+        let greedy = greedy
+            .max_by_key(|it| it.open)
+            .ok_or(ConnectionSlotRefusalReason::All(max))?;
+        if let Some((_, last)) = greedy.lent.pop_last() {
+            last.notify_one();
+            greedy.open -= 1;
+            self.open -= 1;
+        }
+        Ok(())
+    }
+}
+
+impl ConnectionSlot {
+    /// Decides after the TLS handshake whether a connection may keep its slot.
+    pub(super) fn confirm(
+        &mut self,
+        has_certificate: bool,
+    ) -> Result<(), ConnectionSlotRefusalReason> {
+        let mut held = self.held.0.lock();
+        let counts = held.of(self.source);
+        match self.kind {
+            ConnectionSlotStatus::Revocable
+                if has_certificate && counts.lent.remove(&self.number).is_some() =>
+            {
+                self.kind = ConnectionSlotStatus::Open;
+            }
+            ConnectionSlotStatus::Handshaking(full) => {
+                if !has_certificate || held.unproven.remove(&self.number).is_none() {
+                    return Err(full);
+                }
+                held.of(self.source).unproven -= 1;
+                self.kind = ConnectionSlotStatus::Kept;
+            }
+            ConnectionSlotStatus::Revocable
+            | ConnectionSlotStatus::Open
+            | ConnectionSlotStatus::Kept => {}
+        }
+        Ok(())
+    }
+
+    /// Waits until the connection slot has been given to another client.
+    pub(super) async fn lost(&self) {
+        self.lost.notified().await;
+    }
+
+    /// Refuses clients without a certificate from this address for the time [`BARRED`].
+    pub(super) fn block_address(&self) {
+        let until = Instant::now() + BARRED;
+        self.held.0.lock().barred.insert(self.source, until);
+    }
+
+    /// Returns the counters of running requests for the client's address.
+    pub(super) fn load(&self) -> &Arc<InFlightCountsOfClientAddress> {
+        &self.load
+    }
+}
+
+impl Drop for ConnectionSlot {
+    fn drop(&mut self) {
+        let mut taken = self.held.0.lock();
+        let counts = taken.of(self.source);
+        let (mut open, mut kept) = (0, 0);
+        match self.kind {
+            // A connection slot that is missing from `lent` was already given to another
+            // connection, so there is nothing to release.
+            ConnectionSlotStatus::Revocable if counts.lent.remove(&self.number).is_none() => {}
+            ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => open = 1,
+            ConnectionSlotStatus::Handshaking(_) => {
+                if taken.unproven.remove(&self.number).is_some() {
+                    taken.of(self.source).unproven -= 1;
+                    kept = 1;
+                }
+            }
+            ConnectionSlotStatus::Kept => kept = 1,
+        }
+        taken.of(self.source).open -= open;
+        taken.forget_unused(self.source);
+        taken.open -= open;
+        taken.kept -= kept;
+        drop(taken);
+        self.living.send_modify(|number| *number -= 1);
+    }
+}
+
+impl SharedConnectionSlotTable {}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    fn taken(places: &ConnectionSlotPool, address: &str, wanted: usize) -> Vec<ConnectionSlot> {
+        let address = address.parse().expect("an address");
+        let take = || places.take(address).ok();
+        let places: Vec<_> = std::iter::repeat_with(take).map_while(|it| it).collect();
+        assert_eq!(places.len(), wanted, "{address}");
+        places
+    }
+
+    #[test]
+    fn no_address_gets_all_slots_and_clients_with_a_certificate_get_one() {
+        let places = ConnectionSlotPool::new(10);
+        let mut one = taken(&places, "192.0.2.1:5", 8 + 8);
+        assert_eq!(one[7].confirm(false), Ok(()));
+        assert_eq!(
+            one[8].confirm(false),
+            Err(ConnectionSlotRefusalReason::Share(8))
+        );
+        drop(one.split_off(5));
+        let other = taken(&places, "192.0.2.2:5", 5 + 8);
+        // All normal connection slots are in use. A third client address still gets a third of
+        // them, and may start a few TLS handshakes in reserved slots.
+        let mut third = taken(&places, "[2001:db8::1]:5", 3 + 8);
+        assert_eq!(third[2].confirm(false), Ok(()));
+        assert_eq!(
+            third[3].confirm(false),
+            Err(ConnectionSlotRefusalReason::All(10))
+        );
+        for place in &mut third {
+            assert_eq!(place.confirm(true), Ok(()));
+        }
+        // Another address in the same IPv6 network counts as the same client address.
+        drop(taken(&places, "[2001:db8::2]:5", 8));
+        drop((one, other, third));
+        assert!(places.held.0.lock().sources.is_empty());
+        taken(&places, "[::ffff:192.0.2.1]:5", 8 + 8);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn when_all_slots_are_in_use_the_largest_address_loses_some() {
+        let places = ConnectionSlotPool::new(10);
+        let mut one = taken(&places, "192.0.2.1:5", 8 + 8);
+        one.truncate(5);
+        let mut other = taken(&places, "192.0.2.2:5", 5 + 8);
+        other.truncate(5);
+        for place in &mut one {
+            assert_eq!(place.confirm(true), Ok(()));
+        }
+        let third = taken(&places, "192.0.2.3:5", 2 + 8);
+        for (place, is_lost) in other.iter().zip([false, false, false, true, true]) {
+            assert_eq!(place.lost().now_or_never().is_some(), is_lost);
+        }
+        assert_eq!(places.held.0.lock().open, 10);
+        drop((one, other, third));
+        assert_eq!(places.held.0.lock().open, 0);
+        assert_eq!(places.held.0.lock().kept, 0);
+    }
+
+    #[tokio::test]
+    async fn the_slowest_handshake_loses_its_reserved_slot() {
+        let places = ConnectionSlotPool::new(1);
+        let address = |number| SocketAddr::new([192, 0, 2, number].into(), 5);
+        let take = |number| places.take(address(number)).expect("a place");
+        let mut strangers: Vec<_> = (0..=64).map(take).collect();
+        let mut operator = take(100);
+        assert!(strangers[1].lost().now_or_never().is_some());
+        assert!(strangers[2].lost().now_or_never().is_none());
+        assert_eq!(operator.confirm(true), Ok(()));
+        assert!(strangers[1].confirm(true).is_err());
+        drop((strangers, operator));
+        assert_eq!(places.held.0.lock().kept, 0);
+        assert!(places.held.0.lock().sources.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_flood_an_address_needs_a_certificate_to_connect() {
+        let places = ConnectionSlotPool::new(10);
+        let address = "192.0.2.1:5".parse().expect("an address");
+        places.take(address).expect("a place").block_address();
+        let mut stranger = places.take(address).expect("a kept place");
+        assert_eq!(
+            places.take(address).err(),
+            Some(ConnectionSlotRefusalReason::Barred)
+        );
+        assert_eq!(
+            stranger.confirm(false),
+            Err(ConnectionSlotRefusalReason::Barred)
+        );
+        drop(stranger);
+        let mut operator = places.take(address).expect("a kept place");
+        assert_eq!(operator.confirm(true), Ok(()));
+        taken(&places, "192.0.2.2:5", 8 + 8);
+        tokio::time::advance(BARRED).await;
+        let mut stranger = places.take(address).expect("a place");
+        assert_eq!(stranger.confirm(false), Ok(()));
+    }
+
+    #[tokio::test]
+    async fn waiting_for_all_slots_includes_the_reserved_ones() {
+        let places = ConnectionSlotPool::new(1);
+        let taken = taken(&places, "192.0.2.1:5", 1 + 8);
+        let mut free = std::pin::pin!(places.all_free());
+        for place in taken {
+            assert!(futures_util::poll!(free.as_mut()).is_pending());
+            drop(place);
+        }
+        free.await;
+    }
+}

@@ -1,0 +1,278 @@
+//! Serves HTTP/2 and HTTP/1.1 on a TLS connection.
+
+mod forwarded;
+mod frame_boundaries;
+mod frames;
+mod messages;
+mod reverse_proxy_port;
+mod unread_body;
+mod unread_responses;
+
+use std::{convert::Infallible, io, pin::pin, sync::Arc, time::Duration};
+
+use axum::{Router, body::Body, response::Response};
+use futures_util::FutureExt as _;
+use hyper::{body::Incoming, service::service_fn};
+use hyper_util::{
+    rt::{TokioExecutor, TokioIo, TokioTimer},
+    server::conn::auto,
+};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _},
+    sync::watch,
+    time::timeout,
+};
+use tower::{ServiceExt as _, util::Oneshot};
+use tracing::debug;
+
+#[cfg(feature = "fuzzing")]
+pub use self::forwarded::fuzzing;
+use quorid_runtime::source::RateLimitedClientAddress;
+
+pub(super) use self::unread_responses::{LONG_MAX, UnreadResponseLimits};
+use self::{
+    frames::FrameRateLimitedHttp2Stream,
+    unread_responses::{QueuedAndWrittenResponseBytes, in_pieces},
+};
+pub use self::{
+    reverse_proxy_port::{ReverseProxyPortConfig, ReverseProxyPortSettings, serve_reverse_proxies},
+    unread_responses::{ConcurrentLargeResponseLimit, LargeResponsePermits, until_taken},
+};
+use super::{
+    PlaintextConnectionPolicy, PortProtocolConfig, RemotePartyInfoAndLimits, ShutdownPhase,
+    TlsOrPlaintextStream, peeked_connection::ConnectionWithPeekedBytes,
+};
+use crate::tls::TlsCertificateHolderRole;
+
+/// Maximum number of concurrent HTTP/2 requests on one connection. Clients with more requests can
+/// send them on one stream (`Exchange`).
+const STREAMS_MAX: u32 = 100;
+/// Maximum number of requests that a connection without a client certificate may start before other
+/// connections are served.
+const AT_ONCE: usize = 8;
+/// HTTP/2 flow-control window of a connection without a client certificate, in bytes. Two requests that the server does
+/// not read yet leave room for the others.
+const UNREAD_BYTES_MAX: u32 = 2 * UNREAD_OF_ONE_BYTES_MAX + 16 * 1024;
+/// HTTP/2 flow-control window of a connection with a client certificate, in bytes.
+const UNREAD_BYTES_MAX_KNOWN: u32 = 1024 * 1024;
+/// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the window that HTTP/2 begins
+/// with: after a smaller one was announced, a client that has sent more has a negative window, and some fail then.
+const UNREAD_OF_ONE_BYTES_MAX: u32 = 65_535;
+/// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy sends all cookies of
+/// an application, and its address up to three times.
+const HEADERS_BYTES_MAX: u32 = 64 * 1024;
+/// Size of the read buffer for an HTTP/1.1 connection, in bytes. It also limits the size of the
+/// headers.
+const BUFFER_BYTES_MAX: usize = HEADERS_BYTES_MAX as usize;
+/// Maximum time from the TLS handshake until the client has sent enough to tell HTTP/2 from
+/// HTTP/1.1. The HTTP library has no time-out for this.
+pub const OPENING_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum size of the part of an HTTP response that is buffered for sending, in bytes.
+const UNSENT_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of the buffered part of an HTTP response to a client without a certificate, in
+/// bytes. With one byte, the next chunk of the response is created only when the previous one has
+/// been sent.
+const UNSENT_BYTES_MAX_OTHER: usize = 1;
+/// Time after which an HTTP connection without a running request is closed.
+pub const IDLE: Duration = Duration::from_secs(15 * 60);
+/// Time for sending the remaining HTTP responses when a connection is being closed.
+const LEAVES_WITHIN: Duration = Duration::from_secs(60);
+/// Interval of HTTP/2 keep-alive pings, and time-out for the answers. A client that has vanished is
+/// detected after twice this time.
+const KEEP_ALIVE: Duration = Duration::from_secs(20);
+
+const PLAIN_ANSWER: &[u8] = b"HTTP/1.1 400 Bad Request\r\n\
+    Content-Type: text/plain\r\n\
+    Content-Length: 37\r\n\
+    Connection: close\r\n\r\n\
+    this port speaks TLS; try https://...";
+
+/// First bytes that an HTTP/2 client sends (RFC 9113, section 3.4).
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+impl PortProtocolConfig {
+    /// Creates the protocol of a port that serves HTTP/2 and HTTP/1.1. The router answers the
+    /// requests, which have their [`RemotePartyInfoAndLimits`] as an extension.
+    #[must_use]
+    pub fn http(router: Router) -> Self {
+        Self {
+            handler: Box::new(move |stream, remote, phase| {
+                let served = serve(stream, remote, router.clone(), phase);
+                Box::pin(served.map(|()| None))
+            }),
+            without_tls: PlaintextConnectionPolicy::Told(PLAIN_ANSWER),
+        }
+    }
+}
+
+async fn serve(
+    stream: TlsOrPlaintextStream,
+    remote: RemotePartyInfoAndLimits,
+    router: Router,
+    mut phase: watch::Receiver<ShutdownPhase>,
+) {
+    let (port, address) = (remote.port, remote.address);
+    let sent = Arc::new(QueuedAndWrittenResponseBytes::default());
+    let opened = tokio::select! {
+        opened = timeout(OPENING_TIMEOUT, opening(stream, &remote, &sent)) => opened,
+        () = ShutdownPhase::Closing.reached(&mut phase) => return,
+    };
+    let stream = match opened {
+        Ok(Ok(stream)) => stream,
+        Ok(Err(error)) => {
+            debug!("{address} sent no request on the {port} port: {error}");
+            return;
+        }
+        Err(_) => {
+            let seconds = OPENING_TIMEOUT.as_secs();
+            debug!("{address} sent no complete request on the {port} port within {seconds} s");
+            return;
+        }
+    };
+    let (of_one, of_all, unsent) = match remote.holder {
+        TlsCertificateHolderRole::Other => (
+            UNREAD_OF_ONE_BYTES_MAX,
+            UNREAD_BYTES_MAX,
+            UNSENT_BYTES_MAX_OTHER,
+        ),
+        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => (
+            UNREAD_BYTES_MAX_KNOWN,
+            UNREAD_BYTES_MAX_KNOWN,
+            UNSENT_BYTES_MAX,
+        ),
+    };
+    let has_certificate = !matches!(remote.holder, TlsCertificateHolderRole::Other);
+    let (untaken, under_way) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
+    let requests = under_way.subscribe();
+    // All HTTP connections share the router. Adding a layer for each connection would copy every
+    // route.
+    let service = service_fn(move |mut request: http::Request<Incoming>| {
+        request.extensions_mut().insert(remote.clone());
+        let (request, body) = unread_body::watch(request);
+        let answered = router.clone().oneshot(request);
+        counted(
+            InFlightRequestCountGuard::begin(&under_way),
+            answered,
+            body,
+            Arc::clone(&sent),
+        )
+    });
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .max_buf_size(BUFFER_BYTES_MAX)
+        .header_read_timeout(KEEP_ALIVE);
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .max_concurrent_streams(STREAMS_MAX)
+        .initial_stream_window_size(of_one)
+        .initial_connection_window_size(of_all)
+        .max_header_list_size(HEADERS_BYTES_MAX)
+        .max_send_buf_size(unsent)
+        .keep_alive_interval(KEEP_ALIVE)
+        .keep_alive_timeout(KEEP_ALIVE);
+    if has_certificate {
+        // By default, 20 requests that are cancelled before the server has read them end the connection. That protects
+        // against floods, but would fail the other calls of a known client whose requests time out together.
+        builder
+            .http2()
+            .max_pending_accept_reset_streams(STREAMS_MAX as usize);
+    }
+    // The connection's future is pinned where it is created. Storing it in a variable first would
+    // keep two copies of it in the state of this async function.
+    let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let leaving = async {
+        tokio::select! {
+            () = ShutdownPhase::Closing.reached(&mut phase) => {}
+            () = idle(requests.clone()) => debug!("closing the idle connection of {address}"),
+        }
+    };
+    let serving = async {
+        tokio::select! {
+            ended = serving.as_mut() => return ended,
+            () = leaving => serving.as_mut().graceful_shutdown(),
+        }
+        timeout(LEAVES_WITHIN, serving).await.unwrap_or(Ok(()))
+    };
+    let ended = tokio::select! {
+        ended = serving => ended,
+        () = untaken.given_up() => {
+            debug!("{address} does not read its responses from the {port} port");
+            return;
+        }
+    };
+    if let Err(error) = ended {
+        debug!("the connection of {address} to the {port} port ended: {error}");
+    }
+}
+
+/// Counts an HTTP request as running until its response has been sent.
+async fn counted(
+    counted: InFlightRequestCountGuard,
+    answered: Oneshot<Router, http::Request<Body>>,
+    body: unread_body::UnreadRequestBody,
+    sent: Arc<QueuedAndWrittenResponseBytes>,
+) -> Result<Response, Infallible> {
+    let response = answered.await?;
+    body.discard().await;
+    Ok(response.map(|body| in_pieces(until_taken(body, counted), sent)))
+}
+
+struct InFlightRequestCountGuard(watch::Sender<usize>);
+
+impl InFlightRequestCountGuard {
+    fn begin(requests: &watch::Sender<usize>) -> Self {
+        requests.send_modify(|number| *number += 1);
+        Self(requests.clone())
+    }
+}
+
+impl Drop for InFlightRequestCountGuard {
+    fn drop(&mut self) {
+        self.0.send_modify(|number| *number -= 1);
+    }
+}
+
+/// Waits until an HTTP connection has had no running request for the time [`IDLE`].
+async fn idle(mut under_way: watch::Receiver<usize>) {
+    // `wait_for` cannot fail here, because the sender lives as long as the connection.
+    while under_way.wait_for(|number| *number == 0).await.is_ok() {
+        if timeout(IDLE, under_way.changed()).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Reads enough bytes of a connection to tell HTTP/2 from HTTP/1.1.
+async fn opening<I: AsyncRead + Unpin>(
+    mut io: I,
+    remote: &RemotePartyInfoAndLimits,
+    sent: &Arc<QueuedAndWrittenResponseBytes>,
+) -> io::Result<FrameRateLimitedHttp2Stream<I>> {
+    let mut read = Vec::with_capacity(HTTP2_PREFACE.len());
+    while read.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(&read) {
+        let mut rest = (&mut io).take((HTTP2_PREFACE.len() - read.len()) as u64);
+        if rest.read_buf(&mut read).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    let frames_after = match read == HTTP2_PREFACE {
+        true => HTTP2_PREFACE.len(),
+        false => usize::MAX,
+    };
+    let at_once = match remote.holder {
+        TlsCertificateHolderRole::Other => AT_ONCE,
+        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => usize::MAX,
+    };
+    let flooded = Arc::clone(&remote.flooded);
+    Ok(FrameRateLimitedHttp2Stream::new(
+        ConnectionWithPeekedBytes { read, io },
+        RateLimitedClientAddress::of(remote.address.ip()),
+        frames_after,
+        at_once,
+        Arc::clone(sent),
+        flooded,
+    ))
+}

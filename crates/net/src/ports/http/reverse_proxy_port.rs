@@ -1,0 +1,444 @@
+//! Plain HTTP port for reverse proxies, which do the TLS handshake with the clients.
+//!
+//! A connection of a proxy carries the requests of many clients, one after the other. So each
+//! request occupies a connection slot of its client's address, and the connection itself none. The
+//! port speaks HTTP/1.1 only: on an HTTP/2 connection, clients would share limits and windows.
+
+use std::{convert::Infallible, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    response::{IntoResponse as _, Response},
+};
+use http::{Request, StatusCode};
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use prometheus::{IntCounter, IntGauge};
+use quorid_runtime::{
+    revoked::CertificateRevocationList,
+    seams::{AcceptedSocketToStreamFn, ConnectionListener, ServerWorkExecutor},
+    source::IpNetwork,
+};
+use tokio::{
+    sync::{Notify, OwnedSemaphorePermit, Semaphore, watch},
+    time::{Instant, timeout},
+};
+use tower::ServiceExt as _;
+use tracing::{debug, warn};
+
+use super::{
+    BUFFER_BYTES_MAX, IDLE, InFlightRequestCountGuard, LEAVES_WITHIN,
+    forwarded::{client_address, is_without_tls},
+    unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
+};
+use crate::{
+    ports::{
+        RemotePartyInfoAndLimits, ShutdownPhase,
+        connection_slots::ConnectionSlotPool,
+        line_limit::LogMessageRateLimiter,
+        tls_port::{
+            HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, OpenConnectionCountGuard, answer_plainly,
+            log_refusal, next_connection,
+        },
+    },
+    tls::TlsCertificateHolderRole,
+};
+
+/// Name of the port for reverse proxies in log messages.
+const NAME: &str = "http";
+/// Number of idle connections that reverse proxies may keep open, in addition to the connections
+/// with a running request.
+const SPARE_CONNECTIONS: usize = 64;
+/// Maximum number of clients to which the port sends the error "not a trusted proxy" at the same
+/// time.
+const TOLD_AT_ONCE: usize = 16;
+
+const NOT_A_PROXY: &[u8] = b"HTTP/1.1 403 Forbidden\r\n\
+    Content-Type: text/plain\r\n\
+    Content-Length: 94\r\n\
+    Connection: close\r\n\r\n\
+    this port is for reverse proxies; the setting http_proxies lists them, and your address isn't\n";
+
+const NEEDS_TLS: &str = "Open this address with https:// instead of http://, because passwords must be encrypted.\n\n\
+    For administrators: the reverse proxy reports that it was reached by http. Let it redirect to https.\n";
+
+/// Settings of the port for reverse proxies, which speaks HTTP without TLS.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReverseProxyPortSettings {
+    /// Address on which the server listens for reverse proxies, as `host:port`.
+    pub listen: String,
+    /// Networks of the reverse proxies. They report the addresses of their clients. At least one.
+    pub proxies: Vec<IpNetwork>,
+}
+
+/// Configuration of the port for reverse proxies.
+pub struct ReverseProxyPortConfig {
+    /// Listener that accepts the connections of reverse proxies.
+    pub listener: Box<dyn ConnectionListener>,
+    /// Router that answers the requests. They have their client's [`RemotePartyInfoAndLimits`] as an
+    /// extension.
+    pub router: Router,
+    /// Networks of the reverse proxies. Other clients are refused.
+    pub proxies: Vec<IpNetwork>,
+    /// Server threads on which the connections are served.
+    pub threads: Arc<dyn ServerWorkExecutor>,
+    /// Connection slots, of which each running request occupies one. The ports for direct clients
+    /// may share them.
+    pub places: Arc<ConnectionSlotPool>,
+    /// Maximum number of running requests. Should be the number of slots in `places`.
+    pub requests_max: usize,
+    /// Metric for the number of open connections.
+    pub connections: IntGauge,
+    /// Metric for the number of refused connections and requests.
+    pub refused: IntCounter,
+}
+
+/// Accepts and serves connections of reverse proxies until the server's shutdown begins. Returns
+/// when all connections have ended.
+pub async fn serve_reverse_proxies(
+    config: ReverseProxyPortConfig,
+    mut phase: watch::Receiver<ShutdownPhase>,
+) {
+    let ReverseProxyPortConfig {
+        mut listener,
+        router,
+        proxies,
+        threads,
+        places,
+        requests_max,
+        connections,
+        refused,
+    } = config;
+    let connections_max = requests_max + SPARE_CONNECTIONS;
+    let port = Arc::new(ReverseProxyPortSharedState {
+        router,
+        proxies,
+        places,
+        connections,
+        refused,
+        lines: LogMessageRateLimiter::default(),
+        room: Arc::new(Semaphore::new(connections_max)),
+        crowded: Notify::new(),
+        told: Arc::new(Semaphore::new(TOLD_AT_ONCE)),
+        phase: phase.clone(),
+    });
+    loop {
+        let next = async {
+            let permit = port.make_room().await;
+            let accepted = next_connection(&mut *listener, NAME, &port.lines).await;
+            (permit, accepted)
+        };
+        let (permit, (accepted, address)) = tokio::select! {
+            () = ShutdownPhase::Draining.reached(&mut phase) => break,
+            next = next => next,
+        };
+        let runtime = threads.connection_runtime();
+        if port.proxies.iter().any(|it| it.contains(address.ip())) {
+            let served = Arc::clone(&port).connection(accepted, address);
+            drop(runtime.spawn(async move {
+                served.await;
+                drop(permit);
+            }));
+            continue;
+        }
+        port.refuse(
+            address,
+            "it is not one of the reverse proxies in the setting http_proxies",
+        );
+        if let Ok(permit) = Arc::clone(&port.told).try_acquire_owned() {
+            drop(runtime.spawn(async move {
+                if let Ok(io) = accepted() {
+                    drop(timeout(HANDSHAKE_TIMEOUT, answer_plainly(io, NOT_A_PROXY)).await);
+                }
+                drop(permit);
+            }));
+        }
+    }
+    drop(listener);
+    let all = u32::try_from(connections_max).unwrap_or(u32::MAX);
+    // `acquire_many` fails only if the semaphore is closed, and this one is never closed.
+    drop(port.room.acquire_many(all).await);
+}
+
+/// State that all connections of the port share.
+struct ReverseProxyPortSharedState {
+    router: Router,
+    proxies: Vec<IpNetwork>,
+    places: Arc<ConnectionSlotPool>,
+    connections: IntGauge,
+    refused: IntCounter,
+    lines: LogMessageRateLimiter,
+    /// Semaphore that limits the number of open connections of reverse proxies.
+    room: Arc<Semaphore>,
+    /// Notifies one idle connection that it must close, to make room for a new connection.
+    crowded: Notify,
+    /// Semaphore that limits how many clients get the error "not a trusted proxy" at the same time.
+    told: Arc<Semaphore>,
+    phase: watch::Receiver<ShutdownPhase>,
+}
+
+/// Connection of a reverse proxy.
+struct ReverseProxyConnectionState {
+    proxy: SocketAddr,
+    /// Signal that the connection slot of the running request was given to another client.
+    lost: Arc<Notify>,
+    untaken: Arc<UnreadResponseLimits>,
+}
+
+impl ReverseProxyPortSharedState {
+    /// Returns a permit for a new connection of a proxy. If no permit is free, closes the
+    /// connection that has been idle for longest. Some connection is always idle soon, because more
+    /// connections than running requests are allowed.
+    async fn make_room(&self) -> Option<OwnedSemaphorePermit> {
+        if let Ok(permit) = Arc::clone(&self.room).try_acquire_owned() {
+            return Some(permit);
+        }
+        self.crowded.notify_one();
+        Arc::clone(&self.room).acquire_owned().await.ok()
+    }
+
+    async fn connection(self: Arc<Self>, accepted: AcceptedSocketToStreamFn, proxy: SocketAddr) {
+        let io = match accepted() {
+            Ok(io) => io,
+            Err(error) => {
+                return self.refuse(proxy, &format!("this server cannot serve it: {error}"));
+            }
+        };
+        let _counted = OpenConnectionCountGuard::one(&self.connections);
+        let connection = Arc::new(ReverseProxyConnectionState {
+            proxy,
+            lost: Arc::default(),
+            untaken: Arc::default(),
+        });
+        let under_way = watch::Sender::new(0);
+        let (requests, mut phase) = (under_way.subscribe(), self.phase.clone());
+        let service = service_fn(|request| {
+            let running = InFlightRequestCountGuard::begin(&under_way);
+            Arc::clone(&self).answer(request, Arc::clone(&connection), running)
+        });
+        let mut builder = http1::Builder::new();
+        builder
+            .timer(TokioTimer::new())
+            .max_buf_size(BUFFER_BYTES_MAX)
+            // The time-out for reading headers also closes idle connections. It is longer than the
+            // idle time-out of proxies, so that they do not send a request while the server closes
+            // the connection.
+            .header_read_timeout(IDLE);
+        let mut serving = pin!(builder.serve_connection(TokioIo::new(io), service));
+        let patience = tokio::select! {
+            ended = serving.as_mut() => return self.ended(proxy, ended),
+            () = ShutdownPhase::Closing.reached(&mut phase) => LEAVES_WITHIN,
+            () = self.crowded_while_idle(requests) => LEAVES_WITHIN,
+            () = connection.lost.notified() => LEAVING_TIMEOUT,
+            () = connection.untaken.given_up() => Duration::ZERO,
+        };
+        serving.as_mut().graceful_shutdown();
+        tokio::select! {
+            ended = timeout(patience, serving) => debug!("closed a connection of the proxy {proxy}: {ended:?}"),
+            () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} does not read its response"),
+        }
+    }
+
+    fn ended(&self, proxy: SocketAddr, ended: hyper::Result<()>) {
+        match ended {
+            Err(error) if error.is_parse() => {
+                let reason = format!(
+                    "{error}; the port speaks HTTP/1.1 without TLS: is the proxy set to http://?"
+                );
+                self.refuse(proxy, &reason);
+            }
+            Err(error) => debug!("the connection of the proxy {proxy} ended: {error}"),
+            Ok(()) => {}
+        }
+    }
+
+    /// Waits until this connection is idle and must close to make room for a new connection.
+    async fn crowded_while_idle(&self, mut requests: watch::Receiver<usize>) {
+        // `wait_for` cannot fail here, because the sender lives as long as the connection.
+        while requests.wait_for(|number| *number == 0).await.is_ok() {
+            tokio::select! {
+                () = self.crowded.notified() => return,
+                _ = requests.changed() => {}
+            }
+        }
+    }
+
+    /// Answers a request that a reverse proxy has forwarded, and applies the limits of the original
+    /// client.
+    async fn answer(
+        self: Arc<Self>,
+        mut request: Request<Incoming>,
+        connection: Arc<ReverseProxyConnectionState>,
+        running: InFlightRequestCountGuard,
+    ) -> Result<Response, Infallible> {
+        let (headers, proxy) = (request.headers(), connection.proxy);
+        if is_without_tls(headers) {
+            return Ok((StatusCode::FORBIDDEN, NEEDS_TLS).into_response());
+        }
+        let address = client_address(headers, &self.proxies).unwrap_or_else(|unknown| {
+            // A request without a client address may be a health check by the reverse proxy itself.
+            if !request.method().is_safe()
+                && let Some(left_out) = self.lines.admit(Instant::now())
+            {
+                warn!(
+                    event = "client_unknown",
+                    %proxy,
+                    "the limits for one address apply to all clients of the reverse proxy {proxy}, because it \
+                     {unknown}{left_out}"
+                );
+            }
+            proxy
+        });
+        let lost = Arc::clone(&connection.lost);
+        let place = match self.places.take_for_request(address, lost) {
+            Ok(place) => place,
+            Err(full) => {
+                self.refuse(address, &full.to_string());
+                let text =
+                    format!("The server refused this request: {full}. Try again in a moment.\n");
+                return Ok((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
+            }
+        };
+        request.extensions_mut().insert(RemotePartyInfoAndLimits {
+            port: NAME,
+            address,
+            holder: TlsCertificateHolderRole::Other,
+            certificate: None,
+            revoked: CertificateRevocationList::default(),
+            untaken: Arc::clone(&connection.untaken),
+            load: Arc::clone(place.load()),
+            flooded: Arc::default(),
+        });
+        let response = self.router.clone().oneshot(request).await?;
+        Ok(response.map(|body| in_pieces(until_taken(body, (running, place)), Arc::default())))
+    }
+
+    fn refuse(&self, address: SocketAddr, reason: &str) {
+        self.refused.inc();
+        log_refusal(NAME, &self.lines, address, reason);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::{Extension, routing::get};
+    use prometheus::Opts;
+    use quorid_runtime::seams::{CallerThreadExecutor, Network as _, TcpNetwork};
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::TcpStream,
+        task::JoinHandle,
+    };
+
+    use super::*;
+
+    /// Number of connection slots of the port in these tests.
+    const PLACES: usize = 4;
+
+    /// Opens a port that trusts proxies on this machine. `/hang` never answers, and `/` answers with
+    /// the address of the client.
+    async fn open() -> (SocketAddr, watch::Sender<ShutdownPhase>, JoinHandle<()>) {
+        let listener = TcpNetwork.bind("127.0.0.1:0").await.expect("bound");
+        let address = listener.local_addr().expect("an address");
+        let client = async |Extension(remote): Extension<RemotePartyInfoAndLimits>| {
+            remote.address.to_string()
+        };
+        let phase = watch::Sender::new(ShutdownPhase::Serving);
+        let port = ReverseProxyPortConfig {
+            listener,
+            router: Router::new()
+                .route("/", get(client))
+                .route("/hang", get(std::future::pending::<()>)),
+            proxies: vec!["127.0.0.0/8".parse().expect("a network")],
+            threads: Arc::new(CallerThreadExecutor),
+            places: Arc::new(ConnectionSlotPool::new(PLACES)),
+            requests_max: PLACES,
+            connections: IntGauge::with_opts(Opts::new("open", "open")).expect("valid"),
+            refused: IntCounter::new("refused", "refused").expect("valid"),
+        };
+        let served = tokio::spawn(serve_reverse_proxies(port, phase.subscribe()));
+        (address, phase, served)
+    }
+
+    /// Sends a request of this client on a connection of a proxy.
+    async fn send(connection: &mut TcpStream, path: &str, client: &str) {
+        let request =
+            format!("GET {path} HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: {client}\r\n\r\n");
+        connection
+            .write_all(request.as_bytes())
+            .await
+            .expect("sent");
+    }
+
+    /// Reads one HTTP response, which in these tests ends with a client address or an error
+    /// sentence. Returns an empty string if the connection was closed.
+    async fn read(connection: &mut TcpStream) -> String {
+        let mut answer = Vec::new();
+        while !answer.ends_with(b":0") && !answer.ends_with(b".\n") {
+            if connection.read_buf(&mut answer).await.unwrap_or(0) == 0 {
+                break;
+            }
+        }
+        String::from_utf8(answer).expect("text")
+    }
+
+    async fn ask(address: SocketAddr, client: &str) -> String {
+        let mut connection = TcpStream::connect(address).await.expect("connected");
+        send(&mut connection, "/", client).await;
+        read(&mut connection).await
+    }
+
+    #[tokio::test]
+    async fn a_connection_of_a_proxy_carries_requests_of_many_clients() {
+        let (address, phase, served) = open().await;
+        let mut connection = TcpStream::connect(address).await.expect("connected");
+        for client in ["192.0.2.1", "192.0.2.2"] {
+            send(&mut connection, "/", client).await;
+            let answer = read(&mut connection).await;
+            assert!(answer.ends_with(&format!("{client}:0")), "{answer}");
+        }
+        phase.send_replace(ShutdownPhase::Closing);
+        assert_eq!(read(&mut connection).await, "");
+        served.await.expect("ended");
+    }
+
+    #[tokio::test]
+    async fn requests_are_limited_for_each_client_and_not_for_the_proxy() {
+        let (address, _phase, _served) = open().await;
+        let mut hanging = Vec::new();
+        for _ in 0..3 {
+            let mut connection = TcpStream::connect(address).await.expect("connected");
+            send(&mut connection, "/hang", "192.0.2.1").await;
+            // The answer to this request shows that the server has started the `/hang` request,
+            // because one thread serves both.
+            assert!(ask(address, "192.0.2.2").await.ends_with("192.0.2.2:0"));
+            hanging.push(connection);
+        }
+        let refused = ask(address, "192.0.2.1").await;
+        assert!(refused.starts_with("HTTP/1.1 503 "), "{refused}");
+        assert!(
+            refused.contains("its address has 3 connections already"),
+            "{refused}"
+        );
+
+        let mut second = TcpStream::connect(address).await.expect("connected");
+        send(&mut second, "/hang", "192.0.2.2").await;
+        // All request slots are in use. To serve a third client, the server aborts the newest
+        // request of the client with the most requests.
+        assert!(ask(address, "192.0.2.3").await.ends_with("192.0.2.3:0"));
+        assert_eq!(read(&mut hanging[2]).await, "");
+    }
+
+    #[tokio::test]
+    async fn idle_connections_make_room_for_new_ones() {
+        let (address, _phase, _served) = open().await;
+        let mut idle = Vec::new();
+        for _ in 0..2 * (PLACES + SPARE_CONNECTIONS) {
+            let mut connection = TcpStream::connect(address).await.expect("connected");
+            send(&mut connection, "/", "192.0.2.1").await;
+            assert!(read(&mut connection).await.ends_with("192.0.2.1:0"));
+            idle.push(connection);
+        }
+        assert_eq!(read(&mut idle[0]).await, "", "the oldest is closed");
+    }
+}

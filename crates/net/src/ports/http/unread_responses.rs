@@ -1,0 +1,364 @@
+//! Limits the memory for responses that the client has not read yet.
+//!
+//! Without limits, clients that send requests but do not read the responses could exhaust the
+//! server's memory.
+
+use std::{
+    convert::Infallible,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+
+use axum::{
+    Error,
+    body::{Body, Bytes, HttpBody},
+    response::Response,
+};
+use futures_util::{Stream, StreamExt as _, stream};
+use http_body::{Frame, SizeHint};
+use quorid_runtime::{
+    source::RateLimitedClientAddress,
+    turns::{FairSemaphorePermit, PerClientFairSemaphore},
+};
+use tokio::{
+    sync::{Notify, OwnedSemaphorePermit, Semaphore},
+    task::JoinHandle,
+    time::sleep,
+};
+
+use crate::{ports::RemotePartyInfoAndLimits, tls::TlsCertificateHolderRole};
+
+/// Maximum number of long responses that the server sends on one connection at the same time.
+/// Further ones wait.
+const LONG_OF_ONE: usize = 4;
+/// Maximum number of long responses that the server sends to all clients without a certificate at
+/// the same time. One client address may have half of them.
+pub(in crate::ports) const LONG_MAX: usize = 16;
+/// Time within which a client must read a long response. Otherwise its connection is closed.
+const TAKEN_WITHIN: Duration = Duration::from_secs(60);
+/// Maximum number of request streams on a connection without a client certificate. One stream can
+/// carry any number of requests.
+const STREAMS_OF_ONE: usize = 2;
+/// Maximum number of endless response streams, such as `WatchCluster`, on a connection without a
+/// client certificate.
+const WATCHES_OF_ONE: usize = 4;
+/// Size of the chunks in which a response is passed to the HTTP library, in bytes.
+const PIECE_BYTES: usize = 16 * 1024;
+/// Maximum size of the last chunk of a response to a client that is not reading. The HTTP library
+/// accepts a chunk as soon as one byte of it can be sent, and after the last chunk the response
+/// counts as read. So the last chunk must be small.
+const LAST_PIECE_BYTES: usize = 1024;
+/// Maximum number of response bytes that may wait to be sent while the client still counts as
+/// reading its responses.
+const ON_ITS_WAY_BYTES: usize = 32 * 1024;
+
+/// Limit for the number of long responses to all clients without a certificate. Clones share the
+/// limit.
+#[derive(Clone)]
+pub struct ConcurrentLargeResponseLimit(Arc<PerClientFairSemaphore>);
+
+impl Default for ConcurrentLargeResponseLimit {
+    fn default() -> Self {
+        Self(Arc::new(PerClientFairSemaphore::of(LONG_MAX)))
+    }
+}
+
+/// Limits for the unread responses of one connection.
+#[derive(Debug)]
+pub(in crate::ports) struct UnreadResponseLimits {
+    long: Arc<Semaphore>,
+    streams: Arc<Semaphore>,
+    watches: Arc<Semaphore>,
+    given_up: Notify,
+}
+
+impl Default for UnreadResponseLimits {
+    fn default() -> Self {
+        Self {
+            long: Arc::new(Semaphore::new(LONG_OF_ONE)),
+            streams: Arc::new(Semaphore::new(STREAMS_OF_ONE)),
+            watches: Arc::new(Semaphore::new(WATCHES_OF_ONE)),
+            given_up: Notify::new(),
+        }
+    }
+}
+
+impl UnreadResponseLimits {
+    /// Waits until the client has failed to read a response in the allowed time.
+    pub(super) async fn given_up(&self) {
+        self.given_up.notified().await;
+    }
+}
+
+/// Slots that one long response occupies until it was sent: a slot of the connection, one of the
+/// client's address, and one of all clients without a certificate.
+#[derive(Debug)]
+pub struct LargeResponsePermits {
+    _own: Option<OwnedSemaphorePermit>,
+    _of_address: Option<OwnedSemaphorePermit>,
+    _shared: Option<FairSemaphorePermit>,
+}
+
+impl RemotePartyInfoAndLimits {
+    /// Reserves a slot for an endless stream of responses. Clients with a certificate need no slot.
+    /// The error value is the maximum number of such streams on one connection.
+    pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
+        let (places, most) = match is_watch {
+            true => (&self.untaken.watches, WATCHES_OF_ONE),
+            false => (&self.untaken.streams, STREAMS_OF_ONE),
+        };
+        match self.holder {
+            TlsCertificateHolderRole::Other => {
+                let place = Arc::clone(places).try_acquire_owned();
+                place.map(Some).map_err(|_| most)
+            }
+            TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => Ok(None),
+        }
+    }
+
+    /// Creates a response that may be endless. If the client needed a slot for this response and
+    /// reads nothing for one to two minutes, its connection is closed.
+    pub fn answer_in_stream(&self, body: Body, place: Option<OwnedSemaphorePermit>) -> Body {
+        let parts = Arc::new(AtomicUsize::new(0));
+        let (seen, untaken) = (Arc::clone(&parts), Arc::clone(&self.untaken));
+        let watched = async move {
+            loop {
+                let before = seen.load(Ordering::Relaxed);
+                sleep(TAKEN_WITHIN).await;
+                if before % 2 == 1 && before == seen.load(Ordering::Relaxed) {
+                    untaken.given_up.notify_one();
+                }
+            }
+        };
+        Body::new(ReadTrackingResponseBody {
+            body,
+            parts,
+            _deadline: place
+                .as_ref()
+                .map(|_| UnreadResponseTimeoutGuard(tokio::spawn(watched))),
+            _place: place,
+        })
+    }
+
+    /// Waits until a long response can be sent, and returns the slots that the response occupies.
+    pub async fn room(&self, all: &ConcurrentLargeResponseLimit) -> LargeResponsePermits {
+        // `acquire_owned` fails only if a semaphore is closed, and the semaphore of a connection is
+        // never closed.
+        let own = Arc::clone(&self.untaken.long).acquire_owned().await.ok();
+        let mut room = LargeResponsePermits {
+            _own: own,
+            _of_address: None,
+            _shared: None,
+        };
+        if self.holder == TlsCertificateHolderRole::Other {
+            room._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
+            room._shared = Some(
+                all.0
+                    .turn(Some(RateLimitedClientAddress::of(self.address.ip())))
+                    .await,
+            );
+        }
+        room
+    }
+
+    /// Creates a long response once there is a slot for it. If the client does not read the
+    /// response in time, its connection is closed.
+    pub async fn answer_at_length(
+        &self,
+        all: &ConcurrentLargeResponseLimit,
+        answer: impl Future<Output = Response>,
+    ) -> Response {
+        let room = self.room(all).await;
+        let response = answer.await;
+        let deadline = self.deadline();
+        response.map(|body| until_taken(body, (room, deadline)))
+    }
+
+    /// Creates a response from a stream of parts. If the client does not read a part in time, its
+    /// connection is closed.
+    pub fn answer_in_parts(&self, parts: impl Stream<Item = Bytes> + Send + 'static) -> Body {
+        let begin = (self.clone(), Box::pin(parts), None);
+        let parts = stream::unfold(begin, async |(remote, mut parts, last)| {
+            // The HTTP library asks for the next part when the previous one has been sent, so the
+            // deadline of the previous part ends here.
+            drop::<Option<UnreadResponseTimeoutGuard>>(last);
+            let part = parts.next().await?;
+            let deadline = Some(remote.deadline());
+            Some((Ok::<_, Infallible>(part), (remote, parts, deadline)))
+        });
+        Body::from_stream(parts)
+    }
+
+    fn deadline(&self) -> UnreadResponseTimeoutGuard {
+        let untaken = Arc::clone(&self.untaken);
+        UnreadResponseTimeoutGuard(tokio::spawn(async move {
+            sleep(TAKEN_WITHIN).await;
+            untaken.given_up.notify_one();
+        }))
+    }
+}
+
+/// Closes a client's connection after the time [`TAKEN_WITHIN`], unless this deadline is dropped
+/// before.
+struct UnreadResponseTimeoutGuard(JoinHandle<()>);
+
+impl Drop for UnreadResponseTimeoutGuard {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Response body that records whether the client reads the parts of the response.
+struct ReadTrackingResponseBody {
+    body: Body,
+    /// Twice the number of response parts that the client has read, plus one while it has not read
+    /// the latest part.
+    parts: Arc<AtomicUsize>,
+    _deadline: Option<UnreadResponseTimeoutGuard>,
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+impl HttpBody for ReadTrackingResponseBody {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        // The HTTP library asks for the next part when the previous one has been sent, so the
+        // client has read that part.
+        let taken = self.parts.load(Ordering::Relaxed).next_multiple_of(2);
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        let parts = taken + usize::from(polled.is_ready());
+        self.parts.store(parts, Ordering::Relaxed);
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+}
+
+/// Wraps a response body so that a value, such as a slot, is kept until the last chunk of the
+/// response has been sent.
+pub fn until_taken<K: Send + Unpin + 'static>(body: Body, kept: K) -> Body {
+    Body::new(PermitHoldingResponseBody { body, _kept: kept })
+}
+
+struct PermitHoldingResponseBody<K> {
+    body: Body,
+    _kept: K,
+}
+
+impl<K: Unpin> HttpBody for PermitHoldingResponseBody<K> {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// Counts the response bytes on a connection, to detect whether the client reads them.
+#[derive(Debug, Default)]
+pub(super) struct QueuedAndWrittenResponseBytes {
+    /// Number of response bytes that were passed to the HTTP library.
+    given: AtomicUsize,
+    written: AtomicUsize,
+    /// Value of the byte counter `given` at the last moment when no response bytes were waiting to
+    /// be written to the connection.
+    all_written: AtomicUsize,
+}
+
+impl QueuedAndWrittenResponseBytes {
+    pub(super) fn wrote(&self, bytes: usize) {
+        self.written.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns true if the client reads its responses.
+    ///
+    /// Bytes of a cancelled request are never written. So after some cancellations, the client may
+    /// seem not to read, which only slows it down a little.
+    fn is_taken(&self) -> bool {
+        let given = self.given.load(Ordering::Relaxed);
+        if given == self.written.load(Ordering::Relaxed) {
+            self.all_written.store(given, Ordering::Relaxed);
+        }
+        // Another thread may have increased the counter `given` after it was read above.
+        let on_its_way = given.saturating_sub(self.all_written.load(Ordering::Relaxed));
+        on_its_way <= ON_ITS_WAY_BYTES
+    }
+}
+
+/// Splits the body of a response into small chunks for the HTTP library.
+pub(super) fn in_pieces(body: Body, sent: Arc<QueuedAndWrittenResponseBytes>) -> Body {
+    Body::new(SmallChunksResponseBody {
+        body,
+        rest: Bytes::new(),
+        sent,
+    })
+}
+
+struct SmallChunksResponseBody {
+    body: Body,
+    rest: Bytes,
+    sent: Arc<QueuedAndWrittenResponseBytes>,
+}
+
+impl HttpBody for SmallChunksResponseBody {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        if self.rest.is_empty() {
+            let frame = match ready!(Pin::new(&mut self.body).poll_frame(context)) {
+                Some(Ok(frame)) => frame,
+                ended => return Poll::Ready(ended),
+            };
+            match frame.into_data() {
+                Ok(data) => self.rest = data,
+                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+            }
+        }
+        let last = match self.sent.is_taken() {
+            true => PIECE_BYTES,
+            false => LAST_PIECE_BYTES,
+        };
+        let piece = match self.rest.len() {
+            short if short <= last => short,
+            long => PIECE_BYTES.min(long - 1),
+        };
+        self.sent.given.fetch_add(piece, Ordering::Relaxed);
+        let mut piece = self.rest.split_to(piece);
+        if self.rest.is_empty() {
+            // The chunk is copied, because a slice would keep the memory of the whole response
+            // allocated.
+            piece = Bytes::copy_from_slice(&piece);
+        }
+        Poll::Ready(Some(Ok(Frame::data(piece))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.rest.is_empty() && self.body.is_end_stream()
+    }
+}

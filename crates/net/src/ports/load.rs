@@ -1,0 +1,155 @@
+//! Limits the number of running requests for each client address.
+//!
+//! Each running request needs a few kilobytes. Without a limit, unauthenticated clients could
+//! exhaust the server's memory with requests that wait for an answer.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use tokio::sync::Semaphore;
+
+use super::{RemotePartyInfoAndLimits, http::LONG_MAX};
+use crate::tls::TlsCertificateHolderRole;
+
+/// Maximum number of running requests of all clients without a certificate, unless the limit for
+/// connections is higher. The limit is divided evenly among the client addresses that have
+/// requests.
+const REQUESTS: usize = 1024;
+/// Minimum number of running requests that each client address may have, even if the common limit
+/// is reached.
+const OF_ONE: usize = 4;
+/// Maximum number of long gRPC messages that clients without a certificate may be sending at the
+/// same time. Each client address may always send one.
+const LONG_MESSAGES: usize = 64;
+
+/// Number of client addresses that have running requests or incomplete long messages at one port.
+/// Clients with a certificate are not counted.
+#[derive(Debug, Default)]
+pub(super) struct ActiveClientAddressCount {
+    requests: Arc<AtomicUsize>,
+    messages: Arc<AtomicUsize>,
+}
+
+/// Number of running requests and of incomplete long messages of one client address.
+#[derive(Debug)]
+pub(super) struct InFlightCountsOfClientAddress {
+    requests: Arc<ClientAddressQuota>,
+    messages: Arc<ClientAddressQuota>,
+    /// Slots for long responses to clients at this address.
+    pub(super) long: Arc<Semaphore>,
+}
+
+/// Share of one client address in a limit that applies to all client addresses together.
+#[derive(Debug)]
+struct ClientAddressQuota {
+    taken: AtomicUsize,
+    /// Number of client addresses that currently share the limit for requests or messages.
+    askers: Arc<AtomicUsize>,
+    /// Limit for the requests or messages of all client addresses together.
+    max: usize,
+    /// Minimum number of requests or messages that each client address may have.
+    least: usize,
+}
+
+/// Counts a running request or an incomplete long message of a client address; dropping it ends the
+/// count. `None` for clients with a certificate, which are not counted.
+#[derive(Debug)]
+pub struct ClientRequestPermit(Option<Arc<ClientAddressQuota>>);
+
+impl InFlightCountsOfClientAddress {
+    /// Creates the counters for the requests and messages of a new client address.
+    /// `connections_max` is the connection limit of the port.
+    pub(super) fn beside(others: &ActiveClientAddressCount, connections_max: usize) -> Self {
+        let part = |askers, max, least| {
+            Arc::new(ClientAddressQuota {
+                taken: AtomicUsize::new(0),
+                askers: Arc::clone(askers),
+                max,
+                least,
+            })
+        };
+        Self {
+            requests: part(&others.requests, connections_max.max(REQUESTS), OF_ONE),
+            messages: part(&others.messages, LONG_MESSAGES, 1),
+            long: Arc::new(Semaphore::new(LONG_MAX / 2)),
+        }
+    }
+}
+
+impl ClientAddressQuota {
+    /// Counts one more request or message of a client address. Returns none if the address has
+    /// reached its share of the limit.
+    fn begin(self: &Arc<Self>) -> Option<ClientRequestPermit> {
+        let others = self.taken.fetch_add(1, Ordering::Relaxed);
+        if others == 0 {
+            self.askers.fetch_add(1, Ordering::Relaxed);
+        }
+        let under_way = ClientRequestPermit(Some(Arc::clone(self)));
+        let askers = self.askers.load(Ordering::Relaxed).max(1);
+        (others < (self.max / askers).max(self.least)).then_some(under_way)
+    }
+}
+
+impl Drop for ClientRequestPermit {
+    fn drop(&mut self) {
+        if let Some(part) = &self.0
+            && part.taken.fetch_sub(1, Ordering::Relaxed) == 1
+        {
+            part.askers.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl RemotePartyInfoAndLimits {
+    /// Counts a running request of this client. Returns none if the client's address has too many
+    /// running requests; the client should retry later.
+    pub fn begin(&self) -> Option<ClientRequestPermit> {
+        self.begin_of(&self.load.requests)
+    }
+
+    /// Counts a long message of this client that has not arrived completely. Returns none if the
+    /// client's address is sending too many.
+    pub(super) fn begin_message(&self) -> Option<ClientRequestPermit> {
+        self.begin_of(&self.load.messages)
+    }
+
+    fn begin_of(&self, part: &Arc<ClientAddressQuota>) -> Option<ClientRequestPermit> {
+        match self.holder {
+            TlsCertificateHolderRole::Other => part.begin(),
+            TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => {
+                Some(ClientRequestPermit(None))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Starts as many requests as this client address is allowed to have.
+    fn all(load: &InFlightCountsOfClientAddress) -> Vec<ClientRequestPermit> {
+        let begin = || load.requests.begin();
+        std::iter::repeat_with(begin).map_while(|it| it).collect()
+    }
+
+    #[test]
+    fn addresses_share_the_limit_that_one_may_use_alone() {
+        let loads = ActiveClientAddressCount::default();
+        let [one, other, third] =
+            [(); 3].map(|()| InFlightCountsOfClientAddress::beside(&loads, 3000));
+        let alone = all(&one);
+        assert_eq!(alone.len(), 3000);
+        // A second client address still gets its share of requests, although the first address has
+        // used up the common limit.
+        assert_eq!(all(&other).len(), 1500);
+        drop(alone);
+        let first = one.requests.begin().expect("it has none");
+        let second = other.requests.begin().expect("it has none");
+        assert_eq!(all(&third).len(), 1000);
+        drop((first, second));
+        assert_eq!(loads.requests.load(Ordering::Relaxed), 0);
+    }
+}

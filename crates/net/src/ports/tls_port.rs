@@ -1,0 +1,474 @@
+//! TLS port of the server: accepts connections and does the TLS handshake.
+//!
+//! Each handshake runs in the task of its connection, so a slow handshake delays no other
+//! connections. Refused connections are logged with the reason, but only a few in ten seconds.
+
+use std::{
+    io,
+    net::SocketAddr,
+    pin::pin,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use prometheus::{IntCounter, IntGauge};
+use quorid_runtime::{
+    revoked::CertificateRevocationList,
+    seams::{AcceptedSocketToStreamFn, BoxFuture, BoxedIo, ConnectionListener, ServerWorkExecutor},
+    source::{IpNetwork, RateLimitedClientAddress},
+    turns::{HANDSHAKES, in_turns},
+};
+use rustls::{HandshakeKind, ServerConfig, ServerConnection};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
+use tokio_rustls::{TlsAcceptor, server::TlsStream};
+use tokio_util::either::Either;
+use tracing::{debug, info, warn};
+
+use super::{
+    RemotePartyInfoAndLimits, ShutdownPhase,
+    connection_slots::{ConnectionSlot, ConnectionSlotPool},
+    line_limit::LogMessageRateLimiter,
+    peeked_connection::ConnectionWithPeekedBytes,
+    proxy_protocol::{ProxyProtocolHeaderError, origin},
+};
+use crate::tls::{TlsCertificateHolderRole, handshake_failure, has_expired, holder_of, issued};
+
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time that a connection gets to complete its requests after the client's certificate was revoked.
+/// So operators who revoke their own certificate still get the response.
+const REVOKED_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time that a connection gets to complete its requests after its connection slot was given to
+/// another client.
+pub(super) const LEAVING_TIMEOUT: Duration = Duration::from_secs(1);
+const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(100);
+
+/// First byte of a TLS connection: the type of a handshake record.
+const TLS_HANDSHAKE: u8 = 0x16;
+
+/// Stream of an accepted connection: `Left` with TLS, `Right` without. The TLS state is boxed,
+/// because it has more than 1 KiB and would enlarge every future that holds a connection.
+pub type TlsOrPlaintextStream =
+    Either<Box<TlsStream<ConnectionWithPeekedBytes<BoxedIo>>>, ConnectionWithPeekedBytes<BoxedIo>>;
+
+/// Function that serves a connection until it ends. After the shutdown phase `Closing`, it only
+/// completes the current requests. If the client asks for StartTLS, it returns the connection; it
+/// is called again after the TLS handshake.
+pub type ConnectionHandler = Box<
+    dyn Fn(
+            TlsOrPlaintextStream,
+            RemotePartyInfoAndLimits,
+            watch::Receiver<ShutdownPhase>,
+        ) -> BoxFuture<'static, Option<BoxedIo>>
+        + Send
+        + Sync,
+>;
+
+/// Protocol of a listening port: the handler for its connections, and how clients without TLS are
+/// handled.
+pub struct PortProtocolConfig {
+    /// Function that serves one connection to the port.
+    pub handler: ConnectionHandler,
+    /// Handling of connections that do not start with a TLS handshake.
+    pub without_tls: PlaintextConnectionPolicy,
+}
+
+/// Handling of a client whose first bytes are no TLS handshake.
+#[derive(Debug, Clone, Copy)]
+pub enum PlaintextConnectionPolicy {
+    /// The port sends these bytes, which explain that it needs TLS, and closes the connection.
+    Told(&'static [u8]),
+    /// The port serves the connection without TLS. The protocol of the port decides what is allowed
+    /// then.
+    Served,
+}
+
+/// Configuration of a listening port.
+pub struct ListeningPortConfig {
+    /// Name of the port in the log: `client`, `peer` or `ldap`.
+    pub name: &'static str,
+    /// Listener that accepts the connections to the port.
+    pub listener: Box<dyn ConnectionListener>,
+    /// Current TLS configuration of the port. New connections use the latest one.
+    pub tls: watch::Receiver<Arc<ServerConfig>>,
+    /// List of revoked certificates. Connections of their owners are closed.
+    pub revoked: CertificateRevocationList,
+    /// Protocol of the connections to this port, on top of TLS.
+    pub protocol: PortProtocolConfig,
+    /// Server threads on which the connections are served.
+    pub threads: Arc<dyn ServerWorkExecutor>,
+    /// The port accepts no new connections once the server's shutdown has reached this phase.
+    pub until: ShutdownPhase,
+    /// Slots that limit the number of connections. Several ports may share them.
+    pub places: Arc<ConnectionSlotPool>,
+    /// Networks of load balancers that send the client's address by the PROXY protocol.
+    pub balancers: Vec<IpNetwork>,
+    /// Metric for the number of open connections, if this port has one.
+    pub connections: Option<IntGauge>,
+    /// Metric for the number of refused connections, if this port has one.
+    pub refused: Option<IntCounter>,
+}
+
+/// Accepts and serves connections of a port until the shutdown phase `until`. Returns when all
+/// connections have ended, which they do after the phase `Closing`.
+pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<ShutdownPhase>) {
+    let ListeningPortConfig {
+        name,
+        mut listener,
+        tls,
+        revoked,
+        protocol,
+        threads,
+        until,
+        places,
+        balancers,
+        connections,
+        refused,
+    } = port;
+    let shared = Arc::new(ListeningPortSharedState {
+        name,
+        tls,
+        revoked,
+        handshake_timeout: HANDSHAKE_TIMEOUT,
+        protocol,
+        connections,
+        refused,
+        lines: LogMessageRateLimiter::default(),
+        phase: phase.clone(),
+    });
+    loop {
+        let accepted = tokio::select! {
+            () = until.reached(&mut phase) => break,
+            accepted = next_connection(&mut *listener, name, &shared.lines) => accepted,
+        };
+        let (accepted, address) = accepted;
+        if is_in(&balancers, address) {
+            let connection = Arc::clone(&shared).proxied(accepted, address, Arc::clone(&places));
+            drop(threads.connection_runtime().spawn(connection));
+            continue;
+        }
+        match places.take(address) {
+            Ok(place) => {
+                let connection = Arc::clone(&shared).connection(accepted, address, place);
+                drop(threads.connection_runtime().spawn(connection));
+            }
+            Err(full) => shared.refuse(address, &full.to_string()),
+        }
+    }
+    drop(listener);
+    places.all_free().await;
+}
+
+/// Accepts the next connection to a port. Errors are logged, and do not end the port.
+pub(super) async fn next_connection(
+    listener: &mut dyn ConnectionListener,
+    port: &'static str,
+    lines: &LogMessageRateLimiter,
+) -> (AcceptedSocketToStreamFn, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok(accepted) => return accepted,
+            Err(error) if concerns_one_connection(&error) => {}
+            Err(error) => {
+                // Accepting a connection usually fails because there are no free file descriptors.
+                // Some become free when connections end.
+                if let Some(left_out) = lines.admit(Instant::now()) {
+                    warn!(
+                        event = "accept_failed",
+                        port, "cannot accept: {error}{left_out}"
+                    );
+                }
+                sleep(PAUSE_AFTER_ERROR).await;
+            }
+        }
+    }
+}
+
+fn is_in(networks: &[IpNetwork], address: SocketAddr) -> bool {
+    let source = RateLimitedClientAddress::of(address.ip());
+    networks.iter().any(|network| network.has(source))
+}
+
+fn concerns_one_connection(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::ConnectionAborted
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::ConnectionRefused
+            | io::ErrorKind::Interrupted
+    )
+}
+
+/// State that all connections of a port share.
+pub(super) struct ListeningPortSharedState {
+    pub(super) name: &'static str,
+    pub(super) tls: watch::Receiver<Arc<ServerConfig>>,
+    pub(super) revoked: CertificateRevocationList,
+    pub(super) handshake_timeout: Duration,
+    pub(super) protocol: PortProtocolConfig,
+    pub(super) connections: Option<IntGauge>,
+    pub(super) refused: Option<IntCounter>,
+    pub(super) lines: LogMessageRateLimiter,
+    pub(super) phase: watch::Receiver<ShutdownPhase>,
+}
+
+/// Reason why the port did not serve a connection.
+enum UnservedConnectionReason {
+    /// The client connected and sent no data, as health checks do.
+    Silent,
+    Refused(String),
+}
+
+impl ListeningPortSharedState {
+    /// Serves a connection from a load balancer, which first sends the address of its client.
+    async fn proxied(
+        self: Arc<Self>,
+        accepted: AcceptedSocketToStreamFn,
+        balancer: SocketAddr,
+        places: Arc<ConnectionSlotPool>,
+    ) {
+        let announced = async {
+            let mut io = accepted().map_err(ProxyProtocolHeaderError::Unserved)?;
+            let address = origin(&mut io).await?.unwrap_or(balancer);
+            Ok((io, address))
+        };
+        let (io, address) = match timeout(self.handshake_timeout, announced).await {
+            Ok(Ok(announced)) => announced,
+            Ok(Err(ProxyProtocolHeaderError::Silent)) => return,
+            Ok(Err(error)) => return self.refuse(balancer, &error.to_string()),
+            Err(_) => {
+                return self.refuse(balancer, &ProxyProtocolHeaderError::NoHeader.to_string());
+            }
+        };
+        match places.take(address) {
+            Ok(place) => {
+                self.connection(Box::new(move || Ok(io)), address, place)
+                    .await;
+            }
+            Err(full) => self.refuse(address, &full.to_string()),
+        }
+    }
+
+    pub(super) async fn connection(
+        self: Arc<Self>,
+        mut accepted: AcceptedSocketToStreamFn,
+        address: SocketAddr,
+        mut place: ConnectionSlot,
+    ) {
+        loop {
+            // The future of the TLS handshake is boxed, so that its memory is freed before the
+            // connection is served.
+            let shaking = Box::pin(self.shake_hands(accepted, address));
+            let shaken = tokio::select! {
+                shaken = timeout(self.handshake_timeout, shaking) => shaken,
+                () = place.lost() => {
+                    return self.refuse(address, "its connection slot was given to another client before the TLS handshake was complete");
+                }
+            };
+            let stream = match shaken {
+                Ok(Ok(stream)) => stream,
+                Ok(Err(UnservedConnectionReason::Refused(reason))) => {
+                    return self.refuse(address, &reason);
+                }
+                Ok(Err(UnservedConnectionReason::Silent)) => {
+                    debug!(
+                        "{address} connected to the {} port and sent nothing",
+                        self.name
+                    );
+                    return;
+                }
+                Err(_) => {
+                    let seconds = self.handshake_timeout.as_secs_f32();
+                    return self.refuse(address, &format!("no TLS handshake within {seconds} s"));
+                }
+            };
+            match self.converse(stream, address, &mut place).await {
+                Some(io) => accepted = Box::new(move || Ok(io)),
+                None => return,
+            }
+        }
+    }
+
+    /// Serves a connection with the protocol of the port until it ends, or until the client asks
+    /// for StartTLS.
+    async fn converse(
+        &self,
+        stream: TlsOrPlaintextStream,
+        address: SocketAddr,
+        place: &mut ConnectionSlot,
+    ) -> Option<BoxedIo> {
+        let chain = match &stream {
+            Either::Left(encrypted) => encrypted.get_ref().1.peer_certificates(),
+            Either::Right(_) => None,
+        };
+        let shown = chain.and_then(|chain| chain.first());
+        if let Err(full) = place.confirm(shown.is_some()) {
+            self.refuse(address, &full.to_string());
+            return None;
+        }
+        let holder = shown.map_or(TlsCertificateHolderRole::Other, holder_of);
+        debug!("{address} connected to the {} port as {holder}", self.name);
+        let _counted = self.connections.as_ref().map(OpenConnectionCountGuard::one);
+        let remote = RemotePartyInfoAndLimits {
+            port: self.name,
+            address,
+            holder,
+            certificate: shown.and_then(issued),
+            revoked: self.revoked.clone(),
+            untaken: Arc::default(),
+            load: Arc::clone(place.load()),
+            flooded: Arc::default(),
+        };
+        let certificate = remote.clone();
+        let (mut phase, closing) = (
+            self.phase.clone(),
+            watch::Sender::new(ShutdownPhase::Serving),
+        );
+        let served = (self.protocol.handler)(stream, remote, closing.subscribe());
+        let mut served = pin!(served);
+        let mut goes_on = None;
+        tokio::select! {
+            ended = served.as_mut() => goes_on = ended,
+            () = ShutdownPhase::Closing.reached(&mut phase) => {
+                closing.send_replace(ShutdownPhase::Closing);
+                drop(served.await);
+            }
+            // Revocation is also checked for new connections, because TLS resumes a session without
+            // checking the client's certificate again.
+            () = certificate.until_revoked() => {
+                closing.send_replace(ShutdownPhase::Closing);
+                let patience = match &certificate.holder {
+                    TlsCertificateHolderRole::Server(_) => Duration::ZERO,
+                    TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other => REVOKED_TIMEOUT,
+                };
+                drop(timeout(patience, served).await);
+                debug!("{address}: the certificate of its connection was revoked");
+            }
+            () = place.lost() => {
+                closing.send_replace(ShutdownPhase::Closing);
+                drop(timeout(LEAVING_TIMEOUT, served).await);
+                debug!("closed one of many connections of {address}, because an address with fewer needed the slot");
+            }
+        }
+        if certificate.flooded.load(Ordering::Relaxed) {
+            place.block_address();
+        }
+        if goes_on.is_none() {
+            debug!("{address} disconnected from the {} port", self.name);
+        }
+        goes_on
+    }
+
+    async fn shake_hands(
+        &self,
+        accepted: AcceptedSocketToStreamFn,
+        address: SocketAddr,
+    ) -> Result<TlsOrPlaintextStream, UnservedConnectionReason> {
+        let mut io = accepted().map_err(|error| {
+            UnservedConnectionReason::Refused(format!("this server cannot serve it: {error}"))
+        })?;
+        let mut first = [0];
+        match io.read(&mut first).await {
+            Ok(1) => {}
+            Ok(_) | Err(_) => return Err(UnservedConnectionReason::Silent),
+        }
+        let has_tls = first[0] == TLS_HANDSHAKE;
+        if let (false, PlaintextConnectionPolicy::Told(answer)) =
+            (has_tls, self.protocol.without_tls)
+        {
+            answer_plainly(io, answer).await;
+            return Err(UnservedConnectionReason::Refused("it isn't TLS".to_owned()));
+        }
+        let begun = ConnectionWithPeekedBytes {
+            read: first.to_vec(),
+            io,
+        };
+        if !has_tls {
+            return Ok(Either::Right(begun));
+        }
+        let acceptor = TlsAcceptor::from(Arc::clone(&self.tls.borrow()));
+        let accepted = in_turns(
+            &HANDSHAKES,
+            Some(RateLimitedClientAddress::of(address.ip())),
+            acceptor.accept(begun),
+        )
+        .await;
+        let tls = accepted
+            .map_err(|error| UnservedConnectionReason::Refused(handshake_failure(&error)))?;
+        if resumes_after_expiry(tls.get_ref().1, acceptor.config()) {
+            let why = "its certificate has expired".to_owned();
+            return Err(UnservedConnectionReason::Refused(why));
+        }
+        Ok(Either::Left(Box::new(tls)))
+    }
+
+    fn refuse(&self, address: SocketAddr, reason: &str) {
+        if let Some(refused) = &self.refused {
+            refused.inc();
+        }
+        log_refusal(self.name, &self.lines, address, reason);
+    }
+}
+
+/// Whether a connection resumes the TLS session of a client certificate that has expired since. `rustls` verifies a
+/// certificate only in a full handshake.
+fn resumes_after_expiry(connection: &ServerConnection, config: &ServerConfig) -> bool {
+    let certificate = connection.peer_certificates().and_then(<[_]>::first);
+    connection.handshake_kind() == Some(HandshakeKind::Resumed)
+        && certificate
+            .zip(config.time_provider.current_time())
+            .is_some_and(|(certificate, now)| has_expired(certificate, now))
+}
+
+/// Logs why a port refused a connection or request from this address, unless there were too many
+/// such messages.
+pub(super) fn log_refusal(
+    port: &'static str,
+    lines: &LogMessageRateLimiter,
+    address: SocketAddr,
+    reason: &str,
+) {
+    if let Some(left_out) = lines.admit(Instant::now()) {
+        info!(
+            event = "connection_refused",
+            port,
+            %address,
+            "refused a connection from {address} to the {port} port: {reason}{left_out}"
+        );
+    }
+}
+
+/// Counts a connection in the metric of open connections until this value is dropped.
+pub(super) struct OpenConnectionCountGuard(IntGauge);
+
+impl OpenConnectionCountGuard {
+    pub(super) fn one(gauge: &IntGauge) -> Self {
+        gauge.inc();
+        Self(gauge.clone())
+    }
+}
+
+impl Drop for OpenConnectionCountGuard {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}
+
+/// Sends these bytes to a client that the port does not serve, and closes the connection.
+pub(super) async fn answer_plainly(mut io: BoxedIo, answer: &[u8]) {
+    if io.write_all(answer).await.is_ok() && io.shutdown().await.is_ok() {
+        // The server reads what the client still sends before it closes the connection. Otherwise
+        // the operating system would reset the connection, and the answer could be lost. The
+        // time-out of the handshake also limits this.
+        let mut rest = [0; 1024];
+        let mut bytes_left: usize = 64 * 1024;
+        while let Ok(read @ 1..) = io.read(&mut rest).await
+            && bytes_left > read
+        {
+            bytes_left -= read;
+        }
+    }
+}

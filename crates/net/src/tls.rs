@@ -1,0 +1,456 @@
+//! TLS for all ports of a server: loads and checks certificates, and identifies their owners.
+//!
+//! Each cluster has its own certificate authority, and two while the authority is being replaced.
+//! The organisational unit in a certificate gives the role of its owner: `quorid-server`, with the
+//! server's name as the common name, or `quorid-operator`. Servers verify each other by the DNS
+//! name `<server name>.server.quorid`, whatever address they connect to.
+
+mod check;
+mod expiry;
+mod explain;
+mod loaded;
+mod public;
+
+use std::{path::PathBuf, sync::Arc};
+
+use quorid_api::pem::PemError;
+use quorid_directory::{CertificateHolderName, CommonName, Time};
+use quorid_runtime::{
+    revoked::{CertificateHolderAndIssueTime, CertificateRevocationList},
+    seams::Clock,
+};
+use rustls::{
+    ClientConfig, DistinguishedName, RootCertStore, ServerConfig, SignatureScheme,
+    server::danger::{ClientCertVerified, ClientCertVerifier},
+};
+use rustls_pki_types::{CertificateDer, UnixTime};
+use tokio::sync::watch;
+use x509_parser::prelude::{FromDer as _, X509Certificate, X509Name};
+
+use self::loaded::LoadedCertificates;
+pub use self::{
+    expiry::{CertificateExpiryMonitor, CertificateExpiryTimes, PubliclyTrustedCertificateExpiry},
+    explain::{handshake_failure, lacks_host},
+    public::PubliclyTrustedCertificatePaths,
+};
+use crate::{certs::CLOCK_SKEW, named_server::ServerNameAndAddresses};
+
+/// Organisational unit in the certificate of a server.
+pub const SERVER_UNIT: &str = "quorid-server";
+/// Organisational unit in the certificate of an operator.
+pub const OPERATOR_UNIT: &str = "quorid-operator";
+
+const ALPN_H2: &[u8] = b"h2";
+const ALPN_HTTP1: &[u8] = b"http/1.1";
+
+/// Paths of a server's certificate files, all in PEM format.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServerTlsFilePaths {
+    /// Path of the certificate of the cluster's authority. The file has several certificates while
+    /// the authority is being replaced.
+    pub ca: PathBuf,
+    /// Path of the server's certificate, which may be followed by intermediate certificates.
+    pub cert: PathBuf,
+    /// Path of the private key of the server's certificate.
+    pub key: PathBuf,
+    /// Paths of a publicly trusted certificate for browsers; none if the server has none.
+    pub public: Option<PubliclyTrustedCertificatePaths>,
+}
+
+/// Reason why the server's TLS configuration cannot be created.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsSetupError {
+    /// A certificate or key file cannot be read or parsed.
+    #[error(transparent)]
+    File(#[from] PemError),
+    /// A certificate file is not suitable for this server.
+    #[error("certificate {} {reason}; try: {remedy}", path.display())]
+    Unfit {
+        /// Path of the unsuitable certificate.
+        path: PathBuf,
+        /// Description of the problem with the certificate. It completes a sentence whose subject
+        /// is the certificate.
+        reason: String,
+        /// Suggestion for the operator on how to get a suitable certificate.
+        remedy: String,
+    },
+    /// The TLS library refuses the server's certificates or private key.
+    #[error("TLS: {0}")]
+    Refused(String),
+}
+
+/// Owner of a TLS certificate, with the owner's role in the cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TlsCertificateHolderRole {
+    /// The certificate belongs to the server with this name.
+    Server(String),
+    /// The certificate belongs to the operator with this name.
+    Operator(String),
+    /// The certificate belongs to no server or operator of the cluster.
+    Other,
+}
+
+impl std::fmt::Display for TlsCertificateHolderRole {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Server(name) => write!(f, "server {name}"),
+            Self::Operator(name) => write!(f, "operator {name}"),
+            Self::Other => f.write_str("nobody in particular"),
+        }
+    }
+}
+
+/// Reads the owner of a certificate from its subject. Does not check whether the certificate is
+/// valid.
+#[must_use]
+pub fn holder_of(certificate: &CertificateDer<'_>) -> TlsCertificateHolderRole {
+    let Some(parsed) = parse(certificate) else {
+        return TlsCertificateHolderRole::Other;
+    };
+    let subject = parsed.subject();
+    let (Some(unit), Some(name)) = (unit_of(subject), name_of(subject)) else {
+        return TlsCertificateHolderRole::Other;
+    };
+    match unit {
+        SERVER_UNIT => TlsCertificateHolderRole::Server(name.to_owned()),
+        OPERATOR_UNIT => TlsCertificateHolderRole::Operator(name.to_owned()),
+        _ => TlsCertificateHolderRole::Other,
+    }
+}
+
+/// Returns the owner and the time of issue of a certificate; none if the certificate belongs to no
+/// server or operator.
+///
+/// Certificates contain only the start of their validity. Certificates that [`certs`](crate::certs)
+/// creates are valid from an hour before their issue, so that hour is added.
+#[must_use]
+pub fn issued(certificate: &CertificateDer<'_>) -> Option<CertificateHolderAndIssueTime> {
+    let holder = match holder_of(certificate) {
+        TlsCertificateHolderRole::Server(name) => {
+            CertificateHolderName::Server(CommonName::of_certificate(&name))
+        }
+        TlsCertificateHolderRole::Operator(name) => {
+            CertificateHolderName::Operator(CommonName::of_certificate(&name))
+        }
+        TlsCertificateHolderRole::Other => return None,
+    };
+    let valid_from = time_of(parse(certificate)?.validity().not_before.timestamp());
+    let at = Time(valid_from.0.saturating_add(CLOCK_SKEW.as_secs() * 1_000));
+    Some(CertificateHolderAndIssueTime { holder, at })
+}
+
+/// Whether the validity of a certificate has ended before `now`.
+pub(crate) fn has_expired(certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
+    let not_after = parse(certificate).map(|it| time_of(it.validity().not_after.timestamp()));
+    not_after.is_some_and(|not_after| not_after.0 / 1_000 < now.as_secs())
+}
+
+/// Returns true if the name is a valid lower-case label of a host name. Server names must be such
+/// labels, because other servers verify them as part of a DNS name.
+pub(crate) fn is_host_label(name: &str) -> bool {
+    (1..=63).contains(&name.len())
+        && !name.starts_with('-')
+        && !name.ends_with('-')
+        && name
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
+}
+
+/// Suffix of the DNS names by which servers verify each other. No real host has such a name.
+pub(crate) const PEER_DOMAIN: &str = ".server.quorid";
+
+/// Returns the DNS name by which other servers verify this server's certificate.
+#[must_use]
+pub fn peer_server_name(name: &str) -> String {
+    format!("{name}{PEER_DOMAIN}")
+}
+
+fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+    Some(X509Certificate::from_der(certificate).ok()?.1)
+}
+
+/// Whether a certificate names this authority as its issuer. Does not verify the signature.
+fn has_issued(authority: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
+    authority.subject().as_raw() == certificate.issuer().as_raw()
+}
+
+/// Converts a time in a certificate, in seconds since 1970.
+fn time_of(seconds: i64) -> Time {
+    Time(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000))
+}
+
+pub(crate) fn unit_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
+    subject.iter_organizational_unit().next()?.as_str().ok()
+}
+
+pub(crate) fn name_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
+    subject.iter_common_name().next()?.as_str().ok()
+}
+
+/// Certificates and key of a server, with the TLS configurations for its ports.
+///
+/// The files can be reloaded while the server runs. New connections then use the new certificates,
+/// and open connections continue.
+pub struct ServerTls {
+    files: ServerTlsFilePaths,
+    revoked: CertificateRevocationList,
+    loaded: watch::Sender<Arc<LoadedCertificates>>,
+    for_clients: watch::Sender<Arc<ServerConfig>>,
+    for_ldap: watch::Sender<Arc<ServerConfig>>,
+    for_peers: watch::Sender<Arc<ServerConfig>>,
+    to_peers: watch::Sender<Arc<ClientConfig>>,
+}
+
+/// TLS configuration of this server for its connections to other servers.
+#[derive(Debug, Clone)]
+pub struct PeerTlsClientConfig {
+    /// Current TLS configuration for connections to other servers. New connections use the latest
+    /// one.
+    pub config: watch::Receiver<Arc<ClientConfig>>,
+    /// List of revoked certificates. Connections to their owners are refused.
+    pub revoked: CertificateRevocationList,
+}
+
+impl std::fmt::Debug for ServerTls {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ServerTls")
+            .field("files", &self.files)
+            .finish_non_exhaustive()
+    }
+}
+
+impl ServerTls {
+    /// Loads the server's certificate files. Call `check` to verify that the certificates are
+    /// suitable.
+    pub fn load(files: &ServerTlsFilePaths) -> Result<Self, TlsSetupError> {
+        let loaded = LoadedCertificates::read(files)?;
+        let revoked = CertificateRevocationList::default();
+        Ok(Self {
+            files: files.clone(),
+            for_clients: watch::Sender::new(loaded.config_for_clients(&revoked)?),
+            for_ldap: watch::Sender::new(loaded.config_for_ldap(&revoked)?),
+            for_peers: watch::Sender::new(loaded.config_for_peers(&revoked)?),
+            to_peers: watch::Sender::new(loaded.config_to_peers()?),
+            loaded: watch::Sender::new(Arc::new(loaded)),
+            revoked,
+        })
+    }
+
+    /// Reloads the server's certificate files. Returns true if they have changed and the new
+    /// certificates are in use.
+    ///
+    /// Returns an error and keeps the old certificates if the new ones are not suitable for this
+    /// server, or if they lack the host of its client address and the old ones had it.
+    pub fn renew(&self, own: &ServerNameAndAddresses) -> Result<bool, TlsSetupError> {
+        let (old, new) = (self.loaded(), LoadedCertificates::read(&self.files)?);
+        if new == *old {
+            return Ok(false);
+        }
+        new.check(own)?;
+        if old.check_host(own).is_ok() {
+            new.check_host(own)?;
+        }
+        let for_clients = new.config_for_clients(&self.revoked)?;
+        let for_ldap = new.config_for_ldap(&self.revoked)?;
+        let for_peers = new.config_for_peers(&self.revoked)?;
+        let to_peers = new.config_to_peers()?;
+        self.for_clients.send_replace(for_clients);
+        self.for_ldap.send_replace(for_ldap);
+        self.for_peers.send_replace(for_peers);
+        self.to_peers.send_replace(to_peers);
+        self.loaded.send_replace(Arc::new(new));
+        Ok(true)
+    }
+
+    /// Checks that the loaded certificate belongs to this server, is valid now, was issued by the
+    /// authority, and can be used for incoming and outgoing connections.
+    pub fn check(&self, own: &ServerNameAndAddresses) -> Result<(), TlsSetupError> {
+        self.loaded().check(own)
+    }
+
+    /// Returns warnings about certificate problems that do not keep the server from starting.
+    #[must_use]
+    pub fn warnings(&self, own: &ServerNameAndAddresses) -> Vec<String> {
+        self.loaded().warnings(own)
+    }
+
+    /// List of revoked certificates. It is empty until the server has opened its state.
+    #[must_use]
+    pub fn revoked(&self) -> &CertificateRevocationList {
+        &self.revoked
+    }
+
+    /// Returns true if this server's own certificate was revoked.
+    #[must_use]
+    pub fn is_revoked(&self) -> bool {
+        self.loaded()
+            .own()
+            .is_some_and(|own| self.revoked.has(&own))
+    }
+
+    /// Waits until this server's own certificate is revoked.
+    pub async fn until_revoked(&self) {
+        let mut loaded = self.loaded.subscribe();
+        loop {
+            let own = loaded.borrow_and_update().own();
+            tokio::select! {
+                () = self.revoked.until(own.as_ref()) => return,
+                // `changed` cannot fail here, because `self` owns the sender.
+                _ = loaded.changed() => {}
+            }
+        }
+    }
+
+    /// Returns the complete command for creating a new certificate for this server, and the paths
+    /// to which its files must be copied.
+    #[must_use]
+    pub fn remedy(&self, own: &ServerNameAndAddresses) -> String {
+        self.loaded().remedy(own)
+    }
+
+    /// Number of certificate authorities that this server trusts.
+    #[must_use]
+    pub fn authorities(&self) -> usize {
+        self.loaded().authorities.len()
+    }
+
+    /// Returns a monitor that reports when the server's certificates expire. They count as expiring
+    /// soon from `warning_days` before.
+    #[must_use]
+    pub fn expiry(&self, clock: Arc<dyn Clock>, warning_days: u64) -> CertificateExpiryMonitor {
+        CertificateExpiryMonitor::new(self.loaded.subscribe(), clock, warning_days)
+    }
+
+    /// Returns the TLS configuration of the port for clients: HTTP/2 and HTTP/1.1, with optional
+    /// client certificates. A browser gets the publicly trusted certificate if that has the
+    /// requested host name.
+    #[must_use]
+    pub fn server_config_clients(&self) -> watch::Receiver<Arc<ServerConfig>> {
+        self.for_clients.subscribe()
+    }
+
+    /// Returns the TLS configuration of the LDAP ports, with optional client certificates. The
+    /// server always presents the certificate that the cluster's authority issued to it.
+    #[must_use]
+    pub fn server_config_ldap(&self) -> watch::Receiver<Arc<ServerConfig>> {
+        self.for_ldap.subscribe()
+    }
+
+    /// Returns the TLS configuration of the port for other servers: HTTP/2 only, with a required
+    /// server's certificate.
+    #[must_use]
+    pub fn server_config_peers(&self) -> watch::Receiver<Arc<ServerConfig>> {
+        self.for_peers.subscribe()
+    }
+
+    /// Returns the TLS configuration for connections to other servers. They see this server's
+    /// certificate, and only the cluster's authority is trusted.
+    #[must_use]
+    pub fn client_config_peers(&self) -> PeerTlsClientConfig {
+        PeerTlsClientConfig {
+            config: self.to_peers.subscribe(),
+            revoked: self.revoked.clone(),
+        }
+    }
+
+    /// Returns a TLS configuration for connecting to this server's own client port: HTTP/1.1,
+    /// without a client certificate.
+    pub fn client_config_own(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
+        self.loaded().config_to_itself()
+    }
+
+    /// Returns a TLS configuration for connections to apps that use single sign-on. It trusts the
+    /// public certificate authorities and the cluster's own.
+    pub fn client_config_apps(
+        &self,
+        public_authorities: Vec<CertificateDer<'static>>,
+    ) -> Result<Arc<ClientConfig>, TlsSetupError> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(public_authorities);
+        roots.add_parsable_certificates(self.loaded().authorities.iter().cloned());
+        let config = self.loaded().client_trusting(Arc::new(roots))?;
+        Ok(Arc::new(config.with_no_client_auth()))
+    }
+
+    fn loaded(&self) -> Arc<LoadedCertificates> {
+        Arc::clone(&self.loaded.borrow())
+    }
+}
+
+/// Verifies client certificates: a certificate must be issued by the cluster's authority and not be
+/// revoked.
+#[derive(Debug)]
+struct ClientCertificateVerifier {
+    of_authority: Arc<dyn ClientCertVerifier>,
+    /// True if only certificates of servers are accepted, and those of operators are refused.
+    servers_only: bool,
+    revoked: CertificateRevocationList,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum NotAServerCertificateError {
+    #[error("the certificate belongs to operator `{0}`; this port is for servers only")]
+    Operator(String),
+    #[error("the certificate isn't a server's; this port is for servers only")]
+    Other,
+}
+
+impl ClientCertVerifier for ClientCertificateVerifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.of_authority.client_auth_mandatory()
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.of_authority.root_hint_subjects()
+    }
+
+    fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
+        let verified = self
+            .of_authority
+            .verify_client_cert(end_entity, intermediates, now)?;
+        if issued(end_entity).is_some_and(|it| self.revoked.has(&it)) {
+            return Err(rustls::CertificateError::Revoked.into());
+        }
+        if !self.servers_only {
+            return Ok(verified);
+        }
+        let refusal = match holder_of(end_entity) {
+            TlsCertificateHolderRole::Server(_) => return Ok(verified),
+            TlsCertificateHolderRole::Operator(name) => NotAServerCertificateError::Operator(name),
+            TlsCertificateHolderRole::Other => NotAServerCertificateError::Other,
+        };
+        Err(rustls::CertificateError::Other(rustls::OtherError(Arc::new(refusal))).into())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &rustls::DigitallySignedStruct,
+    ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+        self.of_authority
+            .verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &rustls::DigitallySignedStruct,
+    ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+        self.of_authority
+            .verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.of_authority.supported_verify_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,156 @@
+//! Reports when a server's certificates expire, and warns before that.
+
+use std::sync::Arc;
+
+use prost_types::Timestamp;
+use quorid_directory::Time;
+use quorid_runtime::seams::Clock;
+use tokio::sync::watch;
+use x509_parser::prelude::X509Certificate;
+
+use super::{has_issued, loaded::LoadedCertificates, parse, time_of};
+use crate::named_server::ServerNameAndAddresses;
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+/// Expiry times of a server's certificates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CertificateExpiryTimes {
+    /// Expiry of the server's certificate, or of an intermediate certificate that expires earlier.
+    pub certificate: Time,
+    /// Expiry of the certificate of the cluster's authority.
+    pub authority: Time,
+    /// True if the certificate of the server or of the authority has expired or will expire soon.
+    pub is_soon: bool,
+    /// Expiry of the publicly trusted certificate, if the server has one.
+    pub public: Option<PubliclyTrustedCertificateExpiry>,
+}
+
+/// Expiry of the publicly trusted certificate, without which browsers cannot connect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PubliclyTrustedCertificateExpiry {
+    /// Expiry of the publicly trusted certificate, or of an intermediate certificate that expires
+    /// earlier.
+    pub at: Time,
+    /// True if the publicly trusted certificate has expired or will expire soon. Renewal programs
+    /// replace a certificate when a third of its validity is left, so "soon" means at most the last
+    /// quarter.
+    pub is_soon: bool,
+}
+
+impl CertificateExpiryTimes {
+    /// Returns the expiry time of the server's certificate or its authority's, whichever is
+    /// earlier. After that time, no client can connect to the server.
+    #[must_use]
+    pub fn first(&self) -> Time {
+        self.certificate.min(self.authority)
+    }
+
+    /// Returns the expiry time of the server's certificate or its authority's, whichever is
+    /// earlier, as text, such as `2026-12-18T10:31:07Z`.
+    #[must_use]
+    pub fn first_in_words(&self) -> String {
+        in_words(self.first())
+    }
+}
+
+fn in_words(time: Time) -> String {
+    let seconds = i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX);
+    Timestamp { seconds, nanos: 0 }.to_string()
+}
+
+/// Reports when the certificates that the server uses expire.
+#[derive(Clone)]
+pub struct CertificateExpiryMonitor {
+    loaded: watch::Receiver<Arc<LoadedCertificates>>,
+    clock: Arc<dyn Clock>,
+    warning_ms: u64,
+}
+
+impl CertificateExpiryMonitor {
+    pub(super) fn new(
+        loaded: watch::Receiver<Arc<LoadedCertificates>>,
+        clock: Arc<dyn Clock>,
+        warning_days: u64,
+    ) -> Self {
+        Self {
+            loaded,
+            clock,
+            warning_ms: warning_days.saturating_mul(DAY_MS),
+        }
+    }
+
+    /// Returns the expiry times of the certificates that the server uses now.
+    #[must_use]
+    pub fn now(&self) -> CertificateExpiryTimes {
+        let now = self.clock.now().0;
+        let soon = now.saturating_add(self.warning_ms);
+        let loaded = self.loaded.borrow();
+        let (certificate, authority) = loaded.ends();
+        let public = loaded.public.as_ref().map(|public| {
+            let quarter = public.expires.0.saturating_sub(public.begins.0) / 4;
+            PubliclyTrustedCertificateExpiry {
+                at: public.expires,
+                is_soon: public.expires.0 <= now.saturating_add(self.warning_ms.min(quarter)),
+            }
+        });
+        CertificateExpiryTimes {
+            certificate,
+            authority,
+            is_soon: certificate.min(authority).0 <= soon,
+            public,
+        }
+    }
+
+    /// Returns a warning with instructions for the operator for each certificate that expires soon.
+    #[must_use]
+    pub fn warnings(&self, own: &ServerNameAndAddresses) -> Vec<String> {
+        let public = self.now().public.filter(|it| it.is_soon).map(|expiry| {
+            let loaded = self.loaded.borrow();
+            let hosts = loaded.public.as_ref().map(|it| it.hosts.join(", "));
+            format!(
+                "the public certificate for {} expires at {}, and browsers refuse it after that; renew it, and copy it \
+                 to the files of tls.public_cert and tls.public_key",
+                hosts.unwrap_or_default(),
+                in_words(expiry.at)
+            )
+        });
+        self.warning(own).into_iter().chain(public).collect()
+    }
+
+    /// Returns a warning with instructions for the operator if a certificate from the cluster's
+    /// authority expires soon.
+    #[must_use]
+    pub fn warning(&self, own: &ServerNameAndAddresses) -> Option<String> {
+        let expires = self.now();
+        if !expires.is_soon {
+            return None;
+        }
+        let at = expires.first_in_words();
+        if expires.authority <= expires.certificate {
+            return Some(format!(
+                "the authority of this cluster expires at {at}, and no certificate that it makes is valid for longer; \
+                 try: quorid cert ca --out new-certs, and roll it in as docs/operations/certificates.md says"
+            ));
+        }
+        let remedy = self.loaded.borrow().remedy(own);
+        Some(format!(
+            "the certificate of this server expires at {at}, and nobody connects to it after that; try: {remedy}"
+        ))
+    }
+}
+
+impl LoadedCertificates {
+    /// Returns the expiry times of the server's certificate chain and of its authority.
+    fn ends(&self) -> (Time, Time) {
+        let end = |it: &X509Certificate<'_>| time_of(it.validity().not_after.timestamp());
+        let shown: Vec<_> = self.chain.iter().filter_map(parse).collect();
+        let certificate = shown.iter().map(end).min().unwrap_or_default();
+        let authorities = self.authorities.iter().filter_map(parse);
+        let authorities = authorities.filter(|it| shown.iter().any(|shown| has_issued(it, shown)));
+        // After a renewal of the certificate authority, the list may have two certificates of
+        // authorities with the same name.
+        let authority = authorities.map(|it| end(&it)).max();
+        (certificate, authority.unwrap_or(certificate))
+    }
+}

@@ -1,0 +1,230 @@
+//! Content of a server's certificate files, and the TLS configurations made from it.
+
+use std::{
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use quorid_api::pem;
+use quorid_runtime::revoked::{CertificateHolderAndIssueTime, CertificateRevocationList};
+use rustls::{
+    ClientConfig, ConfigBuilder, RootCertStore, ServerConfig,
+    client::WantsClientCert,
+    crypto::CryptoProvider,
+    server::{ClientCertVerifierBuilder, WebPkiClientVerifier, danger::ClientCertVerifier},
+};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::{
+    ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, ServerTlsFilePaths, TlsCertificateHolderRole,
+    TlsSetupError, has_issued, holder_of, issued, parse,
+    public::{PubliclyTrustedCertificate, SniCertificateResolver},
+};
+use crate::certs::CertificateAndKeyPaths;
+
+/// Certificates and private key of a server, as they were when the files were loaded.
+pub(super) struct LoadedCertificates {
+    pub(super) files: ServerTlsFilePaths,
+    pub(super) authorities: Vec<CertificateDer<'static>>,
+    pub(super) roots: Arc<RootCertStore>,
+    /// Certificate chain that starts with the server's own certificate. Never empty.
+    pub(super) chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    pub(super) public: Option<PubliclyTrustedCertificate>,
+    pub(super) provider: Arc<CryptoProvider>,
+    /// Permission bits of the file with the server's private key.
+    pub(super) key_mode: u32,
+    /// Directory that has the private key of the certificate authority, for the commands in error
+    /// messages.
+    pub(super) authority_dir: PathBuf,
+}
+
+/// Compares the certificates and the private key, not the paths of their files.
+impl PartialEq for LoadedCertificates {
+    fn eq(&self, other: &Self) -> bool {
+        self.authorities == other.authorities
+            && self.chain == other.chain
+            && self.key == other.key
+            && self.public == other.public
+    }
+}
+
+impl LoadedCertificates {
+    pub(super) fn read(files: &ServerTlsFilePaths) -> Result<Self, TlsSetupError> {
+        let authorities = pem::authorities(&files.ca)?;
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let public = files.public.as_ref();
+        Ok(Self {
+            files: files.clone(),
+            roots: Arc::new(pem::roots(&files.ca, &authorities)?),
+            authorities,
+            chain: pem::certificates("the server's certificate", &files.cert)?,
+            key: pem::private_key(&files.key)?,
+            public: public
+                .map(|files| PubliclyTrustedCertificate::read(files, &provider))
+                .transpose()?,
+            provider,
+            key_mode: mode_of(&files.key),
+            authority_dir: authority_dir(&files.ca),
+        })
+    }
+
+    /// Returns the owner and the time of issue of the server's own certificate.
+    pub(super) fn own(&self) -> Option<CertificateHolderAndIssueTime> {
+        issued(&self.chain[0])
+    }
+
+    /// Creates the TLS configuration of the port for clients. Browsers get the public certificate.
+    pub(super) fn config_for_clients(
+        &self,
+        revoked: &CertificateRevocationList,
+    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+        let config = self.config_for_ldap(revoked)?;
+        let Some(public) = &self.public else {
+            return Ok(config);
+        };
+        let mut config = ServerConfig::clone(&config);
+        config.cert_resolver = Arc::new(SniCertificateResolver {
+            own: self.chain[0].clone(),
+            otherwise: config.cert_resolver,
+            public: public.certified(),
+        });
+        Ok(Arc::new(config))
+    }
+
+    pub(super) fn config_for_ldap(
+        &self,
+        revoked: &CertificateRevocationList,
+    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+        let optional = self.client_verifier_builder().allow_unauthenticated();
+        let verifier = ClientCertificateVerifier {
+            of_authority: optional.build().map_err(refused)?,
+            servers_only: false,
+            revoked: revoked.clone(),
+        };
+        let chain = self.chain_with_authority();
+        self.server_config(Arc::new(verifier), chain, &[ALPN_H2, ALPN_HTTP1])
+    }
+
+    pub(super) fn config_for_peers(
+        &self,
+        revoked: &CertificateRevocationList,
+    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+        let verifier = ClientCertificateVerifier {
+            of_authority: self.client_verifier()?,
+            servers_only: true,
+            revoked: revoked.clone(),
+        };
+        self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])
+    }
+
+    /// Returns the certificate chain that clients receive. The chain includes the authority's
+    /// certificate: an invited machine knows only the fingerprint of that certificate, and needs
+    /// the certificate itself to compare it.
+    fn chain_with_authority(&self) -> Vec<CertificateDer<'static>> {
+        let mut chain = self.chain.clone();
+        let last = &self.chain[self.chain.len() - 1];
+        let issued_last = |it: &&CertificateDer<'_>| is_issuer(it, last);
+        let issuer = self.authorities.iter().find(issued_last);
+        chain.extend(issuer.filter(|it| *it != last).cloned());
+        chain
+    }
+
+    /// Creates a verifier that requires a client certificate of the cluster's authority.
+    pub(super) fn client_verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, TlsSetupError> {
+        self.client_verifier_builder().build().map_err(refused)
+    }
+
+    fn client_verifier_builder(&self) -> ClientCertVerifierBuilder {
+        let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
+        WebPkiClientVerifier::builder_with_provider(roots, provider)
+    }
+
+    /// Begins the TLS configuration of a client that trusts these authorities.
+    pub(super) fn client_trusting(
+        &self,
+        roots: Arc<RootCertStore>,
+    ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsSetupError> {
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&self.provider));
+        let builder = builder.with_safe_default_protocol_versions();
+        Ok(builder.map_err(refused)?.with_root_certificates(roots))
+    }
+
+    pub(super) fn config_to_peers(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
+        let mut config = self
+            .client_trusting(Arc::clone(&self.roots))?
+            .with_client_auth_cert(self.chain.clone(), self.key.clone_key())
+            .map_err(|error| self.key_refused(&error))?;
+        config.alpn_protocols = vec![ALPN_H2.to_vec()];
+        Ok(Arc::new(config))
+    }
+
+    pub(super) fn config_to_itself(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
+        let mut config = self
+            .client_trusting(Arc::clone(&self.roots))?
+            .with_no_client_auth();
+        config.alpn_protocols = vec![ALPN_HTTP1.to_vec()];
+        Ok(Arc::new(config))
+    }
+
+    fn server_config(
+        &self,
+        verifier: Arc<dyn ClientCertVerifier>,
+        chain: Vec<CertificateDer<'static>>,
+        protocols: &[&[u8]],
+    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+        let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
+            .with_safe_default_protocol_versions()
+            .map_err(refused)?
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(chain, self.key.clone_key())
+            .map_err(|error| self.key_refused(&error))?;
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+        Ok(Arc::new(config))
+    }
+
+    fn key_refused(&self, error: &rustls::Error) -> TlsSetupError {
+        let another = match holder_of(&self.chain[0]) {
+            TlsCertificateHolderRole::Server(name) => {
+                format!(", or {}", self.remedy_for(&name, None))
+            }
+            TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other => {
+                String::new()
+            }
+        };
+        TlsSetupError::Unfit {
+            path: self.files.cert.clone(),
+            reason: format!(
+                "and private key {} don't match: {error}",
+                self.files.key.display()
+            ),
+            remedy: format!("the key that was made together with the certificate{another}"),
+        }
+    }
+}
+
+/// Returns the permission bits of a file; 0 if it cannot be read.
+pub(super) fn mode_of(file: &Path) -> u32 {
+    std::fs::metadata(file).map_or(0, |found| found.permissions().mode())
+}
+
+fn is_issuer(authority: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
+    let both = parse(authority).zip(parse(of));
+    both.is_some_and(|(authority, issued)| has_issued(&authority, &issued))
+}
+
+/// Returns the directory of the authority's certificate if the authority's private key is there
+/// too. Most servers do not have that key; the result is then `certs`, the directory that the
+/// documentation uses.
+fn authority_dir(ca: &Path) -> PathBuf {
+    let beside = ca.parent().unwrap_or(Path::new(""));
+    match CertificateAndKeyPaths::authority(beside).key.exists() {
+        true => beside.to_owned(),
+        false => PathBuf::from("certs"),
+    }
+}
+
+pub(super) fn refused(error: impl std::fmt::Display) -> TlsSetupError {
+    TlsSetupError::Refused(error.to_string())
+}

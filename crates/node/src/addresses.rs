@@ -1,0 +1,103 @@
+//! The command `quorid recover --addresses`: sets new addresses for all members of a cluster while
+//! its servers are stopped.
+//!
+//! [Moving a member](crate::RunningRaftNode::move_server) of a running cluster needs a majority of
+//! servers that can communicate. If all addresses change at once, there is no such majority. So the
+//! operator writes the new addresses to the data directory of each server, and the first leader
+//! then writes them to the log.
+
+use std::path::Path;
+
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_storage::{
+    DataDirectory, DataDirectoryError, IdentityFileClusterMember, ReadOnlyDataDirectory,
+    ServerStorageBackend as _,
+};
+
+/// Reason why new member addresses were not written to a data directory.
+#[derive(Debug, thiserror::Error)]
+pub enum MemberAddressUpdateError {
+    /// The data directory cannot be opened.
+    #[error(transparent)]
+    Directory(#[from] DataDirectoryError),
+    /// The server's identity file cannot be read or written. The first field says which of the two
+    /// failed, for the error message.
+    #[error("cannot {0} the identity in the data directory: {1}")]
+    Identity(&'static str, std::io::Error),
+    /// The data directory contains no list of cluster members.
+    #[error("data directory {0} belongs to no member of a cluster")]
+    Nobody(String),
+    /// A server name or an address on the command line is invalid.
+    #[error("{0}")]
+    Address(String),
+    /// Addresses were not given for exactly the members of the cluster.
+    #[error("the members are {known}, and addresses were given for {given}")]
+    OtherMembers {
+        /// Names of the cluster's members, separated by commas.
+        known: String,
+        /// Names of the servers for which addresses were given, separated by commas.
+        given: String,
+    },
+}
+
+impl MemberAddressUpdateError {
+    /// Suggestion for the operator on how to solve the problem that prevented the change of the
+    /// members' addresses, if there is one.
+    #[must_use]
+    pub fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Directory(error) => Some(error.hint()),
+            Self::Identity(_, error) => Some(quorid_storage::remedy(error, false)),
+            Self::Nobody(_) | Self::Address(_) => None,
+            Self::OtherMembers { .. } => Some("give the addresses of each member, once"),
+        }
+    }
+}
+
+/// Writes new addresses of all members of the cluster to the data directory of a stopped server.
+pub fn set_addresses(
+    path: &Path,
+    servers: &[ServerNameAndAddresses],
+) -> Result<(), MemberAddressUpdateError> {
+    for server in servers {
+        let bad = server.check();
+        bad.map_err(|why| MemberAddressUpdateError::Address(why.to_string()))?;
+    }
+    // `ReadOnlyDataDirectory::open` returns an error if there is no data directory;
+    // `DataDirectory::open` would create one.
+    drop(ReadOnlyDataDirectory::open(path)?);
+    let directory = DataDirectory::open(path)?;
+    let identity = directory.identity();
+    let identity = identity.map_err(|error| MemberAddressUpdateError::Identity("read", error))?;
+    let nobody = || MemberAddressUpdateError::Nobody(path.display().to_string());
+    let mut identity = identity
+        .filter(|it| !it.members.is_empty())
+        .ok_or_else(nobody)?;
+    let names = |names: &mut dyn Iterator<Item = &str>| {
+        let mut names: Vec<&str> = names.collect();
+        names.sort_unstable();
+        names.join(", ")
+    };
+    let known = names(&mut identity.members.iter().map(|it| it.name.as_str()));
+    let given = names(&mut servers.iter().map(|it| it.name.as_str()));
+    if known != given {
+        return Err(MemberAddressUpdateError::OtherMembers { known, given });
+    }
+    for member in &mut identity.members {
+        if let Some(server) = servers.iter().find(|it| it.name == member.name) {
+            move_member(member, server);
+        }
+    }
+    let saved = directory.save_identity(&identity);
+    saved.map_err(|error| MemberAddressUpdateError::Identity("write", error))
+}
+
+fn move_member(member: &mut IdentityFileClusterMember, to: &ServerNameAndAddresses) {
+    // `moved_from` keeps the member's address from the Raft log, even if
+    // `quorid recover --addresses` runs several times.
+    let by_log = member.moved_from.take();
+    let by_log = by_log.unwrap_or_else(|| member.peer_address.clone());
+    member.peer_address.clone_from(&to.peer_address);
+    member.client_address.clone_from(&to.client_address);
+    member.moved_from = Some(by_log);
+}

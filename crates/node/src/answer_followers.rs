@@ -1,0 +1,152 @@
+//! Requests that followers send to the leader for their own clients. The leader trusts a follower's statement about the
+//! identity of the client: a malicious member could also be elected and write anything.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use quorid_directory::{ClientAddress, FeatureLevel, ObjectId, Operation, Revision, Time};
+use quorid_state::{PartlyDecodedLogCommand, encode_command, encode_reply};
+use quorid_storage::Fault;
+use tonic::Status;
+
+use super::{
+    RunningRaftNode, RunningRaftNodeInner, ServerUnavailable,
+    leader_channel::{
+        LoginDelayAndLockDecision, PasswordAttemptAtFollower, ReadIndexRevisions,
+        ReportedPasswordAttemptOutcome,
+    },
+    peer_service::IntoGrpcStatus as _,
+    wire::proto,
+};
+
+/// Function that counts wrong passwords which other servers report to the leader. Returns `None` while the server is
+/// shutting down.
+pub(super) type PasswordAttemptCallback =
+    Box<dyn Fn(PasswordAttemptAtFollower) -> Option<LoginDelayAndLockDecision> + Send + Sync>;
+
+/// A weak reference to a node of the cluster, which does not keep the node alive.
+pub(super) struct WeakRaftNodeHandle(Weak<RunningRaftNodeInner>);
+
+impl WeakRaftNodeHandle {
+    pub(super) fn upgrade(&self) -> Option<RunningRaftNode> {
+        let inner = self.0.upgrade()?;
+        Some(RunningRaftNode { inner })
+    }
+}
+
+impl RunningRaftNode {
+    pub(super) fn downgrade(&self) -> WeakRaftNodeHandle {
+        WeakRaftNodeHandle(Arc::downgrade(&self.inner))
+    }
+
+    /// Sets the function that counts wrong passwords for all servers while this server leads. Call
+    /// it once.
+    pub fn count_guesses_by(&self, count: PasswordAttemptCallback) {
+        let set = self.inner.guesses.set(count);
+        assert!(set.is_ok(), "a node has one service");
+    }
+
+    /// Returns the read index: the revisions that a follower must have applied before it answers a
+    /// read that begins now. Only the leader knows them.
+    pub(super) async fn read_index(&self) -> Result<ReadIndexRevisions, ServerUnavailable> {
+        let last = self.raft().metrics().borrow_watched().last_log_index;
+        self.read_barrier().await?;
+        Ok(ReadIndexRevisions {
+            // The revision is read from the state itself, because the Raft engine updates its metrics only after
+            // clients have received their responses.
+            acknowledged: self.read()?.revision()?,
+            last: Revision(last.unwrap_or(0)),
+        })
+    }
+}
+
+/// Appends a command to the replicated log, for a client of another server.
+pub(super) async fn propose(
+    node: &RunningRaftNode,
+    now: Time,
+    request: proto::ProposeRequest,
+) -> Result<proto::ProposeResponse, Status> {
+    let command = stamped(request.command, node.config().supports, now).or_invalid()?;
+    let reply = node.propose_encoded(command).await.map_err(refused)?;
+    let (outcome, object) = encode_reply(&reply);
+    Ok(proto::ProposeResponse { outcome, object })
+}
+
+/// Answers a follower that asks which revisions it must have applied before it answers a read that
+/// begins now.
+pub(super) async fn read_index(node: &RunningRaftNode) -> Result<proto::ReadIndexResponse, Status> {
+    let index = node.read_index().await.map_err(refused)?;
+    Ok(proto::ReadIndexResponse {
+        acknowledged: index.acknowledged.0,
+        last: index.last.0,
+    })
+}
+
+/// Counts a password attempt at another server, and returns how long that server must wait before
+/// it checks the password.
+pub(super) fn count_guess(
+    node: &RunningRaftNode,
+    request: proto::CountGuessRequest,
+) -> Result<proto::CountGuessResponse, Status> {
+    node.check_leader().map_err(refused)?;
+    let target = <[u8; 16]>::try_from(request.target);
+    let guess = PasswordAttemptAtFollower {
+        target: target.map_err(|_| Status::invalid_argument("a target has 16 bytes"))?,
+        client: ClientAddress::parse(&request.client).or_invalid()?,
+        familiar: request.familiar,
+        shared: request.shared,
+        tried: match (request.wrong, request.right) {
+            (0, false) => ReportedPasswordAttemptOutcome::NotYet,
+            (0, true) => ReportedPasswordAttemptOutcome::Right,
+            (mark, _) => ReportedPasswordAttemptOutcome::Wrong(mark),
+        },
+    };
+    let count = node.inner.guesses.get();
+    let counted = count.and_then(|count| count(guess));
+    let counted = counted
+        .ok_or_else(|| Status::unavailable("this server does not count wrong passwords yet"))?;
+    // The waiting time is rounded up to full milliseconds, because a client that retries too early
+    // would have to wait again.
+    let wait = counted.wait + Duration::from_micros(999);
+    Ok(proto::CountGuessResponse {
+        wait_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX),
+        last: counted.last,
+    })
+}
+
+/// Puts the leader's time into a forwarded command, and into the id of an object that the command
+/// creates. So object ids are in the order of creation, even if the clocks of followers differ.
+pub(super) fn stamped(command: Bytes, supports: FeatureLevel, now: Time) -> Result<Bytes, Fault> {
+    let read = PartlyDecodedLogCommand::read(&command)?;
+    if read.level() > supports {
+        // A command from a newer version (with a higher feature level) is passed on unchanged. It
+        // is refused when it is applied, so its time and object id do not matter.
+        return Ok(command);
+    }
+    let mut command = read.decode()?;
+    command.time = now;
+    if let Operation::Create { id, .. } = &mut command.operation {
+        let [_, _, _, _, _, _, random @ ..] = id.as_bytes();
+        let renewed = uuid::Builder::from_unix_timestamp_millis(now.0, random);
+        *id = ObjectId::new(renewed.into_uuid());
+    }
+    Ok(encode_command(&command).into())
+}
+
+/// Converts errors into the gRPC status codes that `peer.proto` defines.
+fn refused(why: ServerUnavailable) -> Status {
+    let text = why.to_string();
+    match why {
+        ServerUnavailable::NotLeader { .. } | ServerUnavailable::NoQuorum => {
+            Status::failed_precondition(text)
+        }
+        ServerUnavailable::OutcomeUnknown
+        | ServerUnavailable::Behind { .. }
+        | ServerUnavailable::ShuttingDown
+        | ServerUnavailable::Fault(_) => Status::unavailable(text),
+    }
+}

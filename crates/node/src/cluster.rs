@@ -1,0 +1,318 @@
+//! The leader and the members of the cluster as this server knows them, and the log lines about their changes.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use openraft::{
+    Instant as _, ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,
+};
+use quorid_net::named_server::ServerNameAndAddresses;
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+use tracing::{info, warn};
+
+use super::{
+    leader_contact::LastLeaderContact,
+    types::{RaftEngine, TypeConfig},
+};
+
+/// A member of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterMember {
+    /// Server id of this member, assigned by the cluster and never reused.
+    pub id: u64,
+    /// Name and addresses of the member, chosen by the operator.
+    pub server: ServerNameAndAddresses,
+    /// True if the member is a voter. Otherwise it is a learner, which receives every change but has no vote.
+    pub voter: bool,
+}
+
+/// The leader and the members of the cluster, as one server knows them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObservedLeaderAndMembers {
+    /// UUID of the cluster to which this server belongs.
+    pub cluster_id: String,
+    /// Server id of the server that reports this information about the cluster.
+    pub this: u64,
+    /// The current Raft term. It grows with every election.
+    pub term: u64,
+    /// Server id of the leader, if one is known. Also `None` on a leader without a majority, and on
+    /// a follower that receives no messages from its leader: another leader may have been elected
+    /// by then.
+    pub leader: Option<u64>,
+    /// The members of the cluster, in the order of their server ids.
+    pub servers: Vec<ClusterMember>,
+}
+
+impl ObservedLeaderAndMembers {
+    /// The cluster member with this server id.
+    #[must_use]
+    pub fn member(&self, id: u64) -> Option<&ClusterMember> {
+        self.servers.iter().find(|member| member.id == id)
+    }
+
+    /// The cluster member with this name.
+    #[must_use]
+    pub fn named(&self, name: &str) -> Option<&ClusterMember> {
+        self.servers
+            .iter()
+            .find(|member| member.server.name == name)
+    }
+
+    /// The leader of the cluster, if a leader is known and is a member.
+    #[must_use]
+    pub fn leader_member(&self) -> Option<&ClusterMember> {
+        self.leader.and_then(|id| self.member(id))
+    }
+
+    pub(super) fn of(cluster_id: &str, metrics: &RaftServerMetrics<TypeConfig>) -> Self {
+        let membership = metrics.membership_config.membership();
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        let servers = membership
+            .nodes()
+            .map(|(id, member)| ClusterMember {
+                id: *id,
+                server: member.server.clone(),
+                voter: voters.contains(id),
+            })
+            .collect();
+        Self {
+            cluster_id: cluster_id.to_owned(),
+            this: metrics.id,
+            term: metrics.vote.leader_id.term,
+            leader: metrics.current_leader,
+            servers,
+        }
+    }
+
+    /// Returns true if this server leads and a majority answers it.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.leader == Some(self.this)
+    }
+
+    /// Returns true if this server is the only voter of the cluster.
+    fn votes_alone(&self) -> bool {
+        let mut voters = self.servers.iter().filter(|member| member.voter);
+        voters.all(|member| member.id == self.this)
+    }
+
+    fn name_of(&self, id: u64) -> String {
+        self.member(id).map_or_else(
+            || format!("server {id}"),
+            |member| member.server.name.clone(),
+        )
+    }
+}
+
+/// Role of a server in the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RaftRole {
+    /// The leader, which serves writes and linearizable reads.
+    Leader,
+    /// A voter that follows the leader.
+    Follower,
+    /// A voter that tries to be elected.
+    Candidate,
+    /// A learner, which follows the leader and has no vote.
+    Learner,
+}
+
+impl RaftRole {
+    pub(super) fn of(state: ServerState) -> Self {
+        match state {
+            ServerState::Leader => Self::Leader,
+            ServerState::Follower => Self::Follower,
+            ServerState::Candidate => Self::Candidate,
+            ServerState::Learner | ServerState::Shutdown => Self::Learner,
+        }
+    }
+}
+
+/// Time limits for detecting a lost leader or a lost majority.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LeaderAndQuorumLossTimeouts {
+    /// Time after which a leader that no majority has answered stops serving.
+    pub(super) lease: Duration,
+    /// Time without a message after which a follower considers its leader lost. By then, another
+    /// server could have been elected.
+    pub(super) silence: Duration,
+    /// Interval of the checks for a lost leader or a lost majority.
+    pub(super) every: Duration,
+}
+
+/// Updates `state` from the metrics of the Raft engine until the engine stops. Writes a log line
+/// for each election, step-down, lost majority and change of members.
+pub(super) async fn watch_cluster(
+    raft: RaftEngine,
+    contact: Arc<LastLeaderContact>,
+    cluster_id: String,
+    lease: LeaderAndQuorumLossTimeouts,
+    state: watch::Sender<Arc<ObservedLeaderAndMembers>>,
+) {
+    let mut metrics = raft.server_metrics();
+    let mut role = None;
+    // Raft term and time of the last election that this server won.
+    let mut elected: Option<(u64, Instant)> = None;
+    loop {
+        let (mut new, new_role) = {
+            let metrics = metrics.borrow_watched();
+            (
+                ObservedLeaderAndMembers::of(&cluster_id, &metrics),
+                RaftRole::of(metrics.state),
+            )
+        };
+        let mut pause = lease.every;
+        if new.leads() {
+            let since = match elected {
+                Some((term, since)) if term == new.term => since,
+                Some(_) | None => Instant::now(),
+            };
+            elected = Some((new.term, since));
+            if new.votes_alone() {
+                pause = lease.silence;
+            } else {
+                let left = lease.lease.saturating_sub(majority_silence(&raft, since));
+                match left.is_zero() {
+                    true => new.leader = None,
+                    false => pause = pause.min(left),
+                }
+            }
+        } else if contact.silence() >= lease.silence {
+            new.leader = None;
+        } else {
+            pause = lease.silence.saturating_sub(contact.silence());
+        }
+        let before = Arc::clone(&state.borrow());
+        tell_role(&before, &new, role, new_role, || contact.handed_over());
+        tell_members(&before, &new);
+        role = Some(new_role);
+        state.send_if_modified(|current| {
+            let changed = **current != new;
+            if changed {
+                *current = Arc::new(new);
+            }
+            changed
+        });
+        tokio::select! {
+            changed = metrics.changed() => if changed.is_err() { return },
+            () = sleep(pause) => {}
+        }
+    }
+}
+
+/// Time since a majority last answered this leader, or since this leader was elected if that is
+/// later.
+fn majority_silence(raft: &RaftEngine, elected: Instant) -> Duration {
+    let metrics = raft.data_metrics();
+    let metrics = metrics.borrow_watched();
+    let since_election = elected.elapsed();
+    let silence = metrics.last_quorum_acked.map(|acked| acked.elapsed());
+    silence.map_or(since_election, |silence| silence.min(since_election))
+}
+
+fn tell_role(
+    before: &ObservedLeaderAndMembers,
+    now: &ObservedLeaderAndMembers,
+    old: Option<RaftRole>,
+    new: RaftRole,
+    handed_over: impl FnOnce() -> bool,
+) {
+    let term = now.term;
+    let goes_on =
+        old == Some(RaftRole::Leader) && new == RaftRole::Leader && before.term == now.term;
+    if before.leader != now.leader || before.term != now.term {
+        match (before.leader, now.leader) {
+            (Some(_), None) if goes_on => warn!(
+                event = "majority_lost",
+                term,
+                "no majority answers: this leader serves no changes and no linearizable reads \
+                 until one does, or another server is elected"
+            ),
+            (None, Some(_)) if goes_on => info!(
+                event = "majority_back",
+                term, "a majority answers again: this server still leads in term {term}"
+            ),
+            (_, Some(leader)) if leader == now.this => {
+                info!(
+                    event = "elected",
+                    term, "elected: this server leads in term {term}"
+                );
+            }
+            (_, Some(leader)) => {
+                let leader = now.name_of(leader);
+                info!(
+                    event = "follows",
+                    term, leader, "{leader} leads in term {term}"
+                );
+            }
+            (Some(old), None) if old != now.this && handed_over() => {
+                let old = before.name_of(old);
+                info!(
+                    event = "handed_over",
+                    term,
+                    leader = old,
+                    "the leader {old} hands over"
+                );
+            }
+            (Some(lost), None) if lost != now.this => {
+                let lost = before.name_of(lost);
+                info!(
+                    event = "leader_lost",
+                    term,
+                    leader = lost,
+                    "no word from the leader {lost} for longer than an election time-out"
+                );
+            }
+            (_, None) => {}
+        }
+    }
+    if old == Some(RaftRole::Leader) && new != RaftRole::Leader {
+        info!(
+            event = "stepped_down",
+            term, "stepped down: this server no longer leads"
+        );
+    }
+    if new == RaftRole::Candidate && (old != Some(RaftRole::Candidate) || before.term != now.term) {
+        info!(
+            event = "candidate",
+            term, "standing for election in term {term}"
+        );
+    }
+}
+
+fn tell_members(before: &ObservedLeaderAndMembers, now: &ObservedLeaderAndMembers) {
+    for member in &now.servers {
+        match before.member(member.id) {
+            None => info!(
+                event = "member_added",
+                id = member.id,
+                voter = member.voter,
+                "member: {} at {} ({})",
+                member.server.name,
+                member.server.peer_address,
+                if member.voter { "voter" } else { "learner" }
+            ),
+            Some(old) if old.voter != member.voter => info!(
+                event = "member_changed",
+                id = member.id,
+                voter = member.voter,
+                "{} is now a {}",
+                member.server.name,
+                if member.voter { "voter" } else { "learner" }
+            ),
+            Some(_) => {}
+        }
+    }
+    for member in &before.servers {
+        if now.member(member.id).is_none() {
+            warn!(
+                event = "member_removed",
+                id = member.id,
+                "{} was removed",
+                member.server.name
+            );
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Settings with which a server takes part in its cluster.
+
+use std::{path::PathBuf, time::Duration};
+
+use quorid_directory::FeatureLevel;
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_storage::{RaftLogStorageOptions, StateStoreOptions};
+use serde::Deserialize;
+
+use super::wire::{self, proto};
+
+/// Intervals and time-outs of heartbeats and elections, in ms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RaftHeartbeatAndElectionTiming {
+    /// Interval between two heartbeats of the Raft leader, in ms.
+    pub heartbeat_ms: u64,
+    /// Minimum time in ms after which a server that knows no leader starts an election.
+    pub election_min_ms: u64,
+    /// Maximum election time-out in ms. It is also the length of the leader's lease, after which
+    /// the followers start elections one after the other.
+    pub election_max_ms: u64,
+}
+
+/// Preset for the Raft heartbeat interval and election time-outs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum RaftTimingPreset {
+    /// Raft timing for servers in one location, with latencies of a few milliseconds.
+    #[default]
+    Lan,
+    /// Raft timing for servers in several regions, with high latencies.
+    Wan,
+    /// Raft timing for servers in one location whose machines may stall for a second or two.
+    Busy,
+}
+
+impl RaftTimingPreset {
+    /// Returns the Raft heartbeat interval and election time-outs of this preset.
+    #[must_use]
+    pub fn timing(self) -> RaftHeartbeatAndElectionTiming {
+        match self {
+            Self::Lan => RaftHeartbeatAndElectionTiming {
+                heartbeat_ms: 40,
+                election_min_ms: 150,
+                election_max_ms: 350,
+            },
+            Self::Wan => RaftHeartbeatAndElectionTiming {
+                heartbeat_ms: 500,
+                election_min_ms: 2000,
+                election_max_ms: 4000,
+            },
+            Self::Busy => RaftHeartbeatAndElectionTiming {
+                heartbeat_ms: 200,
+                election_min_ms: 700,
+                election_max_ms: 2500,
+            },
+        }
+    }
+}
+
+/// Settings with which a server takes part in its cluster.
+#[derive(Debug, Clone)]
+pub struct ClusterNodeConfig {
+    /// Name and addresses of this server.
+    pub own: ServerNameAndAddresses,
+    /// The servers that form a new cluster. Each of these servers needs the same list in the same
+    /// order.
+    pub initial_servers: Vec<ServerNameAndAddresses>,
+    /// True if this server waits until an existing cluster adds it, instead of forming a new
+    /// cluster.
+    pub join: bool,
+    /// True if this server may form a cluster without other servers.
+    pub form_alone: bool,
+    /// The highest feature level that this server supports. Tests and simulations set a lower level
+    /// to imitate an older server.
+    pub supports: FeatureLevel,
+    /// Path of the data directory, for messages to operators.
+    pub data_dir: PathBuf,
+    /// Minimum free space on the disk of the data directory, in bytes. Below it, the server counts
+    /// as low on disk space.
+    pub disk_reserve_bytes: u64,
+    /// Intervals and time-outs of Raft heartbeats and elections.
+    pub timing: RaftHeartbeatAndElectionTiming,
+    /// Maximum time until a change of the directory is part of a checkpoint.
+    pub checkpoint_interval: Duration,
+    /// Interval of the comparisons of this server's state with those of other servers, and of the steps of the log's
+    /// scrub.
+    pub compare_interval: Duration,
+    /// Number of new Raft log entries after which old entries up to the last checkpoint are
+    /// removed.
+    pub snapshot_after_entries: u64,
+    /// Number of Raft log entries before the last checkpoint that are kept for followers that were disconnected.
+    pub log_keep_entries: u64,
+    /// Time-out of a client's write request. The outcome of the write is unknown after that.
+    pub write_timeout: Duration,
+    /// Storage options of the directory's state.
+    pub store: StateStoreOptions,
+    /// Storage options of the Raft log.
+    pub log: RaftLogStorageOptions,
+}
+
+impl ClusterNodeConfig {
+    pub(super) fn is_first(&self) -> bool {
+        self.initial_servers
+            .first()
+            .is_some_and(|first| first.name == self.own.name)
+    }
+
+    pub(super) fn others(&self) -> impl Iterator<Item = &ServerNameAndAddresses> {
+        self.initial_servers
+            .iter()
+            .filter(|server| server.name != self.own.name)
+    }
+
+    pub(super) fn initial_messages(&self) -> Vec<proto::InitialServer> {
+        if self.join {
+            return Vec::new();
+        }
+        self.initial_servers
+            .iter()
+            .map(wire::initial_server_message)
+            .collect()
+    }
+
+    pub(super) fn engine(&self, cluster_id: &str) -> openraft::Config {
+        let RaftHeartbeatAndElectionTiming {
+            heartbeat_ms,
+            election_min_ms,
+            election_max_ms,
+        } = self.timing;
+        openraft::Config {
+            cluster_name: cluster_id.to_owned(),
+            heartbeat_interval: heartbeat_ms,
+            election_timeout_min: election_min_ms,
+            election_timeout_max: election_max_ms,
+            install_snapshot_timeout: 10_000,
+            max_payload_entries: 1024,
+            replication_lag_threshold: 1000,
+            snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),
+            max_in_snapshot_log_to_keep: self.log_keep_entries,
+            purge_batch_size: (self.log_keep_entries / 8).max(1),
+            enable_pre_vote: Some(true),
+            // A leader that restarts after a crash has to be elected again: until it has applied
+            // its log, its state may lack changes that the server acknowledged.
+            enable_leader_restore: Some(false),
+            // A leader that has lost its majority pauses its heartbeats for this long, so that
+            // followers which still hear it can elect another leader. `openraft` requires at least
+            // the lease plus an election time-out.
+            quorum_loss_probe_interval: Some(2 * election_max_ms + 2 * heartbeat_ms),
+            backoff: format!("{0}ms {0}ms {0}ms ..{1}ms", heartbeat_ms, 4 * heartbeat_ms),
+            ..openraft::Config::default()
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Opens the directory's state when the server starts. A damaged state is renamed. If the log
+//! cannot restore the state, the server fetches it from another member.
+
+use std::{io, sync::Arc, time::Duration};
+
+use quorid_directory::FeatureLevel;
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_state::DirectoryStateStore;
+use quorid_storage::{
+    DurableRaftLog, Fault, RaftLogAndStateConsistency, RaftLogSummary, ServerIdentityFileContent,
+    ServerStorageBackend, StateStore, StateStoreOptions,
+};
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+use tracing::{error, info, warn};
+
+use super::{
+    ClusterNodeConfig,
+    bootstrap::{self, status_text},
+    log_store::durably,
+    network::PeerClientFactory,
+    receive_snapshot,
+    snapshot::RaftSnapshotData,
+    start::ServerStartError,
+    wire::proto,
+};
+
+/// Pause between two rounds in which a server asks all other members for the directory's state.
+const ROUND: Duration = Duration::from_millis(500);
+/// Interval of the log lines of a server that waits for another member to send the directory's
+/// state.
+const REPORT: Duration = Duration::from_secs(5);
+
+/// Opens the directory's state on disk. A damaged state file is renamed, and an empty state takes
+/// its place. The damaged file is kept until the server has a complete state again.
+pub(super) fn open(
+    disk: &Arc<dyn ServerStorageBackend>,
+    options: &StateStoreOptions,
+) -> Result<DirectoryStateStore, Fault> {
+    let open = || DirectoryStateStore::open(Arc::clone(disk), options.clone());
+    match open() {
+        Err(damage) if damage.is_damage() => {
+            error!(
+                event = "state_damaged",
+                error = %damage,
+                "the state of this server is damaged, and set aside"
+            );
+            StateStore::rename_damaged_state(&**disk)?;
+            open()
+        }
+        opened => opened,
+    }
+}
+
+/// Fetches the directory's state from another member if log entries are missing between this
+/// server's state and the beginning of its log. Waits until a member can send the state.
+pub(super) async fn complete(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentityFileContent,
+    log: &RaftLogSummary,
+    store: &DirectoryStateStore,
+    peers: &PeerClientFactory,
+) -> Result<(), ServerStartError> {
+    match store.durable().log_coverage(log.last, log.purged) {
+        RaftLogAndStateConsistency::StateBehind => {}
+        RaftLogAndStateConsistency::Whole | RaftLogAndStateConsistency::LogBehind => return Ok(()),
+    }
+    let purged = log.purged.map_or(0, |at| at.index);
+    let others = others(config, identity);
+    if others.is_empty() {
+        return Err(ServerStartError::StateGone { purged });
+    }
+    let mut reported = None::<Instant>;
+    loop {
+        let mut answers = Vec::new();
+        for other in &others {
+            match fetch(config, identity, (other, purged), store, peers).await {
+                Ok(()) => {
+                    info!(
+                        event = "state_fetched",
+                        revision = store.durable().applied.map_or(0, |at| at.index),
+                        "the state of this server was taken from {}",
+                        other.name
+                    );
+                    return Ok(());
+                }
+                Err(status) => answers.push(format!(
+                    "{} at {}: {}",
+                    other.name,
+                    other.peer_address,
+                    status_text(&status)
+                )),
+            }
+        }
+        if reported.is_none_or(|at| at.elapsed() >= REPORT) {
+            warn!(
+                event = "state_missing",
+                "the state of this server is missing, and its log is too short to restore it; waiting for another \
+                 server to send its state: {}",
+                answers.join("; ")
+            );
+            reported = Some(Instant::now());
+        }
+        sleep(ROUND).await;
+    }
+}
+
+/// After a snapshot was fetched, removes log entries beyond it if their term is older than the
+/// snapshot's. Such entries were never committed, and the Raft engine would report the log as
+/// corrupted.
+pub(super) async fn cut_off_replaced(
+    log: &dyn DurableRaftLog,
+    store: &DirectoryStateStore,
+) -> io::Result<()> {
+    let (last, applied) = (log.state().last, store.durable().applied);
+    let Some((last, applied)) = last.zip(applied) else {
+        return Ok(());
+    };
+    if last >= applied || last.index < applied.index {
+        return Ok(());
+    }
+    durably(|done| log.truncate(applied.index, done)).await
+}
+
+/// The members that may have a complete state of the directory, without this server.
+fn others(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentityFileContent,
+) -> Vec<ServerNameAndAddresses> {
+    let known = identity.members.iter().map(ServerNameAndAddresses::from);
+    let mut others: Vec<ServerNameAndAddresses> = known
+        .filter(|member| member.name != config.own.name)
+        .collect();
+    for initial in config.others() {
+        if !others.contains(initial) {
+            others.push(initial.clone());
+        }
+    }
+    others
+}
+
+async fn fetch(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentityFileContent,
+    (from, revision): (&ServerNameAndAddresses, u64),
+    store: &DirectoryStateStore,
+    peers: &PeerClientFactory,
+) -> Result<(), Status> {
+    let hello = bootstrap::hello(config, peers.votes().dialer(), from).await?;
+    if hello.cluster_id != identity.cluster_id {
+        return Err(Status::failed_precondition("it is in another cluster"));
+    }
+    if let Some(heard) = hello.roll {
+        peers.roll().update_from_peer(heard);
+    }
+    let mut client = peers.client(hello.server_id, from);
+    let request = proto::FetchSnapshotRequest {};
+    let parts = client.fetch_snapshot(request).await?.into_inner();
+    let (threads, supports): (_, FeatureLevel) = (peers.threads(), config.supports);
+    let why = "this server's own state was damaged or is gone";
+    let (_, snapshot) =
+        receive_snapshot::load(store, &**threads, supports, parts, (revision, why)).await?;
+    match snapshot.snapshot {
+        RaftSnapshotData::Incoming(loaded) => {
+            let installed = store.install(*loaded);
+            installed
+                .map(drop)
+                .map_err(|fault| Status::internal(fault.to_string()))
+        }
+        RaftSnapshotData::Checkpoint | RaftSnapshotData::Outgoing(_) => {
+            Err(Status::internal("the received data is not a snapshot"))
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Greeting messages that the members of a cluster send each other once a second. They keep the connections for votes
+//! open and exchange the list of members. They also detect a server that was removed from the cluster, or that has lost
+//! data which it had acknowledged.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use quorid_net::named_server::ServerNameAndAddresses;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tracing::debug;
+
+use super::{
+    ClusterNodeConfig, bootstrap, member_registry::ClusterMemberRegistry,
+    network::PeerClientFactory,
+};
+
+/// Interval of the greeting messages to other members, and time-out of each message.
+const ROUND: Duration = Duration::from_secs(1);
+
+/// Minimum pause between two rounds of greeting messages to other members. Each call from an
+/// unknown server triggers a round, so the rate must be limited.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+
+/// Sends greeting messages to the other members until the Raft engine stops. When an unknown server
+/// calls, greets them at once, because they may know that server.
+pub(super) async fn greet(peers: PeerClientFactory, config: ClusterNodeConfig) {
+    let mut timer = interval(ROUND);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let roll = Arc::clone(peers.roll());
+    loop {
+        tokio::select! {
+            _ = timer.tick() => {}
+            () = roll.wait_unknown_caller() => {}
+        }
+        let others = roll.to_greet();
+        peers.votes().retain(&others);
+        let greeted = others
+            .iter()
+            .map(|it| greet_one(&peers, &config, &roll, it));
+        join_all(greeted).await;
+        sleep(PAUSE_MIN).await;
+    }
+}
+
+/// Sends a greeting message to another member. This opens the connection for votes if it is closed.
+async fn greet_one(
+    peers: &PeerClientFactory,
+    config: &ClusterNodeConfig,
+    roll: &ClusterMemberRegistry,
+    (id, server): &(u64, ServerNameAndAddresses),
+) {
+    let mut client = peers.vote_connection_client(*id, server);
+    let hello = client.hello(bootstrap::hello_request(config, server));
+    match timeout(ROUND, hello).await {
+        Ok(Ok(answer)) => {
+            peers.votes().record_answer(server);
+            let answer = answer.into_inner();
+            if let Some(heard) = answer.roll.filter(|_| answer.server_id == *id) {
+                roll.update_from_peer(heard);
+            }
+        }
+        Ok(Err(status)) => {
+            let why = bootstrap::status_text(&status);
+            debug!("no connection for votes to {}: {why}", server.name);
+        }
+        Err(_) => peers.votes().record_time_out(server),
+    }
+}

@@ -1,0 +1,268 @@
+//! Requests that a follower sends to the leader for its own clients. They use a separate
+//! connection, so that they never delay votes, heartbeats or replication.
+
+use std::{
+    future::Future,
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use quorid_directory::{ClientAddress, CommandOutcomeWithObject, Revision};
+use quorid_state::decode_reply;
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Response, Status};
+use tracing::debug;
+
+use super::{
+    ClusterMember, RunningRaftNode, ServerUnavailable,
+    bootstrap::status_text,
+    network::{PeerClientFactory, PeerGrpcClient},
+    wire::proto,
+};
+
+/// Number of requests that this server has forwarded to leaders for its own clients.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ForwardedRequestCounts {
+    /// Number of forwarded requests that the leader answered.
+    pub answered: u64,
+    /// Number of forwarded requests that got no answer, or reached a server that did not lead. They
+    /// are repeated at the next leader if there is time.
+    pub failed: u64,
+}
+
+/// Revisions that a server must have applied before it answers a read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ReadIndexRevisions {
+    /// Revision that has every change that was acknowledged before the request. A linearizable read needs it.
+    pub(super) acknowledged: Revision,
+    /// Index of the last entry in the leader's log at the time of the request. A server that has
+    /// applied this entry knows the outcome of every earlier command.
+    pub(super) last: Revision,
+}
+
+/// A client's attempt to log in with a password at a follower. The follower reports it to the
+/// leader.
+#[derive(Debug, Clone)]
+pub struct PasswordAttemptAtFollower {
+    /// Identifies the account whose password is tried, or the tried login name if no account has
+    /// it.
+    pub target: [u8; 16],
+    /// Address of the client that tries the password.
+    pub client: ClientAddress,
+    /// True if a client has logged in to this account from the same address before.
+    pub familiar: bool,
+    /// True if many people share the client's address, as behind a proxy.
+    pub shared: bool,
+    /// Result of checking the tried password.
+    pub tried: ReportedPasswordAttemptOutcome,
+}
+
+/// Result of checking a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReportedPasswordAttemptOutcome {
+    /// The server has not checked the tried password yet.
+    NotYet,
+    /// The password was wrong. The number identifies the password, so that repeated attempts with
+    /// the same one can be recognized.
+    Wrong(u64),
+    /// The password was correct.
+    Right,
+}
+
+/// The leader's answer to a follower about a password attempt: how long to wait, and whether to
+/// lock the account.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LoginDelayAndLockDecision {
+    /// Time that the follower must wait before it checks a password.
+    pub wait: Duration,
+    /// True if the limit of wrong passwords is reached, so that the account must be locked.
+    pub last: bool,
+}
+
+/// Error of a request that a follower sent to the leader.
+#[derive(Debug, Clone)]
+pub(super) enum ForwardedRequestError {
+    /// Error that would occur again if the request to the leader were repeated.
+    Final(ServerUnavailable),
+    /// Error after which the request may be repeated, at the same leader or at the next one.
+    Retry(ServerUnavailable),
+}
+
+impl From<ServerUnavailable> for ForwardedRequestError {
+    fn from(why: ServerUnavailable) -> Self {
+        match why {
+            ServerUnavailable::NotLeader { .. }
+            | ServerUnavailable::NoQuorum
+            | ServerUnavailable::OutcomeUnknown
+            | ServerUnavailable::ShuttingDown => Self::Retry(why),
+            ServerUnavailable::Behind { .. } | ServerUnavailable::Fault(_) => Self::Final(why),
+        }
+    }
+}
+
+/// Sends requests of a follower's clients to the current leader.
+pub(super) struct RequestToLeaderForwarder {
+    peers: PeerClientFactory,
+    /// Server id of the last leader that got a request, and the gRPC client for that leader.
+    open: Mutex<Option<(u64, PeerGrpcClient)>>,
+    /// Number of requests to the leader for a read index that were started.
+    begun: AtomicU64,
+    /// Number and result of the last request to the leader for a read index. The mutex is locked
+    /// while a request is running.
+    last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
+    answered: AtomicU64,
+    failed: AtomicU64,
+}
+
+impl RequestToLeaderForwarder {
+    pub(super) fn new(peers: PeerClientFactory) -> Self {
+        Self {
+            peers,
+            open: Mutex::default(),
+            begun: AtomicU64::new(0),
+            last: tokio::sync::Mutex::default(),
+            answered: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn forwarded(&self) -> ForwardedRequestCounts {
+        ForwardedRequestCounts {
+            answered: self.answered.load(Ordering::Relaxed),
+            failed: self.failed.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Sends a command to the leader, which appends it to the log, and returns the outcome of the
+    /// command.
+    pub(super) async fn propose(
+        &self,
+        node: &RunningRaftNode,
+        leader: &ClusterMember,
+        command: &Bytes,
+        until: Instant,
+    ) -> Result<CommandOutcomeWithObject, ForwardedRequestError> {
+        let mut client = self.client(leader);
+        let request = proto::ProposeRequest {
+            command: command.clone(),
+        };
+        let lost = || ServerUnavailable::OutcomeUnknown;
+        let answer = self.ask(node, leader, until, client.propose(request), lost);
+        let proto::ProposeResponse { outcome, object } = answer.await?;
+        decode_reply(&outcome, &object).map_err(|fault| ForwardedRequestError::Final(fault.into()))
+    }
+
+    /// Asks the leader for the revisions that a read needs. A caller that arrives while a request
+    /// is running waits for the next request, which all waiting callers share: the leader may have
+    /// answered the running request before the caller's read began.
+    pub(super) async fn read_index(
+        &self,
+        node: &RunningRaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+    ) -> Result<ReadIndexRevisions, ForwardedRequestError> {
+        let before = self.begun.load(Ordering::SeqCst);
+        let mut last = self.last.lock().await;
+        if let Some((number, answer)) = &*last
+            && *number > before
+        {
+            return answer.clone();
+        }
+        let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let mut client = self.client(leader);
+        let answer = client.read_index(proto::ReadIndexRequest {});
+        let lost = || node.not_leader(Some(leader.id));
+        let answer = self.ask(node, leader, until, answer, lost).await;
+        let index = answer.map(|answer| ReadIndexRevisions {
+            acknowledged: Revision(answer.acknowledged),
+            last: Revision(answer.last),
+        });
+        *last = Some((number, index.clone()));
+        index
+    }
+
+    /// Reports a password attempt to the leader. Returns `None` if the leader does not answer.
+    pub(super) async fn count_guess(
+        &self,
+        node: &RunningRaftNode,
+        leader: &ClusterMember,
+        guess: PasswordAttemptAtFollower,
+        until: Instant,
+    ) -> Option<LoginDelayAndLockDecision> {
+        let mut client = self.client(leader);
+        let answer = client.count_guess(proto::CountGuessRequest {
+            target: guess.target.to_vec(),
+            client: guess.client.as_str().to_owned(),
+            familiar: guess.familiar,
+            shared: guess.shared,
+            wrong: match guess.tried {
+                ReportedPasswordAttemptOutcome::Wrong(mark) => mark,
+                ReportedPasswordAttemptOutcome::NotYet | ReportedPasswordAttemptOutcome::Right => 0,
+            },
+            right: guess.tried == ReportedPasswordAttemptOutcome::Right,
+        });
+        let lost = || ServerUnavailable::OutcomeUnknown;
+        let answer = self.ask(node, leader, until, answer, lost).await.ok()?;
+        Some(LoginDelayAndLockDecision {
+            wait: Duration::from_millis(answer.wait_ms),
+            last: answer.last,
+        })
+    }
+
+    /// Waits for the leader's answer to a request, until the deadline or until another leader is
+    /// known. `lost` is the error if there is no answer.
+    async fn ask<A>(
+        &self,
+        node: &RunningRaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+        answer: impl Future<Output = Result<Response<A>, Status>>,
+        lost: impl Fn() -> ServerUnavailable,
+    ) -> Result<A, ForwardedRequestError> {
+        let mut cluster = node.cluster();
+        let answered = tokio::select! {
+            biased;
+            answered = timeout_at(until, answer) => answered.ok(),
+            _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
+        };
+        let status = match answered {
+            Some(Ok(answer)) => {
+                self.answered.fetch_add(1, Ordering::Relaxed);
+                return Ok(answer.into_inner());
+            }
+            Some(Err(status)) => status,
+            None => {
+                // The network path to the leader may be cut, and this connection may stay silent
+                // long after the path works again. So the next request opens a new connection.
+                self.open.lock().take_if(|(id, _)| *id == leader.id);
+                Status::deadline_exceeded("it does not answer, or is no longer the leader")
+            }
+        };
+        self.failed.fetch_add(1, Ordering::Relaxed);
+        let (name, why) = (&leader.server.name, status_text(&status));
+        debug!("a request to the leader {name} for a client of this server failed: {why}");
+        let not_here = || node.not_leader(Some(leader.id));
+        Err(if status.code() == Code::Unimplemented {
+            // The leader runs an older version, which does not know this gRPC call. The client has to connect to the
+            // leader itself.
+            ForwardedRequestError::Final(not_here())
+        } else if status.code() == Code::FailedPrecondition {
+            ForwardedRequestError::Retry(not_here())
+        } else {
+            ForwardedRequestError::Retry(lost())
+        })
+    }
+
+    fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {
+        let mut open = self.open.lock();
+        match &*open {
+            Some((id, client)) if *id == leader.id => client.clone(),
+            Some(_) | None => {
+                let client = self.peers.client(leader.id, &leader.server);
+                open.insert((leader.id, client)).1.clone()
+            }
+        }
+    }
+}

@@ -1,0 +1,598 @@
+//! This server as a member of the cluster: consensus, replication and membership.
+//!
+//! A command that a client proposes at this server is in the logs of a majority before the caller
+//! gets its outcome. Only this crate uses the consensus engine, `openraft`.
+//!
+//! This crate is internal: its public items may change in any version.
+
+pub mod addresses;
+mod answer_followers;
+mod ask_voters;
+mod backup;
+mod bootstrap;
+mod checkpoints;
+mod cluster;
+mod compare_clocks;
+mod compare_sums;
+mod config;
+mod dialer;
+mod disk_space;
+mod divergence;
+mod engine_ticks;
+mod fetch_state;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+mod greetings;
+mod joint_consensus;
+mod last_vote;
+mod leader_channel;
+mod leader_contact;
+mod leader_death;
+mod leader_operations;
+mod leader_silence;
+mod log_scrub;
+mod log_store;
+mod member_registry;
+mod membership;
+mod network;
+mod new_cluster;
+mod newest;
+mod own_identity;
+pub mod peer_port;
+mod peer_service;
+mod peer_status;
+mod read_barrier;
+mod receive_heartbeats;
+mod receive_snapshot;
+mod revision_waiters;
+mod secret_store;
+pub mod secrets;
+mod send_heartbeats;
+mod send_snapshot;
+mod share_secrets;
+mod snapshot;
+mod start;
+mod start_refusal;
+mod state_machine;
+mod succession;
+mod tasks;
+#[cfg(test)]
+mod tests;
+mod types;
+mod unavailable;
+mod vote_channels;
+mod wire;
+
+use std::{
+    collections::BTreeMap,
+    future::Future,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use openraft::{
+    Instant as _, RaftMetrics,
+    async_runtime::watch::WatchReceiver as _,
+    errors::{ClientWriteError, RaftError},
+    type_config::alias::WatchReceiverOf,
+};
+use quorid_directory::{
+    Command, CommandOutcomeWithObject, DirectoryStateReader as _, FeatureLevel, PlantedBug,
+    Revision, Schema, is_planted,
+};
+use quorid_runtime::{
+    revoked::CertificateHolderAndIssueTime,
+    seams::{ServerWorkExecutor, wake_in_batch},
+    traces::{self, TwoStageTraceSpan},
+};
+use quorid_state::{DirectoryReadView, DirectoryStateStore, encode_command};
+use quorid_storage::{DurableRaftLog, Fault};
+use tokio::{sync::watch, task::AbortHandle, time::timeout};
+use tracing::{info, warn};
+
+use self::{
+    answer_followers::PasswordAttemptCallback,
+    checkpoints::CheckpointWriter,
+    compare_clocks::LatestClockSkewStatus,
+    compare_sums::StateChecksumComparisonStatus,
+    dialer::PeerDialer,
+    disk_space::FreeDiskSpaceMonitor,
+    leader_channel::RequestToLeaderForwarder,
+    leader_death::LeaderDeathDetector,
+    member_registry::ClusterMemberRegistry,
+    network::PeerClientFactory,
+    read_barrier::ReadBarrier,
+    revision_waiters::SharedRevisionWaiterQueue,
+    secret_store::ClusterSecretStore,
+    types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
+};
+pub use self::{
+    backup::{BackupError, BackupMetadata, StateBackupReader},
+    bootstrap::new_cluster_id,
+    cluster::{ClusterMember, ObservedLeaderAndMembers, RaftRole},
+    config::{ClusterNodeConfig, RaftHeartbeatAndElectionTiming, RaftTimingPreset},
+    disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
+    leader_channel::{
+        ForwardedRequestCounts, LoginDelayAndLockDecision, PasswordAttemptAtFollower,
+        ReportedPasswordAttemptOutcome,
+    },
+    leader_operations::ForwardOrRefusePolicy,
+    membership::ClusterMembershipChangeError,
+    new_cluster::{apply_entries, begin_new_cluster, sole_member},
+    peer_service::{PeerCertificateName, PeerService},
+    peer_status::{ServerStatusCallback, ServerStatusForPeers},
+    start::{ServerStartError, StartingClusterNode},
+    start_refusal::ServerStartRefusalReason,
+    tasks::is_panic,
+    unavailable::ServerUnavailable,
+};
+
+/// The compiled protobuf descriptors of messages between servers and of stored data.
+pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+
+/// Status of one server of the cluster, for operators and metrics.
+#[derive(Debug, Clone)]
+pub struct ServerStatus {
+    /// Role of the server in the cluster.
+    pub role: RaftRole,
+    /// The current Raft term.
+    pub term: u64,
+    /// Server id of the leader; `None` if the server knows no leader.
+    pub leader: Option<u64>,
+    /// Index of the last entry in the server's Raft log, committed or not.
+    pub last_log: u64,
+    /// Log index of the last entry that the server knows to be committed.
+    pub committed: u64,
+    /// The server's revision: the log index of the last applied entry.
+    pub applied: u64,
+    /// Index of the last log entry that the server's last checkpoint includes.
+    pub checkpoint: u64,
+    /// Index of the last entry that was removed from the beginning of the Raft log.
+    pub purged: u64,
+    /// Number of accounts in the server's state.
+    pub accounts: u64,
+    /// Number of groups in the server's state.
+    pub groups: u64,
+    /// Number of deleted accounts and groups that the server can restore.
+    pub deleted: u64,
+    /// Number of changes in the stored history of the directory.
+    pub changes: u64,
+    /// Total size of the changes in the stored history, in bytes.
+    pub changes_bytes: u64,
+    /// Number of large changes of members that are being staged, settled or discarded.
+    pub staged_changes: u64,
+    /// Size of the Raft log and the directory's state on disk, in bytes.
+    pub disk_bytes: u64,
+    /// Number of times since the server's start that a connection from the Raft leader closed and
+    /// the server then probed the leader's port.
+    pub leader_probes: u64,
+    /// Number of times since the server's start that the port of the Raft leader refused a probe, so that the server
+    /// considered the leader dead.
+    pub leader_deaths: u64,
+    /// Number of requests that this server has forwarded to the leader for its own clients.
+    pub forwarded: ForwardedRequestCounts,
+    /// Number of times that the checksum of this server's state was compared with that of another
+    /// server.
+    pub comparisons: u64,
+    /// Number of damaged files that this server has found in its log.
+    pub damaged_log_files: u64,
+    /// True if the state of any server differed in the last comparison.
+    pub differs: bool,
+    /// Median difference between this server's clock and the clocks of the other voters, in ms;
+    /// positive if this clock is ahead. `None` if no voter answered.
+    pub clock_ahead_ms: Option<i64>,
+    /// True if the clocks of a majority contradict this server's clock. The server does not lead
+    /// while this is true.
+    pub clock_is_wrong: bool,
+    /// Free space on the disk of the data directory.
+    pub disk: FreeDiskSpaceStatus,
+    /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
+    /// while it accepts them.
+    pub shortage: Option<Arc<VotersShortOfDiskSpace>>,
+    /// The feature level of the directory, after the last applied log entry.
+    pub level: FeatureLevel,
+    /// The highest feature level that this server supports.
+    pub supports: FeatureLevel,
+    /// For each member by server id, the index of the last committed log entry that the member is
+    /// known to have. Servers exchange these numbers every second.
+    pub acknowledged: BTreeMap<u64, u64>,
+}
+
+/// This server as a running member of the cluster. Clones share the same node.
+#[derive(Clone)]
+pub struct RunningRaftNode {
+    inner: Arc<RunningRaftNodeInner>,
+}
+
+struct RunningRaftNodeInner {
+    config: ClusterNodeConfig,
+    raft: RaftEngine,
+    store: Arc<DirectoryStateStore>,
+    log: Arc<dyn DurableRaftLog>,
+    checkpoints: CheckpointWriter,
+    threads: Arc<dyn ServerWorkExecutor>,
+    dialer: PeerDialer,
+    peers: PeerClientFactory,
+    compared: Arc<StateChecksumComparisonStatus>,
+    damaged_log_files: Arc<AtomicU64>,
+    roll: Arc<ClusterMemberRegistry>,
+    own_clock: Arc<LatestClockSkewStatus>,
+    own_room: Arc<FreeDiskSpaceMonitor>,
+    shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
+    secrets: Arc<ClusterSecretStore>,
+    deaths: Arc<LeaderDeathDetector>,
+    barrier: ReadBarrier,
+    leader: RequestToLeaderForwarder,
+    guesses: OnceLock<PasswordAttemptCallback>,
+    describe: OnceLock<ServerStatusCallback>,
+    waiting: Arc<SharedRevisionWaiterQueue>,
+    cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    /// Locked while the cluster's membership is changed, so that only one change runs at a time.
+    changing: Arc<tokio::sync::Mutex<()>>,
+    fault: watch::Receiver<Option<Fault>>,
+    /// The task that runs all other tasks of this node. They end when it is aborted.
+    supervisor: AbortHandle,
+}
+
+impl RunningRaftNode {
+    /// Appends a command to the replicated log. Returns its outcome once the command is on the disks of a majority and
+    /// this server has applied it. If the command was executed before, returns the first outcome.
+    pub async fn propose(
+        &self,
+        command: Command,
+    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
+        self.propose_encoded(encode_command(&command).into()).await
+    }
+
+    async fn propose_encoded(
+        &self,
+        command: Bytes,
+    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
+        let stages = |applied: &Result<AppliedLogEntryResult, _>| {
+            let applied = applied.as_ref().ok()?;
+            Some(TwoStageTraceSpan {
+                first: "commit",
+                second: "apply",
+                turn: applied.began,
+            })
+        };
+        let applied = traces::split("propose", self.write(command), stages).await?;
+        let none = || Fault::new("changing the state", "the command has no outcome").into();
+        applied.reply.ok_or_else(none)
+    }
+
+    async fn write(&self, command: Bytes) -> Result<AppliedLogEntryResult, ServerUnavailable> {
+        self.check_leader()?;
+        let write = self.inner.raft.client_write(EncodedLogCommand(command));
+        let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
+        match timeout(self.inner.config.write_timeout, write).await {
+            Ok(Err(lost)) => Err(lost),
+            Ok(Ok(Ok(response))) => Ok(response.data),
+            Ok(Ok(Err(error))) => Err(self.write_refused(error)),
+            Err(_) => Err(ServerUnavailable::OutcomeUnknown),
+        }
+    }
+
+    /// Returns an error if this server does not lead, or leads without a majority. Callers check
+    /// this before expensive work that only the leader does.
+    pub fn check_leader(&self) -> Result<(), ServerUnavailable> {
+        let state = self.state();
+        if state.leads() {
+            return Ok(());
+        }
+        let elected = RaftRole::of(self.inner.raft.server_metrics().borrow_watched().state)
+            == RaftRole::Leader;
+        Err(match state.leader {
+            None if elected => ServerUnavailable::NoQuorum,
+            Some(_) | None => self.not_leader(None),
+        })
+    }
+
+    /// Runs an operation that needs a majority. Returns the error `lost` as soon as this server
+    /// knows no leader, so that the client can try another server.
+    async fn while_leader_known<T>(
+        &self,
+        work: impl Future<Output = T>,
+        lost: impl FnOnce() -> ServerUnavailable,
+    ) -> Result<T, ServerUnavailable> {
+        let mut cluster = self.cluster();
+        let work = async {
+            tokio::select! {
+                biased;
+                done = work => Ok(done),
+                _ = cluster.wait_for(|state| state.leader.is_none()) => Err(lost()),
+            }
+        };
+        wake_in_batch(work).await
+    }
+
+    /// Waits until [`read`](Self::read) shows every change that any server had acknowledged before
+    /// this call. Returns an error if this server is not the leader.
+    pub async fn read_barrier(&self) -> Result<(), ServerUnavailable> {
+        self.check_leader()?;
+        if is_planted(PlantedBug::ReadSkipsBarrier) {
+            return Ok(());
+        }
+        let pass =
+            self.while_leader_known(self.inner.barrier.pass(), || ServerUnavailable::NoQuorum);
+        match pass.await? {
+            Ok(()) => Ok(()),
+            Err(error) => Err(error.unavailable(|| self.not_leader(None))),
+        }
+    }
+
+    /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had at the time of the
+    /// call.
+    pub async fn wait_log_applied(&self) -> Result<(), ServerUnavailable> {
+        let index = self.read_index().await?;
+        self.wait_applied(index.last).await
+    }
+
+    /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
+    /// while it accepts them.
+    #[must_use]
+    pub fn shortage(&self) -> Option<Arc<VotersShortOfDiskSpace>> {
+        self.inner.shortage.borrow().clone()
+    }
+
+    /// Waits until [`read`](Self::read) shows at least this revision. Returns an error after a
+    /// time-out.
+    pub async fn wait_applied(&self, wanted: Revision) -> Result<(), ServerUnavailable> {
+        let behind = |applied| ServerUnavailable::Behind { wanted, applied };
+        let applied = self.applied();
+        if applied >= wanted {
+            return Ok(());
+        }
+        let joined = self.inner.waiting.join(wanted, applied);
+        let mut reader = joined.ok_or_else(|| behind(applied))?;
+        if self.inner.waiting.start_following() {
+            tokio::spawn(wake_readers(
+                self.inner.raft.metrics(),
+                Arc::clone(&self.inner.waiting),
+            ));
+        }
+        // Checks again, because the awaited revision may have been applied just before this reader
+        // joined the wait queue.
+        if self.applied() >= wanted {
+            return Ok(());
+        }
+        match timeout(self.inner.config.write_timeout, reader.woken()).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(ServerUnavailable::ShuttingDown),
+            Err(_) => Err(behind(self.applied())),
+        }
+    }
+
+    /// The last revision that this server has applied. [`read`](Self::read) shows this revision or
+    /// a later one.
+    pub fn applied(&self) -> Revision {
+        applied_in(&self.inner.raft.metrics().borrow_watched())
+    }
+
+    /// Waits until [`read`](Self::read) shows a later revision than this one, without a time-out.
+    pub async fn wait_beyond(&self, revision: Revision) -> Result<(), ServerUnavailable> {
+        let mut metrics = self.inner.raft.metrics();
+        while applied_in(&metrics.borrow_watched()) <= revision {
+            if metrics.changed().await.is_err() {
+                return Err(ServerUnavailable::ShuttingDown);
+            }
+        }
+        Ok(())
+    }
+
+    /// Opens a read transaction on this server's state, which may be behind the leader's.
+    pub fn read(&self) -> Result<DirectoryReadView, Fault> {
+        self.inner.store.read()
+    }
+
+    /// Returns true if a TLS certificate is revoked, according to the log entries that this server
+    /// has applied.
+    #[must_use]
+    pub fn has_revoked(&self, certificate: &CertificateHolderAndIssueTime) -> bool {
+        self.inner.dialer.revoked().has(certificate)
+    }
+
+    /// Computes the digest of the directory's whole state in hexadecimal. Returns it with the
+    /// revision of the state.
+    pub async fn digest(&self) -> Result<(String, Revision), Fault> {
+        let view = self.read()?;
+        let work = move || Ok((view.digest_text()?, view.revision()?));
+        self.inner.threads.run_in_pool(work).await?
+    }
+
+    /// The checksum over all rows of the state at this revision, in hexadecimal. `None` if the
+    /// revision is not among the last few thousand.
+    pub fn row_sum(&self, revision: Revision) -> Option<String> {
+        let sum = self.inner.store.sum_at(revision.0)?;
+        Some(sum.to_string())
+    }
+
+    /// The current schema: built-in attributes and the attributes that operators have added.
+    pub fn schema(&self) -> Schema {
+        self.inner.store.schema()
+    }
+
+    /// The leader and the members of the cluster, as this server knows them. The receiver is notified of every change.
+    #[must_use]
+    pub fn cluster(&self) -> watch::Receiver<Arc<ObservedLeaderAndMembers>> {
+        self.inner.cluster.clone()
+    }
+
+    /// The status of this server.
+    pub fn status(&self) -> Result<ServerStatus, Fault> {
+        let metrics = self.inner.raft.metrics();
+        let metrics = metrics.borrow_watched().clone();
+        let index = |id: Option<types::RaftLogId>| id.map_or(0, |id| id.index);
+        let view = self.read()?;
+        let (accounts, groups) = view.count_accounts_and_groups()?;
+        let (changes, changes_bytes) = view.count_changes()?;
+        Ok(ServerStatus {
+            role: RaftRole::of(metrics.state),
+            term: metrics.current_term,
+            leader: self.state().leader,
+            last_log: metrics.last_log_index.unwrap_or(0),
+            committed: index(metrics.local_committed),
+            applied: index(metrics.last_applied),
+            checkpoint: self.inner.store.durable().applied.map_or(0, |at| at.index),
+            purged: index(metrics.purged),
+            accounts,
+            groups,
+            deleted: view.count_deleted()?,
+            changes,
+            changes_bytes,
+            staged_changes: view.staged_changes()?.len() as u64,
+            disk_bytes: self.inner.store.disk_bytes() + self.inner.log.disk_bytes(),
+            leader_probes: self.inner.deaths.probed(),
+            leader_deaths: self.inner.deaths.seen(),
+            forwarded: self.inner.leader.forwarded(),
+            comparisons: self.inner.compared.count(),
+            damaged_log_files: self.inner.damaged_log_files.load(Ordering::Relaxed),
+            differs: self.inner.compared.differs(),
+            clock_ahead_ms: self.inner.own_clock.ahead_ms(),
+            clock_is_wrong: self.inner.own_clock.is_wrong(),
+            disk: self.inner.own_room.found(),
+            shortage: self.shortage(),
+            level: view.level()?,
+            supports: self.inner.config.supports,
+            acknowledged: self.inner.roll.acknowledged(),
+        })
+    }
+
+    /// Stops this node of the cluster. A leader first hands leadership to another server. The last step writes a
+    /// checkpoint.
+    pub async fn shutdown(&self) -> Result<(), Fault> {
+        if self.state().leads() {
+            // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
+            // the first commits of the new leader.
+            if let Err(fault) = self.inner.checkpoints.write().await {
+                warn!("could not write a checkpoint before handing over leadership: {fault}");
+            }
+            if let Some(successor) = self.successor()
+                && !self.hand_over(&successor).await
+            {
+                warn!(
+                    "{} did not take over in time; the others will elect a leader",
+                    successor.server.name
+                );
+            }
+        }
+        self.inner.supervisor.abort();
+        if self.inner.raft.shutdown().await.is_err() {
+            warn!("the consensus engine had already stopped");
+        }
+        let durable = self.inner.checkpoints.write().await?;
+        let revision = durable.applied.map_or(0, |at| at.index);
+        info!(
+            event = "checkpoint",
+            revision, "stopped; the checkpoint has every change"
+        );
+        Ok(())
+    }
+
+    /// Completes when the node cannot continue, because of a disk error or a bug. The process
+    /// should end then: its log on disk has everything that the server acknowledged.
+    pub fn fatal(&self) -> impl Future<Output = Fault> + Send + 'static {
+        let mut faults = self.inner.fault.clone();
+        async move {
+            loop {
+                if let Some(fault) = faults.borrow_and_update().clone() {
+                    return fault;
+                }
+                if faults.changed().await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        }
+    }
+
+    fn state(&self) -> Arc<ObservedLeaderAndMembers> {
+        Arc::clone(&self.inner.cluster.borrow())
+    }
+
+    fn raft(&self) -> &RaftEngine {
+        &self.inner.raft
+    }
+
+    fn config(&self) -> &ClusterNodeConfig {
+        &self.inner.config
+    }
+
+    fn dialer(&self) -> &PeerDialer {
+        &self.inner.dialer
+    }
+
+    /// The voter with the longest log, apart from this server. Only voters that recently answered a heartbeat are
+    /// considered.
+    fn successor(&self) -> Option<ClusterMember> {
+        let state = self.state();
+        let metrics = self.inner.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let replication = metrics.replication.as_ref()?;
+        let heartbeats = metrics.heartbeat.as_ref()?;
+        let lately = Duration::from_millis(self.inner.config.timing.election_max_ms);
+        let answered = |id: u64| {
+            let last = heartbeats.get(&id).copied().flatten();
+            last.is_some_and(|at| at.elapsed() < lately)
+        };
+        state
+            .servers
+            .iter()
+            .filter(|member| member.voter && member.id != state.this && answered(member.id))
+            .max_by_key(|member| replication.get(&member.id).copied().flatten())
+            .cloned()
+    }
+
+    fn not_leader(&self, leader: Option<u64>) -> ServerUnavailable {
+        let state = self.state();
+        // The Raft engine reports no leader once the leader's lease has expired. The last known
+        // leader is still the best hint for the client.
+        let leader = leader
+            .or(state.leader)
+            .filter(|leader| *leader != state.this);
+        ServerUnavailable::NotLeader {
+            leader: leader.and_then(|id| state.member(id).cloned()),
+            term: state.term,
+        }
+    }
+
+    fn write_refused(
+        &self,
+        error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
+    ) -> ServerUnavailable {
+        match error {
+            RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
+                self.not_leader(forward.leader_id)
+            }
+            RaftError::APIError(
+                ClientWriteError::LogEntryDiscarded(_)
+                | ClientWriteError::ChangeMembershipError(_)
+                | ClientWriteError::PreconditionFailed(_),
+            ) => ServerUnavailable::OutcomeUnknown,
+            // The Raft engine stopped, but the command may already be in the log, and another
+            // server may still commit it.
+            RaftError::Fatal(openraft::errors::Fatal::Stopped) => ServerUnavailable::OutcomeUnknown,
+            RaftError::Fatal(fatal) => Fault::new("writing to the log", fatal).into(),
+        }
+    }
+}
+
+/// Wakes the readers that wait for a revision once this server has applied it. Returns when no
+/// reader waits.
+async fn wake_readers(
+    mut metrics: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
+    waiting: Arc<SharedRevisionWaiterQueue>,
+) {
+    while waiting.wake(applied_in(&metrics.borrow_watched())) {
+        if metrics.changed().await.is_err() {
+            return waiting.end();
+        }
+    }
+}
+
+fn applied_in(metrics: &RaftMetrics<TypeConfig>) -> Revision {
+    Revision(metrics.last_applied.map_or(0, |last| last.index))
+}

@@ -1,0 +1,120 @@
+//! Data of the member registry: the members of the cluster, as in this server's log and in messages of other servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_storage::MinimumExpectedDiskProgress;
+
+use super::acknowledged::{has_other_start, supersedes};
+use crate::types::RaftMembershipWithLogId;
+
+/// A list of the cluster's members, and the log index of the membership change that led to it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ClusterMemberList {
+    /// Log index of the membership change that led to this list of members; `None` if no members
+    /// are known.
+    pub(super) index: Option<u64>,
+    pub(super) servers: BTreeMap<u64, ServerNameAndAddresses>,
+}
+
+impl ClusterMemberList {
+    pub(super) fn of(stored: &RaftMembershipWithLogId) -> Self {
+        let nodes = stored.membership().nodes();
+        Self {
+            index: stored.log_id().map(|at| at.index),
+            servers: nodes.map(|(id, it)| (*id, it.server.clone())).collect(),
+        }
+    }
+
+    /// Replaces the addresses of members that have moved.
+    pub(super) fn found(mut self, moves: &BTreeMap<u64, ClusterMemberAddressChange>) -> Self {
+        for (id, server) in &mut self.servers {
+            if let Some(to) = moves.get(id).and_then(|it| it.of(server)) {
+                *server = to.clone();
+            }
+        }
+        self
+    }
+}
+
+/// New addresses of a member. An operator sets them on each server while all servers are stopped.
+#[derive(Debug, Clone)]
+pub(super) struct ClusterMemberAddressChange {
+    /// The member's old peer address, as in the log.
+    pub(super) from: String,
+    pub(super) to: ServerNameAndAddresses,
+}
+
+impl ClusterMemberAddressChange {
+    /// The moved member's new addresses. `None` unless `known` still has the member's old peer
+    /// address.
+    fn of(&self, known: &ServerNameAndAddresses) -> Option<&ServerNameAndAddresses> {
+        (known.peer_address == self.from).then_some(&self.to)
+    }
+}
+
+/// Data of the member registry: the known members of the cluster, their progress and their new
+/// addresses.
+#[derive(Default)]
+pub(super) struct ClusterMemberRegistryData {
+    /// The last cluster membership in this server's log, committed or not.
+    pub(super) effective: ClusterMemberList,
+    /// Server ids of the voters in the last cluster membership.
+    pub(super) voters: BTreeSet<u64>,
+    /// The last cluster membership that is known to be committed.
+    pub(super) committed: ClusterMemberList,
+    /// Log index of the last committed cluster membership that had this server.
+    pub(super) member_as_of: Option<u64>,
+    /// For each member by server id, the log entries and votes that it has acknowledged, according
+    /// to messages of this or other members.
+    pub(super) acknowledged: BTreeMap<u64, MinimumExpectedDiskProgress>,
+    /// For each member by server id, the last Raft term in which it voted for this server.
+    pub(super) votes: BTreeMap<u64, u64>,
+    /// New addresses of members that are not in the log yet, by server id.
+    pub(super) moves: BTreeMap<u64, ClusterMemberAddressChange>,
+    /// For each refused server by the name in its certificate, the last reason for refusing its messages. The same
+    /// reason is logged only once.
+    pub(super) refused: BTreeMap<String, String>,
+}
+
+impl ClusterMemberRegistryData {
+    pub(super) fn members(&self) -> &ClusterMemberList {
+        if self.effective.index >= self.committed.index {
+            &self.effective
+        } else {
+            &self.committed
+        }
+    }
+
+    pub(super) fn heard_of(&self, id: u64) -> MinimumExpectedDiskProgress {
+        self.acknowledged.get(&id).copied().unwrap_or_default()
+    }
+
+    pub(super) fn take_committed(&mut self, members: ClusterMemberList) {
+        if members.index > self.committed.index {
+            self.committed = members;
+        }
+    }
+
+    /// Adds to what a member is known to have acknowledged. Returns true if the start of the member was not known.
+    pub(super) fn take_acknowledged(&mut self, id: u64, said: MinimumExpectedDiskProgress) -> bool {
+        let known = self.acknowledged.entry(id).or_default();
+        let before = *known;
+        if supersedes(&said, known) {
+            *known = said;
+        } else if !supersedes(known, &said)
+            && !has_other_start(&said, known)
+            && !has_other_start(known, &said)
+        {
+            // An older copy of the member's data directory must not replace the evidence against it, or add its term to it.
+            if said.starts > known.starts {
+                (known.starts, known.mark) = (said.starts, said.mark);
+                known.earlier_marks = said.earlier_marks;
+            }
+            known.term = known.term.max(said.term);
+            known.index = known.index.max(said.index);
+            known.committed_term = known.committed_term.max(said.committed_term);
+        }
+        known.mark != before.mark
+    }
+}

@@ -1,0 +1,513 @@
+//! Sends the messages of the Raft engine to other servers, by gRPC over mutual TLS. Replication, heartbeats, snapshots
+//! and votes each use a separate connection, so that none delays another. Read barriers also have a separate connection
+//! (`ask_voters`).
+
+mod answers;
+
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use futures_util::{Stream, StreamExt as _, future, stream};
+use openraft::{
+    OptionalSend,
+    base::{BoxFuture, BoxStream},
+    errors::{
+        NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout as RpcTimeout,
+        Unreachable,
+    },
+    network::{
+        RPCOption, RPCTypes, RaftNetworkFactory, stream_append_sequential, v2::RaftNetworkV2,
+    },
+    raft::{
+        AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
+    },
+};
+use prost::Message as _;
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_runtime::seams::ServerWorkExecutor;
+use tokio::time::timeout;
+use tonic::{
+    Code, Request, Status,
+    metadata::MetadataValue,
+    service::{Interceptor, interceptor::InterceptedService},
+    transport::Channel,
+};
+
+use self::answers::{RaftAppendResponseReceiver, SentAppendRequestCount};
+use super::{
+    dialer::PeerDialer,
+    member_registry::ClusterMemberRegistry,
+    send_heartbeats::HeartbeatSender,
+    send_snapshot::{SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled},
+    snapshot::RaftSnapshotData,
+    types::{
+        RaftAppendRequest, RaftMember, RaftSnapshot, RaftStreamAppendResult, RaftVote, TypeConfig,
+    },
+    vote_channels::VoteRpcConnections,
+    wire::{
+        self,
+        proto::{self, peer_client::PeerClient},
+    },
+};
+
+/// Maximum size of a message between servers, in bytes. The largest batch of log entries is much smaller.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
+
+/// Header of each gRPC call between members of the cluster. The header has an encoded
+/// [`Introduction`](proto::Introduction), by which the receiver checks the sender.
+pub(crate) const INTRODUCTION_HEADER: &str = "quorid-introduction-bin";
+
+/// Adds the header that introduces this server to each gRPC call to another member.
+#[derive(Clone)]
+pub(crate) struct ServerIdentityHeaderInterceptor {
+    roll: Arc<ClusterMemberRegistry>,
+    to: u64,
+}
+
+impl Interceptor for ServerIdentityHeaderInterceptor {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let introduction = self.roll.introduction(self.to).encode_to_vec();
+        let value = MetadataValue::from_bytes(&introduction);
+        request
+            .metadata_mut()
+            .insert_bin(INTRODUCTION_HEADER, value);
+        Ok(request)
+    }
+}
+
+/// Creates the gRPC clients with which the Raft engine calls other servers.
+#[derive(Clone)]
+pub(crate) struct PeerClientFactory {
+    votes: VoteRpcConnections,
+    threads: Arc<dyn ServerWorkExecutor>,
+    roll: Arc<ClusterMemberRegistry>,
+    patience: Duration,
+    told: HighestAnnouncedCommitIndex,
+}
+
+/// The highest log index that this server has reported as committed to any follower. From then on,
+/// a follower may show the effect of that entry to its clients. Clones share the same value.
+#[derive(Clone, Default)]
+pub(super) struct HighestAnnouncedCommitIndex(Arc<AtomicU64>);
+
+impl HighestAnnouncedCommitIndex {
+    /// Records the commit index in an append request that is about to be sent.
+    fn note(&self, message: &RaftAppendRequest) {
+        if let Some(committed) = message.leader_commit {
+            self.0.fetch_max(committed.index, Ordering::SeqCst);
+        }
+    }
+
+    /// The highest commit index that this server has sent to any follower.
+    pub(super) fn index(&self) -> u64 {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+impl PeerClientFactory {
+    /// `patience` is the time after which a follower with an unanswered request counts as unreachable. It is longer
+    /// than the Raft engine's time-out for heartbeats, because the follower's disk may be slow.
+    pub(crate) fn new(
+        dialer: PeerDialer,
+        threads: Arc<dyn ServerWorkExecutor>,
+        roll: Arc<ClusterMemberRegistry>,
+        patience: Duration,
+    ) -> Self {
+        Self {
+            votes: VoteRpcConnections::new(dialer),
+            threads,
+            roll,
+            patience,
+            told: HighestAnnouncedCommitIndex::default(),
+        }
+    }
+
+    /// The members of the cluster, and the log entries and votes that each one is known to have
+    /// acknowledged.
+    pub(super) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
+        &self.roll
+    }
+
+    /// The highest commit index that this server has sent to any follower.
+    pub(super) fn sent_commit_index(&self) -> &HighestAnnouncedCommitIndex {
+        &self.told
+    }
+
+    /// The connections to other voters that are kept open for the votes of an election.
+    pub(super) fn votes(&self) -> &VoteRpcConnections {
+        &self.votes
+    }
+
+    /// Thread pool in which snapshots are read from disk.
+    pub(super) fn threads(&self) -> &Arc<dyn ServerWorkExecutor> {
+        &self.threads
+    }
+
+    fn label(&self, target: u64) -> ServerIdentityHeaderInterceptor {
+        ServerIdentityHeaderInterceptor {
+            roll: Arc::clone(&self.roll),
+            to: target,
+        }
+    }
+
+    /// Creates a client for calls to another server. It uses a separate connection, which is opened
+    /// at the first call.
+    pub(super) fn client(&self, target: u64, server: &ServerNameAndAddresses) -> PeerGrpcClient {
+        let (roll, known) = (Arc::clone(&self.roll), server.clone());
+        let address = move || roll.address_of(target, &known);
+        let channel = self.votes.dialer().channel_where(&server.name, address);
+        PeerClient::with_interceptor(channel, self.label(target))
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+    }
+
+    /// Creates a client for calls to another server that uses the connection which is kept open for
+    /// votes.
+    pub(super) fn vote_connection_client(
+        &self,
+        target: u64,
+        server: &ServerNameAndAddresses,
+    ) -> PeerGrpcClient {
+        PeerClient::with_interceptor(self.votes.to(server), self.label(target))
+    }
+
+    /// Server id of this server.
+    pub(super) fn this(&self) -> u64 {
+        self.roll.id()
+    }
+
+    fn connection(&self, target: u64, server: &ServerNameAndAddresses) -> RaftPeerClient {
+        RaftPeerClient {
+            client: self.client(target, server),
+            heartbeats: None,
+            server: server.clone(),
+            target,
+            peers: self.clone(),
+        }
+    }
+}
+
+impl RaftNetworkFactory<TypeConfig> for PeerClientFactory {
+    type Network = RaftPeerClient;
+
+    async fn new_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
+        self.connection(target, &member.server)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
+        let mut connection = self.connection(target, &member.server);
+        connection.heartbeats = Some(HeartbeatSender::over(connection.client.clone()));
+        connection
+    }
+
+    async fn new_snapshot_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
+        self.connection(target, &member.server)
+    }
+}
+
+/// The Raft engine's client for calls to one other server. It has a separate connection, which is
+/// opened at the first call, and uses the shared connection for votes.
+pub(crate) struct RaftPeerClient {
+    client: PeerGrpcClient,
+    /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
+    heartbeats: Option<HeartbeatSender>,
+    server: ServerNameAndAddresses,
+    target: u64,
+    peers: PeerClientFactory,
+}
+
+/// gRPC client for calls to another member. It adds the header that introduces this server to each
+/// call.
+pub(super) type PeerGrpcClient =
+    PeerClient<InterceptedService<Channel, ServerIdentityHeaderInterceptor>>;
+
+pub(super) type RaftRpcError = RPCError<TypeConfig>;
+
+impl RaftPeerClient {
+    async fn call<T>(
+        &self,
+        action: RPCTypes,
+        patience: Duration,
+        call: impl Future<Output = Result<tonic::Response<T>, Status>>,
+    ) -> Result<T, RaftRpcError> {
+        match timeout(patience, call).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(rpc_error(&status)),
+            Err(_) => Err(self.timed_out(action, patience)),
+        }
+    }
+
+    /// Name and current addresses of the server that this client calls.
+    fn server(&self) -> ServerNameAndAddresses {
+        ServerNameAndAddresses {
+            peer_address: self.peers.roll.address_of(self.target, &self.server),
+            ..self.server.clone()
+        }
+    }
+
+    fn timed_out(&self, action: RPCTypes, after: Duration) -> RaftRpcError {
+        RPCError::Timeout(RpcTimeout {
+            action,
+            id: self.peers.this(),
+            target: self.target,
+            timeout: after,
+        })
+    }
+
+    async fn ask_vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        option: RPCOption,
+        before: bool,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        let message = proto::VoteRequest {
+            vote: Some(wire::vote_message(&request.vote)),
+            last_log_id: request.last_log_id.as_ref().map(wire::log_id_message),
+            leadership_transfer: request.leadership_transfer,
+        };
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
+        let patience = option.soft_ttl();
+        let answer = if before {
+            self.call(RPCTypes::Vote, patience, client.pre_vote(message))
+                .await
+        } else {
+            self.call(RPCTypes::Vote, patience, client.vote(message))
+                .await
+        };
+        match &answer {
+            Ok(_) => self.peers.votes.record_answer(&self.server()),
+            Err(RPCError::Timeout(_)) => self.peers.votes.record_time_out(&self.server()),
+            Err(_) => {}
+        }
+        let response = answer?;
+        let vote = wire::vote_from(response.vote)?;
+        if !before && response.vote_granted {
+            self.peers
+                .roll
+                .note_vote(self.target, request.vote.leader_id.term);
+        }
+        let last = response.last_log_id.map(wire::log_id_from);
+        Ok(VoteResponse::new(vote, last, response.vote_granted))
+    }
+}
+
+/// Returns true if the first entry of an append request does not follow the previous entry that the
+/// request names. This happens if the beginning of the log was removed before the Raft engine
+/// resumed replication. The request would leave a gap in the follower's log.
+fn has_gap(request: &RaftAppendRequest) -> bool {
+    let next = request.prev_log_id.map_or(0, |prev| prev.index + 1);
+    let first = request.entries.first();
+    first.is_some_and(|first| first.log_id.index != next)
+}
+
+/// Converts the gRPC error of a call to another server into an error of the Raft engine. The engine
+/// pauses before it calls an unreachable server again, and retries at once after other errors.
+pub(super) fn rpc_error(status: &Status) -> RaftRpcError {
+    let away = [
+        Code::Unavailable,
+        Code::FailedPrecondition,
+        Code::PermissionDenied,
+        Code::Unknown,
+    ];
+    if away.contains(&status.code()) {
+        RPCError::Unreachable(Unreachable::from_string(status))
+    } else {
+        RPCError::Network(NetworkError::from_string(status))
+    }
+}
+
+impl From<wire::MalformedPeerMessage> for RaftRpcError {
+    fn from(malformed: wire::MalformedPeerMessage) -> Self {
+        Self::Network(NetworkError::from_string(malformed))
+    }
+}
+
+impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
+    type SnapshotData = RaftSnapshotData;
+
+    async fn append_entries(
+        &mut self,
+        rpc: RaftAppendRequest,
+        option: RPCOption,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RaftRpcError> {
+        let Some(heartbeats) = &mut self.heartbeats else {
+            let what = "entries are sent as a stream, over a connection of their own";
+            return Err(RPCError::Network(NetworkError::from_string(what)));
+        };
+        self.peers.told.note(&rpc);
+        // The heartbeat's time-out is that of the Raft engine, which would not wait longer for the
+        // answer.
+        let patience = option.hard_ttl();
+        match timeout(patience, heartbeats.ask(&rpc)).await {
+            Ok(outcome) => Ok(outcome?.into()),
+            Err(_) => Err(self.timed_out(RPCTypes::AppendEntries, patience)),
+        }
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        mut input: S,
+        option: RPCOption,
+    ) -> BoxFuture<
+        's,
+        Result<BoxStream<'s, Result<RaftStreamAppendResult, RaftRpcError>>, RaftRpcError>,
+    >
+    where
+        S: Stream<Item = RaftAppendRequest> + OptionalSend + Unpin + 'static,
+    {
+        if self.heartbeats.is_some() {
+            return stream_append_sequential(self, input, option);
+        }
+        Box::pin(async move {
+            // The first append request is awaited before connecting. The Raft engine delays it
+            // after a failed connection, so connecting first would retry without a pause.
+            let Some(first) = input.next().await else {
+                return Ok(stream::empty().boxed());
+            };
+            if has_gap(&first) {
+                let why = "the entries to be sent are no longer in the log";
+                return Err(RPCError::Network(NetworkError::from_string(why)));
+            }
+            let sent = Arc::new(SentAppendRequestCount::default());
+            let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
+            let told = self.peers.told.clone();
+            let requests = stream::once(future::ready(first))
+                .chain(input)
+                .inspect(move |request| {
+                    told.note(request);
+                    counter.requests.fetch_add(1, Ordering::Relaxed);
+                })
+                // An append request that would leave a gap in the follower's log is counted but not
+                // sent. Its missing answer then ends the stream with an error.
+                .take_while(|request| future::ready(!has_gap(request)))
+                .map(wire::append_message)
+                .chain(stream::poll_fn(move |_| {
+                    end.all.store(true, Ordering::Relaxed);
+                    Poll::Ready(None)
+                }));
+            let mut client = self.client.clone();
+            let responses = self
+                .call(
+                    RPCTypes::AppendEntries,
+                    self.peers.patience,
+                    client.append_stream(requests),
+                )
+                .await?;
+            let step = RaftAppendResponseReceiver {
+                responses,
+                sent,
+                received: 0,
+                patience: self.peers.patience,
+            };
+            let (this, target) = (self.peers.this(), self.target);
+            let answers = stream::unfold(Some(step), move |step| async move {
+                let mut step = step?;
+                let answer = step.next(this, target).await?;
+                // After an error or a refused request, the Raft engine opens a new stream of append
+                // requests.
+                let go_on = matches!(answer, Ok(Ok(_)));
+                Some((answer, go_on.then_some(step)))
+            });
+            Ok(answers.boxed())
+        })
+    }
+
+    async fn vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        self.ask_vote(rpc, option, false).await
+    }
+
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        self.ask_vote(rpc, option, true).await
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: RaftVote,
+        snapshot: RaftSnapshot,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let RaftSnapshotData::Outgoing(reader) = snapshot.snapshot else {
+            let what = "the engine sent a snapshot that was not made to be sent";
+            return Err(StreamingError::Network(NetworkError::from_string(what)));
+        };
+        let head =
+            snapshot_head(&vote, &snapshot.meta, &reader).map_err(NetworkError::from_string)?;
+        let revision = snapshot.meta.last_log_id.map_or(0, |last| last.index);
+        tracing::info!(to = self.target, revision, "sending a snapshot");
+        let progress = Arc::new(AtomicU64::new(0));
+        let parts = snapshot_parts(
+            head,
+            *reader,
+            Arc::clone(&self.peers.threads),
+            Arc::clone(&progress),
+        );
+        let mut client = self.client.clone();
+        let send = client.install_snapshot(parts);
+        tokio::select! {
+            sent = send => match sent {
+                Ok(response) => {
+                    let vote = wire::vote_from(response.into_inner().vote)
+                        .map_err(NetworkError::from_string)?;
+                    Ok(SnapshotResponse::new(vote))
+                }
+                Err(status) => Err(StreamingError::Unreachable(Unreachable::from_string(status))),
+            },
+            closed = cancel => Err(StreamingError::Closed(closed)),
+            () = stalled(progress) => Err(StreamingError::Timeout(RpcTimeout {
+                action: RPCTypes::InstallSnapshot,
+                id: self.peers.this(),
+                target: self.target,
+                timeout: SNAPSHOT_STEP_TIMEOUT,
+            })),
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RaftRpcError> {
+        let message = proto::TransferLeaderRequest {
+            from_leader: Some(wire::vote_message(request.from_leader())),
+            to: *request.to_node_id(),
+            last_log_id: request.last_log_id().map(wire::log_id_message),
+        };
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
+        let response = self
+            .call(
+                RPCTypes::TransferLeader,
+                option.soft_ttl(),
+                client.transfer_leader(message),
+            )
+            .await?;
+        if response.accepted {
+            return Ok(Ok(()));
+        }
+        let actual = wire::vote_from(response.vote)?;
+        Ok(Err(TransferLeaderError::VoteChanged {
+            expected: *request.from_leader(),
+            actual,
+        }))
+    }
+}

@@ -1,0 +1,65 @@
+//! Serves the gRPC service for the other servers of the cluster. Only clients with a server's
+//! certificate may use it.
+
+use axum::{
+    extract::Request,
+    middleware::{self, Next},
+    response::Response,
+};
+use quorid_net::{
+    ports::{ConnectionHandler, PortProtocolConfig, RemotePartyInfoAndLimits},
+    tls::TlsCertificateHolderRole,
+};
+use tonic::{Status, service::Routes};
+
+use crate::{PeerCertificateName, PeerService};
+
+/// Creates the protocol of the port for the other servers of the cluster.
+pub fn protocol(gate: &PeerService) -> PortProtocolConfig {
+    let PortProtocolConfig {
+        handler: http,
+        without_tls,
+    } = PortProtocolConfig::http(router(gate));
+    let gate = gate.clone();
+    let handler: ConnectionHandler = Box::new(move |stream, remote, phase| {
+        let (gate, holder) = (gate.clone(), remote.holder.clone());
+        let served = http(stream, remote, phase);
+        Box::pin(async move {
+            let goes_on = served.await;
+            if let TlsCertificateHolderRole::Server(name) = &holder {
+                gate.connection_ended(name);
+            }
+            goes_on
+        })
+    });
+    PortProtocolConfig {
+        handler,
+        without_tls,
+    }
+}
+
+fn router(gate: &PeerService) -> axum::Router {
+    Routes::default()
+        .add_service(gate.service())
+        .into_axum_router()
+        .layer(middleware::from_fn(name_peer))
+}
+
+/// Adds the name of the calling server, as in its certificate, to a request from another server.
+async fn name_peer(mut request: Request, next: Next) -> Response {
+    let holder = request
+        .extensions()
+        .get::<RemotePartyInfoAndLimits>()
+        .map(|remote| remote.holder.clone());
+    match holder {
+        Some(TlsCertificateHolderRole::Server(name)) => {
+            request.extensions_mut().insert(PeerCertificateName(name));
+            next.run(request).await
+        }
+        // The TLS configuration of the port already refuses clients without a server's certificate.
+        // This is a second check.
+        Some(TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other) | None => {
+            Status::permission_denied("this port is for servers only").into_http()
+        }
+    }
+}

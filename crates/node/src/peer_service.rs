@@ -1,0 +1,698 @@
+//! The gRPC service that other servers of the cluster call. It answers questions about this server
+//! at any time, and messages of the Raft engine once the engine runs.
+
+use std::{
+    fmt::Display,
+    pin::Pin,
+    sync::{Arc, OnceLock, atomic::AtomicU64},
+};
+
+use futures_util::{Stream, StreamExt as _};
+use openraft::{
+    EntryPayload,
+    async_runtime::watch::WatchReceiver as _,
+    raft::{TransferLeaderRequest, VoteRequest},
+};
+use prost::Message as _;
+use quorid_directory::{FeatureLevel, PlantedBug, Time, is_planted};
+use quorid_runtime::seams::{Clock, InjectedServerDependencies, ServerWorkExecutor};
+use quorid_state::{DirectoryStateStore, PartlyDecodedLogCommand};
+use quorid_storage::{DurableRaftLog, ROW_FORMATS, ServerIdentityFileContent, StoredRaftVote};
+use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
+use tracing::{error, warn};
+
+use super::{
+    ClusterNodeConfig, RunningRaftNode,
+    answer_followers::{self, WeakRaftNodeHandle},
+    compare_sums,
+    disk_space::FreeDiskSpaceMonitor,
+    divergence::DivergenceDetector,
+    last_vote::LastRaftVoteToPersist,
+    leader_contact::LastLeaderContact,
+    leader_death::LeaderDeathDetector,
+    member_registry::ClusterMemberRegistry,
+    network::{INTRODUCTION_HEADER, MESSAGE_BYTES_MAX},
+    own_identity::OwnServerIdentityStore,
+    peer_status, receive_heartbeats, receive_snapshot,
+    send_snapshot::{snapshot_head, snapshot_parts, stalled},
+    share_secrets,
+    state_machine::position,
+    types::{
+        RaftAppendRequest, RaftEngine, RaftSnapshot, RaftSnapshotMetadata, RaftVote, TypeConfig,
+        current_members,
+    },
+    wire::{
+        self,
+        proto::{
+            self,
+            peer_server::{Peer, PeerServer},
+        },
+    },
+};
+
+/// Name of the calling server in its TLS certificate. The listener of the peer port checks the
+/// certificate and adds the name to the extensions of each request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PeerCertificateName(pub String);
+
+/// The gRPC service that other servers of the cluster call. Clones share the same state.
+#[derive(Clone)]
+pub struct PeerService {
+    inner: Arc<PeerServiceInner>,
+}
+
+struct PeerServiceInner {
+    name: String,
+    own: proto::InitialServer,
+    initial_servers: Vec<proto::InitialServer>,
+    supports: FeatureLevel,
+    identity: Arc<OwnServerIdentityStore>,
+    given: Arc<LastRaftVoteToPersist>,
+    leader: Arc<LastLeaderContact>,
+    deaths: Arc<LeaderDeathDetector>,
+    clock: Arc<dyn Clock>,
+    roll: Arc<ClusterMemberRegistry>,
+    room: Arc<FreeDiskSpaceMonitor>,
+    running: OnceLock<RunningRaftEngine>,
+    /// The running node, which executes requests that followers forward for their own clients. Set once the node is
+    /// complete.
+    node: OnceLock<WeakRaftNodeHandle>,
+}
+
+struct RunningRaftEngine {
+    raft: RaftEngine,
+    store: Arc<DirectoryStateStore>,
+    threads: Arc<dyn ServerWorkExecutor>,
+    divergence: DivergenceDetector,
+    /// Locked while a snapshot is received and installed, so that only one is received at a time.
+    receiving: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl PeerService {
+    pub(super) fn new(
+        config: &ClusterNodeConfig,
+        outside: &InjectedServerDependencies,
+        identity: Option<ServerIdentityFileContent>,
+    ) -> Self {
+        let disk = Arc::clone(&outside.disk);
+        let mut mark = [0; 8];
+        outside.entropy.fill(&mut mark);
+        let inner = PeerServiceInner {
+            roll: Arc::new(ClusterMemberRegistry::new(
+                u64::from_ne_bytes(mark),
+                identity.as_ref(),
+            )),
+            name: config.own.name.clone(),
+            own: wire::initial_server_message(&config.own),
+            initial_servers: config.initial_messages(),
+            supports: config.supports,
+            identity: Arc::new(OwnServerIdentityStore::new(
+                config.own.name.clone(),
+                disk,
+                identity,
+            )),
+            given: Arc::default(),
+            leader: Arc::new(LastLeaderContact::new()),
+            deaths: Arc::default(),
+            clock: Arc::clone(&outside.clock),
+            room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&outside.disk), config)),
+            running: OnceLock::new(),
+            node: OnceLock::new(),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// The gRPC service that the server offers at its peer port.
+    #[must_use]
+    pub fn service(&self) -> PeerServer<impl Peer> {
+        PeerServer::new(self.clone())
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+    }
+
+    /// Reports that a connection from the server with this name was closed. The listener of the
+    /// peer port calls this. If the other server is the leader, its process may have ended.
+    pub fn connection_ended(&self, name: &str) {
+        self.inner.deaths.connection_ended(name);
+    }
+
+    /// Starts answering messages from the Raft engines of other servers. Call it once.
+    pub(super) fn open(
+        &self,
+        raft: RaftEngine,
+        log: Arc<dyn DurableRaftLog>,
+        store: Arc<DirectoryStateStore>,
+        threads: Arc<dyn ServerWorkExecutor>,
+    ) {
+        let divergence = DivergenceDetector {
+            log,
+            store: Arc::clone(&store),
+            registry: Arc::clone(&self.inner.roll),
+        };
+        let running = RunningRaftEngine {
+            divergence,
+            raft,
+            store,
+            threads,
+            receiving: Arc::default(),
+        };
+        assert!(
+            self.inner.running.set(running).is_ok(),
+            "a node is started once"
+        );
+    }
+
+    /// Starts answering requests that followers forward for their own clients. Call it once.
+    pub(super) fn lead(&self, node: &RunningRaftNode) {
+        let set = self.inner.node.set(node.downgrade());
+        assert!(set.is_ok(), "a node is started once");
+    }
+
+    /// Checks a request that a follower forwards for its own client, and returns the node that
+    /// executes it.
+    fn node_for<T>(&self, request: &Request<T>) -> Result<RunningRaftNode, Status> {
+        self.engine(request)?;
+        let node = self.inner.node.get().and_then(WeakRaftNodeHandle::upgrade);
+        node.ok_or_else(|| Status::failed_precondition("this server does not lead"))
+    }
+
+    /// Checks that a call about cluster secrets comes from a known member, and returns the node
+    /// that executes it. The general check of callers is too weak here: a server that is still
+    /// being added accepts any server certificate of the cluster's authority.
+    fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RunningRaftNode, Status> {
+        let (running, from) = self.engine(request)?;
+        let members = current_members(&running.raft);
+        let member = members.membership().get_node(&from);
+        let caller = request.extensions().get::<PeerCertificateName>();
+        if member.map(|member| &member.server.name) != caller.map(|PeerCertificateName(name)| name)
+        {
+            return Err(Status::failed_precondition(
+                "only members may exchange secrets",
+            ));
+        }
+        self.node_for(request)
+    }
+
+    /// The cluster id and server id of this server.
+    pub(super) fn identity(&self) -> &Arc<OwnServerIdentityStore> {
+        &self.inner.identity
+    }
+
+    /// The members of the cluster, and the log entries and votes that each one is known to have
+    /// acknowledged.
+    pub(super) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
+        &self.inner.roll
+    }
+
+    /// The last Raft vote that this server gave.
+    pub(super) fn given(&self) -> &Arc<LastRaftVoteToPersist> {
+        &self.inner.given
+    }
+
+    /// Contact with the leader: the time of its last message, and whether it hands over leadership.
+    pub(super) fn leader(&self) -> &Arc<LastLeaderContact> {
+        &self.inner.leader
+    }
+
+    /// Detects that the leader's process has ended.
+    pub(super) fn deaths(&self) -> &Arc<LeaderDeathDetector> {
+        &self.inner.deaths
+    }
+
+    /// Free space on the disk of this server's data directory.
+    pub(super) fn room(&self) -> &Arc<FreeDiskSpaceMonitor> {
+        &self.inner.room
+    }
+
+    /// Returns the Raft engine and the server id of the caller. Returns an error if the caller is
+    /// no member of the cluster, or if the message is meant for another server.
+    fn engine<T>(&self, request: &Request<T>) -> Result<(&RunningRaftEngine, u64), Status> {
+        let running = self.inner.running.get();
+        let running =
+            running.ok_or_else(|| Status::unavailable("this server is still starting"))?;
+        let who = introduction(request.metadata())?;
+        let PeerCertificateName(name) = request.extensions().get().ok_or_else(|| {
+            Status::permission_denied("only servers with a certificate are answered")
+        })?;
+        let admitted = self.inner.roll.admit(&who, name);
+        admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
+        Ok((running, who.from))
+    }
+}
+
+/// Decodes the request header in which another server introduces itself.
+pub(super) fn introduction(metadata: &MetadataMap) -> Result<proto::Introduction, Status> {
+    let header = metadata.get_bin(INTRODUCTION_HEADER);
+    let bytes = header.and_then(|value| value.to_bytes().ok());
+    let bytes = bytes.ok_or_else(|| {
+        Status::invalid_argument("the call has no valid header quorid-introduction-bin")
+    })?;
+    proto::Introduction::decode(bytes).or_invalid()
+}
+
+/// Maximum number of terms by which a received Raft vote may be ahead of this server's term. An
+/// election takes one term, so no honest server gets that far, and a malicious one cannot use up
+/// the terms.
+const TERMS_AHEAD_MAX: u64 = 1 << 32;
+
+/// Returns an error if a Raft vote is not the sender's own, or if its term is implausibly high.
+fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Status> {
+    let StoredRaftVote {
+        term, candidate, ..
+    } = wire::log_vote(vote);
+    let known = raft.server_metrics().borrow_watched().vote.leader_id.term;
+    let why = if candidate != from {
+        format!("server {from} sent the vote of server {candidate}")
+    } else if term > known.saturating_add(TERMS_AHEAD_MAX) {
+        format!("server {from} sent a vote of term {term}, and this server is in term {known}")
+    } else {
+        return Ok(());
+    };
+    warn!(event = "peer_refused", "refused a message: {why}");
+    Err(Status::invalid_argument(why))
+}
+
+#[tonic::async_trait]
+impl Peer for PeerService {
+    async fn hello(
+        &self,
+        request: Request<proto::HelloRequest>,
+    ) -> Result<Response<proto::HelloResponse>, Status> {
+        let peer = request.extensions().get::<PeerCertificateName>().cloned();
+        let metadata = request.metadata().clone();
+        let hello = request.into_inner();
+        if peer
+            .as_ref()
+            .is_some_and(|PeerCertificateName(name)| *name != hello.name)
+        {
+            return Err(Status::permission_denied(
+                "the name in the request is not that in the certificate",
+            ));
+        }
+        if hello.to != self.inner.name {
+            return Err(Status::failed_precondition(format!(
+                "this is server {}, not {}",
+                self.inner.name, hello.to
+            )));
+        }
+        // A greeting message is answered even if its sender is no member, so the result of `admit`
+        // is ignored. The call only records a member's progress, or logs why the sender is refused.
+        if let (Ok(who), Some(PeerCertificateName(name))) = (introduction(&metadata), &peer) {
+            drop(self.inner.roll.admit(&who, name));
+        }
+        let identity = self.inner.identity.known().clone();
+        let (leader_id, asker_id) = self.inner.running.get().map_or((0, 0), |running| {
+            let metrics = running.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let members = metrics.membership_config.membership();
+            let asker = members
+                .nodes()
+                .find(|(_, peer)| peer.server.name == hello.name);
+            (
+                metrics.current_leader.unwrap_or(0),
+                asker.map_or(0, |(id, _)| *id),
+            )
+        });
+        let formed = identity.as_ref().is_some_and(|identity| identity.formed);
+        let (cluster_id, server_id) =
+            identity.map_or((String::new(), 0), |id| (id.cluster_id, id.server_id));
+        Ok(Response::new(proto::HelloResponse {
+            name: self.inner.name.clone(),
+            cluster_id,
+            server_id,
+            format_version: ROW_FORMATS.newest,
+            initial_servers: self.inner.initial_servers.clone(),
+            formed,
+            asker_id,
+            leader_id,
+            level: self.inner.supports.0,
+            own: Some(self.inner.own.clone()),
+            mark: self.inner.roll.mark(),
+            roll: self.inner.roll.message(),
+        }))
+    }
+
+    async fn enlist(
+        &self,
+        request: Request<proto::EnlistRequest>,
+    ) -> Result<Response<proto::EnlistResponse>, Status> {
+        let peer = request.extensions().get::<PeerCertificateName>().cloned();
+        let order = request.into_inner();
+        if let (Some(PeerCertificateName(peer)), Some(first)) =
+            (peer, self.inner.initial_servers.first())
+            && peer != first.name
+        {
+            return Err(Status::failed_precondition(format!(
+                "{} waits for {} to form a cluster; try: start it with --join instead",
+                self.inner.name, first.name
+            )));
+        }
+        if order.name != self.inner.name {
+            return Err(Status::failed_precondition(format!(
+                "this is server {}, not {}",
+                self.inner.name, order.name
+            )));
+        }
+        self.inner
+            .identity
+            .enlist(&order.cluster_id, order.server_id)
+            .map_err(Status::failed_precondition)?;
+        Ok(Response::new(proto::EnlistResponse {
+            level: self.inner.supports.0,
+        }))
+    }
+
+    type AppendStreamStream =
+        Pin<Box<dyn Stream<Item = Result<proto::AppendResponse, Status>> + Send>>;
+
+    async fn append_stream(
+        &self,
+        request: Request<Streaming<proto::AppendRequest>>,
+    ) -> Result<Response<Self::AppendStreamStream>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        // The stream of append requests ends at a connection error or an invalid message. The
+        // leader then opens a new stream and continues after the last response.
+        let (leader, engine) = (Arc::clone(&self.inner.leader), raft.clone());
+        let (supports, divergence) = (self.inner.supports, running.divergence.clone());
+        let requests = request.into_inner().scan((), move |(), message| {
+            let request = message.ok().and_then(|it| entries(it, supports).ok());
+            let request = request.filter(|it| check_vote(&engine, from, &it.vote).is_ok());
+            let request = request.filter(|it| divergence.check_append(it).is_ok());
+            if let Some(request) = &request {
+                leader.record_message(&engine, &request.vote);
+            }
+            std::future::ready(request)
+        });
+        let answers = raft
+            .stream_append(requests)
+            .map(|answer| answer.map(wire::append_result_message).or_unavailable());
+        Ok(Response::new(answers.boxed()))
+    }
+
+    type HeartbeatsStream =
+        Pin<Box<dyn Stream<Item = Result<proto::HeartbeatResponse, Status>> + Send>>;
+
+    async fn heartbeats(
+        &self,
+        request: Request<Streaming<proto::HeartbeatRequest>>,
+    ) -> Result<Response<Self::HeartbeatsStream>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        let (leader, divergence) = (Arc::clone(&self.inner.leader), running.divergence.clone());
+        let answers = receive_heartbeats::answers(request.into_inner(), move |request| {
+            let checked = check_vote(&raft, from, &request.vote)
+                .and_then(|()| divergence.check_append(&request));
+            if checked.is_ok() {
+                leader.record_message(&raft, &request.vote);
+            }
+            let raft = raft.clone();
+            async move {
+                checked?;
+                raft.append_entries(request).await.or_unavailable()
+            }
+        });
+        Ok(Response::new(answers.boxed()))
+    }
+
+    type BarriersStream =
+        Pin<Box<dyn Stream<Item = Result<proto::BarrierResponse, Status>> + Send>>;
+
+    async fn barriers(
+        &self,
+        request: Request<Streaming<proto::BarrierRequest>>,
+    ) -> Result<Response<Self::BarriersStream>, Status> {
+        self.engine(&request)?;
+        let given = Arc::clone(&self.inner.given);
+        let answers = request.into_inner().map(move |question| {
+            let question = question?;
+            let vote = wire::vote_from(question.vote)?;
+            Ok(proto::BarrierResponse {
+                id: question.id,
+                held: given.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
+            })
+        });
+        Ok(Response::new(answers.boxed()))
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let request = vote_request(request.into_inner())?;
+        check_vote(raft, from, &request.vote)?;
+        let response = raft.pre_vote(request).await;
+        Ok(Response::new(vote_response(&response.or_unavailable()?)))
+    }
+
+    async fn vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let request = vote_request(request.into_inner())?;
+        check_vote(raft, from, &request.vote)?;
+        if request.leadership_transfer {
+            self.inner.leader.hear_handing_over();
+        }
+        let response = raft.vote(request).await;
+        Ok(Response::new(vote_response(&response.or_unavailable()?)))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<proto::TransferLeaderRequest>,
+    ) -> Result<Response<proto::TransferLeaderResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let message = request.into_inner();
+        let leader = wire::vote_from(message.from_leader)?;
+        check_vote(raft, from, &leader)?;
+        let last = message.last_log_id.map(wire::log_id_from);
+        let request = TransferLeaderRequest::new(leader, message.to, last);
+        self.inner.leader.hear_handing_over();
+        let response = raft
+            .handle_transfer_leader(request)
+            .await
+            .or_unavailable()?;
+        let vote = raft.metrics().borrow_watched().vote;
+        Ok(Response::new(proto::TransferLeaderResponse {
+            accepted: response.is_ok(),
+            vote: Some(wire::vote_message(&vote)),
+        }))
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> Result<Response<proto::SnapshotResponse>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        let check = |vote: &RaftVote, snapshot: &RaftSnapshot| {
+            check_vote(&raft, from, vote)?;
+            running.divergence.check_snapshot(snapshot)
+        };
+        let received = receive_snapshot::receive(
+            raft.clone(),
+            check,
+            &running.store,
+            &*running.threads,
+            &running.receiving,
+            self.inner.supports,
+            request.into_inner(),
+        );
+        let response = received.await;
+        if let Err(status) = &response {
+            warn!(
+                event = "snapshot_failed",
+                "receiving a snapshot failed: {}",
+                status.message()
+            );
+        }
+        let vote = wire::vote_message(&response?.vote);
+        Ok(Response::new(proto::SnapshotResponse { vote: Some(vote) }))
+    }
+
+    type FetchSnapshotStream =
+        Pin<Box<dyn Stream<Item = Result<proto::SnapshotPart, Status>> + Send>>;
+
+    async fn fetch_snapshot(
+        &self,
+        request: Request<proto::FetchSnapshotRequest>,
+    ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
+        let (running, _) = self.engine(&request)?;
+        let parts = snapshot_for(running, request.extensions().get())?;
+        Ok(Response::new(parts.map(Ok).boxed()))
+    }
+
+    async fn row_sum(
+        &self,
+        request: Request<proto::RowSumRequest>,
+    ) -> Result<Response<proto::RowSumResponse>, Status> {
+        let (running, _) = self.engine(&request)?;
+        let index = request.into_inner().index;
+        let answer = compare_sums::answer(&running.raft, &running.store, index).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn clock(
+        &self,
+        request: Request<proto::ClockRequest>,
+    ) -> Result<Response<proto::ClockResponse>, Status> {
+        self.engine(&request)?;
+        let Time(time_ms) = self.inner.clock.now();
+        Ok(Response::new(proto::ClockResponse { time_ms }))
+    }
+
+    async fn room(
+        &self,
+        request: Request<proto::RoomRequest>,
+    ) -> Result<Response<proto::RoomResponse>, Status> {
+        self.engine(&request)?;
+        Ok(Response::new(self.inner.room.answer()))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<proto::DescribeRequest>,
+    ) -> Result<Response<proto::DescribeResponse>, Status> {
+        let node = self.node_for(&request)?;
+        Ok(Response::new(peer_status::answer(node).await?))
+    }
+
+    async fn store_secret(
+        &self,
+        request: Request<proto::StoreSecretRequest>,
+    ) -> Result<Response<proto::StoreSecretResponse>, Status> {
+        let node = self.node_for_secrets(&request)?;
+        let answer = share_secrets::store(&node, request.into_inner());
+        Ok(Response::new(answer.await?))
+    }
+
+    async fn fetch_secret(
+        &self,
+        request: Request<proto::FetchSecretRequest>,
+    ) -> Result<Response<proto::FetchSecretResponse>, Status> {
+        let node = self.node_for_secrets(&request)?;
+        let answer = share_secrets::fetch(&node, &request.into_inner())?;
+        Ok(Response::new(answer))
+    }
+
+    async fn propose(
+        &self,
+        request: Request<proto::ProposeRequest>,
+    ) -> Result<Response<proto::ProposeResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let now = self.inner.clock.now();
+        let answer = answer_followers::propose(&node, now, request.into_inner());
+        Ok(Response::new(answer.await?))
+    }
+
+    async fn read_index(
+        &self,
+        request: Request<proto::ReadIndexRequest>,
+    ) -> Result<Response<proto::ReadIndexResponse>, Status> {
+        let node = self.node_for(&request)?;
+        Ok(Response::new(answer_followers::read_index(&node).await?))
+    }
+
+    async fn count_guess(
+        &self,
+        request: Request<proto::CountGuessRequest>,
+    ) -> Result<Response<proto::CountGuessResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let answer = answer_followers::count_guess(&node, request.into_inner())?;
+        Ok(Response::new(answer))
+    }
+}
+
+/// Decodes an append request. Returns an error if one of its commands cannot be decoded, because
+/// such a log entry would stop each server that applies it, at every start.
+fn entries(
+    message: proto::AppendRequest,
+    supports: FeatureLevel,
+) -> Result<RaftAppendRequest, Status> {
+    let request = wire::append_from(message)?;
+    for entry in &request.entries {
+        if let EntryPayload::Normal(command) = &entry.payload
+            && let Err(fault) = PartlyDecodedLogCommand::check(&command.0, supports)
+        {
+            let index = entry.log_id.index;
+            error!(
+                event = "entry_refused",
+                index, "refused entry {index} of the log: {fault}"
+            );
+            return Err(Status::invalid_argument(fault.to_string()));
+        }
+    }
+    Ok(request)
+}
+
+/// Streams the whole directory state as a snapshot to a member that asks for it.
+fn snapshot_for(
+    running: &RunningRaftEngine,
+    peer: Option<&PeerCertificateName>,
+) -> Result<impl Stream<Item = proto::SnapshotPart> + Send + 'static, Status> {
+    let reader = running.store.snapshot().or_internal()?;
+    let (last_log_id, last_membership) = position(reader.position()).or_internal()?;
+    let is_member = |name: &str| {
+        let mut members = last_membership.membership().nodes();
+        members.any(|(_, member)| member.server.name == name)
+    };
+    if peer.is_some_and(|PeerCertificateName(name)| !is_member(name)) {
+        return Err(Status::permission_denied(
+            "only members may fetch the state",
+        ));
+    }
+    let vote = running.raft.metrics().borrow_watched().vote;
+    let meta = RaftSnapshotMetadata {
+        last_log_id,
+        last_membership,
+    };
+    let head = snapshot_head(&vote, &meta, &reader).or_internal()?;
+    let progress = Arc::new(AtomicU64::new(0));
+    let threads = Arc::clone(&running.threads);
+    let parts = snapshot_parts(head, reader, threads, Arc::clone(&progress));
+    Ok(parts.take_until(Box::pin(stalled(progress))))
+}
+
+pub(super) fn vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Status> {
+    let last = message.last_log_id.map(wire::log_id_from);
+    let mut request = VoteRequest::new(wire::vote_from(message.vote)?, last);
+    request.leadership_transfer = message.leadership_transfer;
+    Ok(request)
+}
+
+fn vote_response(response: &openraft::raft::VoteResponse<TypeConfig>) -> proto::VoteResponse {
+    proto::VoteResponse {
+        vote: Some(wire::vote_message(&response.vote)),
+        vote_granted: response.vote_granted,
+        last_log_id: response.last_log_id.as_ref().map(wire::log_id_message),
+    }
+}
+
+/// Converts errors to gRPC status codes for the calling server.
+pub(super) trait IntoGrpcStatus<T> {
+    /// Converts an error into the gRPC status `INVALID_ARGUMENT`: the caller's request is wrong.
+    fn or_invalid(self) -> Result<T, Status>;
+    /// Converts an error into the gRPC status `INTERNAL`: the server has a bug or a disk error.
+    fn or_internal(self) -> Result<T, Status>;
+    /// Converts an error into the gRPC status `UNAVAILABLE`: the Raft engine has stopped.
+    fn or_unavailable(self) -> Result<T, Status>;
+}
+
+impl<T, E: Display> IntoGrpcStatus<T> for Result<T, E> {
+    fn or_invalid(self) -> Result<T, Status> {
+        self.map_err(|error| Status::invalid_argument(error.to_string()))
+    }
+
+    fn or_internal(self) -> Result<T, Status> {
+        self.map_err(|error| Status::internal(error.to_string()))
+    }
+
+    fn or_unavailable(self) -> Result<T, Status> {
+        self.map_err(|error| Status::unavailable(error.to_string()))
+    }
+}

@@ -1,0 +1,540 @@
+//! Startup of a server: opens its data directory, finds its cluster and starts the Raft engine.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use openraft::{
+    async_runtime::watch::WatchReceiver as _,
+    errors::{InitializeError, RaftError},
+};
+use quorid_directory::FeatureLevel;
+use quorid_net::tls::PeerTlsClientConfig;
+use quorid_oidc::ClusterSecret;
+use quorid_runtime::seams::{Clock, InjectedServerDependencies};
+use quorid_state::DirectoryStateStore;
+use quorid_storage::{
+    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
+    ServerStorageBackend,
+};
+use tokio::{sync::watch, task::JoinSet};
+use tracing::{info, warn};
+
+use super::{
+    ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, RunningRaftNodeInner, bootstrap,
+    checkpoints::CheckpointWriter,
+    cluster::{LeaderAndQuorumLossTimeouts, watch_cluster},
+    compare_clocks::{self, LatestClockSkewStatus},
+    compare_sums,
+    dialer::PeerDialer,
+    disk_space, engine_ticks, fetch_state, greetings, joint_consensus,
+    last_vote::LastRaftVoteToPersist,
+    leader_channel::RequestToLeaderForwarder,
+    leader_death, leader_silence, log_scrub,
+    log_store::RaftLogStore,
+    member_registry::{DurableTermAndLogIndexes, OwnClusterMemberIdentity},
+    network::PeerClientFactory,
+    own_identity::OwnServerIdentityStore,
+    peer_service::PeerService,
+    read_barrier::ReadBarrier,
+    secret_store::{self, ClusterSecretStore},
+    share_secrets,
+    start_refusal::ServerStartRefusalReason,
+    state_machine::DirectoryRaftStateMachine,
+    tasks,
+    types::{RaftEngine, RaftMember},
+};
+
+/// Reason why a server did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum ServerStartError {
+    /// The server must not start with this data directory or configuration.
+    #[error(transparent)]
+    Refused(#[from] ServerStartRefusalReason),
+    /// The server did not start because of a disk error or a bug.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+    /// The feature level of the directory is higher than the highest one that this version of the
+    /// server supports.
+    #[error(
+        "the directory is at feature level {level}, and this version of quorid supports {supports} at most"
+    )]
+    Level {
+        /// Feature level of the directory, which this version of the server does not support.
+        level: FeatureLevel,
+        /// The highest feature level that this server supports.
+        supports: FeatureLevel,
+    },
+    /// The server's state is damaged or missing, its log is too short to restore the state, and the server knows no
+    /// other member.
+    #[error(
+        "the state of this server is damaged or gone, its log begins after entry {purged}, and it knows no other \
+         server that could have it"
+    )]
+    StateGone {
+        /// Log index of the last entry that was removed from the beginning of the log.
+        purged: u64,
+    },
+    /// The server's log is damaged, or the operating system refuses access to it.
+    #[error("cannot open the log: {error}")]
+    Log {
+        /// The damage, or the error of the operating system.
+        error: std::io::Error,
+        /// Whether the cluster has no other member.
+        is_alone: bool,
+    },
+}
+
+impl ServerStartError {
+    /// Advice for a server whose state neither its log nor another server can replace.
+    pub const RESTORE_ADVICE: &str = "move the data directory aside and keep it; restore a backup by quorid restore; if the old directory has a \
+         file cluster-secrets, copy it into the new one as cluster-secrets.copy";
+
+    /// Advice for the operator of the server that did not start.
+    #[must_use]
+    pub fn hint(&self) -> Option<String> {
+        match self {
+            Self::Refused(refused) => refused.hint(),
+            Self::Fault(_) => None,
+            Self::Level { .. } => Some("install the version that the other servers run".to_owned()),
+            Self::StateGone { .. } => Some(Self::RESTORE_ADVICE.to_owned()),
+            Self::Log { error, is_alone } => {
+                Some(quorid_storage::remedy(error, *is_alone).to_owned())
+            }
+        }
+    }
+}
+
+/// A server during startup. It already answers greetings of other servers. The peer port must be
+/// open before [`start`](Self::start) is awaited, because the servers wait for each other.
+pub struct StartingClusterNode {
+    config: ClusterNodeConfig,
+    outside: InjectedServerDependencies,
+    /// TLS configuration for connections to other servers.
+    peer_tls: PeerTlsClientConfig,
+    gate: PeerService,
+}
+
+impl StartingClusterNode {
+    /// Reads the server's identity (cluster id and server id) from its disk, if it has one.
+    pub fn new(
+        config: ClusterNodeConfig,
+        outside: InjectedServerDependencies,
+        peer_tls: PeerTlsClientConfig,
+    ) -> Result<Self, Fault> {
+        let identity = outside
+            .disk
+            .identity()
+            .or_fault("reading the server's identity")?;
+        let gate = PeerService::new(&config, &outside, identity);
+        Ok(Self {
+            config,
+            outside,
+            peer_tls,
+            gate,
+        })
+    }
+
+    /// The gRPC service that other servers of the cluster call.
+    #[must_use]
+    pub fn peer_service(&self) -> PeerService {
+        self.gate.clone()
+    }
+
+    /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for the other servers
+    /// without a time-out.
+    pub async fn start(self) -> Result<RunningRaftNode, ServerStartError> {
+        let Self {
+            config,
+            outside,
+            peer_tls,
+            gate,
+        } = self;
+        let revoked = peer_tls.revoked.clone();
+        let dialer = PeerDialer::new(
+            Arc::clone(&outside.network),
+            peer_tls,
+            Duration::from_millis(config.timing.election_max_ms),
+        );
+        let known = gate.identity().known().clone();
+        let (has_identity, is_alone) = (known.is_some(), known.is_some_and(|it| it.is_alone()));
+        // The log and the state are opened in the thread pool. Reading a long log, or checking or compacting a large
+        // state, may take so long that the service manager would consider a blocked main thread dead.
+        let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
+        let log = outside.threads.run_in_pool(move || disk.open_log(&options));
+        let log = log
+            .await?
+            .map_err(|error| ServerStartError::Log { error, is_alone })?;
+        let state = log.state();
+        let empty = state.last.is_none() && state.vote.is_none();
+        if !has_identity && !empty {
+            return Err(ServerStartRefusalReason::IdentityGone.into());
+        }
+        let start =
+            bootstrap::find_cluster(gate.identity(), &config, &dialer, &*outside.entropy, empty)
+                .await?;
+        let identity = start.identity;
+        let (disk, options) = (Arc::clone(&outside.disk), config.store.clone());
+        let open = move || fetch_state::open(&disk, &options);
+        let store = Arc::new(outside.threads.run_in_pool(open).await??);
+        store.register_revocations(&revoked)?;
+        let disk = Arc::clone(&outside.disk);
+        let read = move || secret_store::read(&*disk);
+        let secrets = outside.threads.run_in_pool(read).await?;
+        let (level, supports) = (store.level()?, config.supports);
+        if store.durable().applied.is_some() && level > supports {
+            return Err(ServerStartError::Level { level, supports });
+        }
+        if let Some(last) = state.last {
+            let checkpoint = store.durable().applied.map_or(0, |at| at.index);
+            let last_log = last.index;
+            info!(
+                event = "opened",
+                checkpoint,
+                last_log,
+                "opened: checkpoint at revision {checkpoint}, log up to entry {last_log}"
+            );
+        }
+        ServerStartRefusalReason::check_log(&identity, &state, &store.durable())?;
+        warn_of_repeated_replay(gate.identity(), &state, &store)?;
+        let roll = Arc::clone(gate.roll());
+        roll.begin(OwnClusterMemberIdentity {
+            cluster_id: identity.cluster_id.clone(),
+            id: identity.server_id,
+            server: config.own.clone(),
+            starts: gate.identity().begin(roll.mark())?,
+            kept: kept(
+                Arc::clone(&log),
+                Arc::clone(&store),
+                Arc::clone(gate.given()),
+            ),
+        });
+        let network = PeerClientFactory::new(
+            dialer,
+            Arc::clone(&outside.threads),
+            Arc::clone(&roll),
+            Duration::from_millis(config.timing.election_max_ms),
+        );
+        bootstrap::check_address(&config, &identity, &network).await?;
+        let engine = config
+            .engine(&identity.cluster_id)
+            .validate()
+            .or_fault("configuring the engine")?;
+        let peers = network.clone();
+        tokio::select! {
+            completed = fetch_state::complete(&config, &identity, &state, &store, &peers) => completed?,
+            // If this server was removed or has lost data, no member will send it a snapshot, so
+            // the startup fails instead of waiting.
+            refused = roll.wait_membership_end() => return Err(refused.into()),
+        }
+        fetch_state::cut_off_replaced(&*log, &store)
+            .await
+            .or_fault("cutting the log off")?;
+        let log_store = RaftLogStore::new(Arc::clone(&log), Arc::clone(gate.given()));
+        let flushed = log_store.flushed().clone();
+        let (state, threads) = (Arc::clone(&store), Arc::clone(&outside.threads));
+        let state_machine = DirectoryRaftStateMachine::new(state, threads, flushed, supports);
+        let checkpoints = state_machine.checkpoints().clone();
+        let raft = RaftEngine::new(
+            identity.server_id,
+            Arc::new(engine),
+            network,
+            log_store,
+            state_machine,
+        )
+        .await
+        .or_fault("starting the engine")?;
+        roll.follow(raft.clone());
+        gate.open(
+            raft.clone(),
+            Arc::clone(&log),
+            Arc::clone(&store),
+            Arc::clone(&outside.threads),
+        );
+
+        if let Some(members) = start.initial_members.filter(|_| empty) {
+            form(&raft, &identity.cluster_id, members).await?;
+        }
+        let engine = RaftEngineAndStorage {
+            raft,
+            store,
+            log,
+            checkpoints,
+            disk: outside.disk,
+            secrets,
+            clock: outside.clock,
+        };
+        Ok(RunningRaftNode::run(
+            config,
+            engine,
+            peers,
+            &identity.cluster_id,
+            &gate,
+        ))
+    }
+}
+
+/// Warns if several starts in a row have ended before they applied the log beyond the same checkpoint. A process that is
+/// killed for lack of memory cannot say so itself.
+fn warn_of_repeated_replay(
+    identity: &OwnServerIdentityStore,
+    log: &RaftLogSummary,
+    store: &DirectoryStateStore,
+) -> Result<(), Fault> {
+    let checkpoint = store.durable().applied.map_or(0, |at| at.index);
+    if log.last.is_none_or(|last| last.index <= checkpoint) {
+        return Ok(());
+    }
+    let earlier = identity.note_replay(checkpoint)?;
+    if earlier >= 2 {
+        warn!(
+            event = "replay_repeated",
+            checkpoint,
+            "the last {earlier} starts ended before they had applied the log beyond revision {checkpoint}; this \
+             is normal while no majority is up; if they were killed for lack of memory, allow more for one start, or \
+             copy the data directory to a larger machine, and run there: quorid recover"
+        );
+    }
+    Ok(())
+}
+
+/// Returns a function that reads how far this server's log and votes are on disk. The log up to a
+/// checkpoint counts as present, even if its entries were removed.
+fn kept(
+    log: Arc<dyn DurableRaftLog>,
+    store: Arc<DirectoryStateStore>,
+    given: Arc<LastRaftVoteToPersist>,
+) -> Box<dyn Fn() -> DurableTermAndLogIndexes + Send + Sync> {
+    // Term of the last Raft vote that the server gave before this start.
+    let term = log.state().vote.map_or(0, |vote| vote.term);
+    Box::new(move || {
+        let (log, applied) = (log.state(), store.durable().applied);
+        let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
+        let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
+        let term = given.kept_term().max(term);
+        DurableTermAndLogIndexes {
+            term,
+            last_index: index(log.last).max(index(applied)),
+            committed: index(applied),
+            // The last entry may be committed although this server has not learned it, or has forgotten it in a crash.
+            entry_term: term_of(log.last).min(term).max(term_of(applied)),
+        }
+    })
+}
+
+/// The running Raft engine with its log and state storage.
+struct RaftEngineAndStorage {
+    raft: RaftEngine,
+    store: Arc<DirectoryStateStore>,
+    log: Arc<dyn DurableRaftLog>,
+    checkpoints: CheckpointWriter,
+    disk: Arc<dyn ServerStorageBackend>,
+    /// The cluster secrets that are on the disk.
+    secrets: Vec<Arc<ClusterSecret>>,
+    clock: Arc<dyn Clock>,
+}
+
+/// Starts the Raft log of a new cluster with its initial members.
+async fn form(
+    raft: &RaftEngine,
+    cluster_id: &str,
+    members: BTreeMap<u64, RaftMember>,
+) -> Result<(), ServerStartError> {
+    info!(
+        event = "forming",
+        cluster_id,
+        "forming the cluster with {} servers",
+        members.len()
+    );
+    match raft.initialize(members).await {
+        // This server had already started the new cluster's log before a crash, and another server has become the
+        // leader since.
+        Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
+        Err(error) => Err(Fault::new("beginning the log", error).into()),
+    }
+}
+
+impl RunningRaftNode {
+    fn run(
+        config: ClusterNodeConfig,
+        engine: RaftEngineAndStorage,
+        peers: PeerClientFactory,
+        cluster_id: &str,
+        gate: &PeerService,
+    ) -> Self {
+        let RaftEngineAndStorage {
+            raft,
+            store,
+            log,
+            checkpoints,
+            disk,
+            secrets,
+            clock,
+        } = engine;
+        let state =
+            ObservedLeaderAndMembers::of(cluster_id, &raft.server_metrics().borrow_watched());
+        let (state, cluster) = watch::channel(Arc::new(state));
+        let (fault, faults) = watch::channel(None);
+        let (votes, threads) = (peers.votes().clone(), Arc::clone(peers.threads()));
+        let lease = LeaderAndQuorumLossTimeouts {
+            lease: Duration::from_millis(config.timing.election_max_ms),
+            silence: Duration::from_millis(2 * config.timing.election_max_ms),
+            every: Duration::from_millis(config.timing.heartbeat_ms),
+        };
+        let own_clock = Arc::<LatestClockSkewStatus>::default();
+        let mut tasks = JoinSet::new();
+        tasks.spawn(watch_cluster(
+            raft.clone(),
+            Arc::clone(gate.leader()),
+            cluster_id.to_owned(),
+            lease,
+            state,
+        ));
+        tasks.spawn(leader_silence::watch_for_silence(
+            raft.clone(),
+            Arc::clone(gate.leader()),
+            (lease.lease, lease.every),
+            Arc::clone(&own_clock),
+        ));
+        tasks.spawn(engine_ticks::run_when_needed(
+            raft.clone(),
+            Arc::clone(gate.leader()),
+            config.timing,
+        ));
+        tasks.spawn(leader_death::watch_for_deaths(
+            raft.clone(),
+            Arc::clone(gate.deaths()),
+            Arc::clone(votes.dialer().network()),
+            lease.lease,
+            Arc::clone(&own_clock),
+        ));
+        let dialer = votes.dialer().clone();
+        tasks.spawn(greetings::greet(peers.clone(), config.clone()));
+        tasks.spawn(tasks::note_members(
+            raft.clone(),
+            Arc::clone(gate.identity()),
+            Arc::clone(gate.roll()),
+            (config.own.clone(), config.compare_interval),
+            Arc::clone(&threads),
+            fault.clone(),
+        ));
+        tasks.spawn(tasks::note_moves(raft.clone(), Arc::clone(gate.roll())));
+        let changing = Arc::default();
+        tasks.spawn(joint_consensus::complete_changes(
+            raft.clone(),
+            Arc::clone(&changing),
+        ));
+        tasks.spawn(tasks::watch_membership(
+            Arc::clone(gate.identity()),
+            Arc::clone(gate.roll()),
+            fault.clone(),
+        ));
+        tasks.spawn(tasks::watch_engine(
+            raft.clone(),
+            Arc::clone(&store),
+            fault.clone(),
+        ));
+        tasks.spawn(tasks::make_checkpoints(
+            Arc::clone(&store),
+            checkpoints.clone(),
+            raft.clone(),
+            config.checkpoint_interval,
+            fault.clone(),
+        ));
+        tasks.spawn(tasks::scrub(Arc::clone(&store), Arc::clone(&threads)));
+        let damaged_log_files = Arc::default();
+        tasks.spawn(log_scrub::run(
+            config.compare_interval,
+            raft.clone(),
+            Arc::clone(&log),
+            Arc::clone(&threads),
+            Arc::clone(&damaged_log_files),
+        ));
+        tasks.spawn(tasks::watch_place(
+            Arc::clone(&disk),
+            Arc::clone(&threads),
+            fault.clone(),
+        ));
+        tasks.spawn(tasks::watch_state(
+            Arc::clone(&store),
+            Arc::clone(&disk),
+            fault.clone(),
+        ));
+        tasks.spawn(compare_clocks::compare(
+            config.compare_interval,
+            raft.clone(),
+            clock,
+            peers.clone(),
+            Arc::clone(&own_clock),
+        ));
+        let (shortage, shortages) = watch::channel(None);
+        tasks.spawn(disk_space::watch_room(
+            raft.clone(),
+            peers.clone(),
+            Arc::clone(gate.room()),
+            shortage,
+        ));
+        let secrets = Arc::new(ClusterSecretStore::new(
+            Arc::clone(&disk),
+            Arc::clone(&threads),
+            secrets,
+            store.current_secret(),
+            fault.clone(),
+        ));
+        tasks.spawn(share_secrets::fetch_current(
+            raft.clone(),
+            peers.clone(),
+            Arc::clone(&secrets),
+        ));
+        let compared = Arc::default();
+        tasks.spawn(compare_sums::compare(
+            config.compare_interval,
+            raft.clone(),
+            Arc::clone(&store),
+            peers.clone(),
+            Arc::clone(&compared),
+            (disk, fault.clone()),
+        ));
+        let leader = RequestToLeaderForwarder::new(peers.clone());
+        let (given, asked) = (Arc::clone(gate.given()), peers.clone());
+        let (barrier, rounds) = ReadBarrier::new(raft.clone(), given, asked, config.timing);
+        // The task that asks voters runs on a thread for client connections, so that readers on that thread need not
+        // wait for another thread.
+        tasks.spawn_on(rounds, &threads.connection_runtime());
+        let supervisor = tokio::spawn(tasks::supervise(tasks, fault)).abort_handle();
+        let inner = RunningRaftNodeInner {
+            config,
+            raft,
+            store,
+            log,
+            checkpoints,
+            threads,
+            dialer,
+            peers,
+            compared,
+            damaged_log_files,
+            roll: Arc::clone(gate.roll()),
+            own_clock,
+            own_room: Arc::clone(gate.room()),
+            shortage: shortages,
+            secrets,
+            deaths: Arc::clone(gate.deaths()),
+            barrier,
+            leader,
+            guesses: OnceLock::new(),
+            describe: OnceLock::new(),
+            waiting: Arc::default(),
+            cluster,
+            changing,
+            fault: faults,
+            supervisor,
+        };
+        let node = Self {
+            inner: Arc::new(inner),
+        };
+        gate.lead(&node);
+        node
+    }
+}

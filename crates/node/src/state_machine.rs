@@ -1,0 +1,334 @@
+//! The state machine of `openraft`: it applies committed log entries to the directory's state.
+
+use std::{collections::VecDeque, io, sync::Arc};
+
+use futures_util::{Stream, TryStreamExt as _};
+use openraft::{
+    EntryPayload, OptionalSend, RaftSnapshotBuilder,
+    storage::{EntryResponder, RaftStateMachine},
+};
+use quorid_directory::{
+    DirectoryStateReader as _, FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId,
+    is_planted,
+};
+use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_state::{
+    DirectoryStateStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,
+};
+use quorid_storage::{AppliedPositionAndMembership, Fault, IntoStorageFault as _};
+use tokio::{task::yield_now, time::Instant};
+use tracing::info;
+
+use super::{
+    checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
+    log_store::tell_entries,
+    snapshot::RaftSnapshotData,
+    types::{
+        AppliedLogEntryResult, RaftLogId, RaftMembership, RaftMembershipWithLogId, RaftSnapshot,
+        RaftSnapshotMetadata, TypeConfig,
+    },
+    wire,
+};
+
+/// Maximum number of log entries that are applied in one transaction. Applying so many takes some
+/// milliseconds.
+const BATCH_ENTRIES_MAX: usize = 256;
+/// Size of the commands at which a batch ends, in bytes.
+const BATCH_BYTES: usize = 64 << 10;
+/// Number of changed rows at which a batch ends. A command of a few bytes can change thousands of memberships.
+const BATCH_ROWS: usize = 2_500;
+
+/// Applies committed log entries to the directory's state, in batches.
+pub(crate) struct DirectoryRaftStateMachine {
+    store: Arc<DirectoryStateStore>,
+    threads: Arc<dyn ServerWorkExecutor>,
+    checkpoints: CheckpointWriter,
+    /// The highest feature level that this server supports.
+    supports: FeatureLevel,
+}
+
+impl DirectoryRaftStateMachine {
+    /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
+    /// it.
+    pub(crate) fn new(
+        store: Arc<DirectoryStateStore>,
+        threads: Arc<dyn ServerWorkExecutor>,
+        flushed: LastSyncedRaftLogIndex,
+        supports: FeatureLevel,
+    ) -> Self {
+        let checkpoints = CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), flushed);
+        Self {
+            store,
+            threads,
+            checkpoints,
+            supports,
+        }
+    }
+
+    /// Writes the checkpoints of the directory's state.
+    pub(super) fn checkpoints(&self) -> &CheckpointWriter {
+        &self.checkpoints
+    }
+
+    /// Applies log entries, and yields between their batches, because heartbeats and votes use this thread too.
+    async fn apply_in_batches(
+        &self,
+        mut waiting: VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fault> {
+        while !waiting.is_empty() {
+            self.apply_batch(&mut waiting).await?;
+            if !waiting.is_empty() {
+                yield_now().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies the first of the waiting log entries to the directory's state in one transaction, then answers the
+    /// clients that wait for these entries.
+    async fn apply_batch(
+        &self,
+        waiting: &mut VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fault> {
+        let began = Instant::now();
+        let _turn = self.store.lock_writer().await;
+        let mut answers = Vec::with_capacity(waiting.len());
+        let first = waiting.front().map_or(0, |(entry, _)| entry.log_id.index);
+        let mut last = first;
+        let again = is_planted(PlantedBug::CommandAppliedTwice)
+            && self.store.durable().applied == self.store.read()?.position()?.applied;
+        let (level, raised) = self.store.write(|state| {
+            let level = state.level()?;
+            while state.changed_rows() < BATCH_ROWS
+                && let Some((entry, responder)) = waiting.pop_front()
+            {
+                last = entry.log_id.index;
+                let at = wire::log_pos(&entry.log_id);
+                let outcome = match entry.payload {
+                    EntryPayload::Blank => {
+                        state.applied(at);
+                        None
+                    }
+                    EntryPayload::Normal(proposal)
+                        if (responder.is_none() && is_left_out(&proposal.0)?)
+                            || self.is_ignored(&proposal.0)? =>
+                    {
+                        state.applied(at);
+                        None
+                    }
+                    EntryPayload::Normal(proposal) => {
+                        let outcome = state.command(at, &proposal.0)?;
+                        if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
+                            state.plant_outcome(&proposal.0)?;
+                        }
+                        if again {
+                            state.command(at, &as_another_request(&proposal.0)?)?;
+                        }
+                        Some(outcome)
+                    }
+                    EntryPayload::Membership(membership) => {
+                        store_membership(state, entry.log_id, membership)?;
+                        None
+                    }
+                };
+                answers.push((responder, outcome));
+            }
+            Ok((level, self.check_level(state.level()?)?))
+        })?;
+        if raised != level {
+            info!(
+                event = "level_raised",
+                level = raised.0,
+                "the directory is at feature level {raised}"
+            );
+        }
+        tell_entries("applied", first, last);
+        for (responder, reply) in answers {
+            if let Some(responder) = responder {
+                responder.send(AppliedLogEntryResult { reply, began });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl DirectoryRaftStateMachine {
+    /// Returns a fault, which stops the server, if the directory's feature level is above the
+    /// highest one that the server supports.
+    fn check_level(&self, level: FeatureLevel) -> Result<FeatureLevel, Fault> {
+        let supports = self.supports;
+        if level > supports && !is_planted(PlantedBug::FieldIgnored) {
+            let why = format!(
+                "the directory was raised to feature level {level}, and this version of quorid supports \
+                 {supports} at most; install the version that the other servers run"
+            );
+            return Err(Fault::new("applying the log", why));
+        }
+        Ok(level)
+    }
+
+    /// Returns true if a bug that is injected for testing makes this server skip a command that
+    /// needs a higher feature level than it supports.
+    fn is_ignored(&self, command: &[u8]) -> Result<bool, Fault> {
+        if !is_planted(PlantedBug::FieldIgnored) {
+            return Ok(false);
+        }
+        Ok(PartlyDecodedLogCommand::read(command)?.level() > self.supports)
+    }
+}
+
+impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
+    type SnapshotData = RaftSnapshotData;
+    type SnapshotBuilder = RaftCheckpointBuilder;
+
+    async fn applied_state(
+        &mut self,
+    ) -> Result<(Option<RaftLogId>, RaftMembershipWithLogId), io::Error> {
+        let durable = self.store.read()?.position()?;
+        Ok(position(&durable)?)
+    }
+
+    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
+    where
+        Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
+    {
+        let (mut waiting, mut bytes) = (VecDeque::new(), 0);
+        while let Some(entry) = entries.try_next().await? {
+            if let EntryPayload::Normal(command) = &entry.0.payload {
+                bytes += command.0.len();
+            }
+            waiting.push_back(entry);
+            if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
+                self.apply_in_batches(std::mem::take(&mut waiting)).await?;
+                bytes = 0;
+                yield_now().await;
+            }
+        }
+        Ok(self.apply_in_batches(waiting).await?)
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
+        RaftCheckpointBuilder(self.checkpoints.clone())
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &RaftSnapshotMetadata,
+        snapshot: RaftSnapshotData,
+    ) -> Result<(), io::Error> {
+        let loaded = match snapshot {
+            RaftSnapshotData::Incoming(loaded) => *loaded,
+            RaftSnapshotData::Outgoing(mut reader) => {
+                // In tests, a snapshot may come from another state on this machine. Its rows were
+                // not sent over the network, so they are copied here.
+                let mut loader = self.store.loader()?;
+                while let Some(chunk) = reader.next_chunk()? {
+                    loader.add(&chunk)?;
+                }
+                loader.finish(reader.totals())?
+            }
+            // At a restart, `openraft` restores state machines that are only in memory from the
+            // last snapshot. This state is on disk and already has everything that its checkpoint
+            // has, so nothing is restored.
+            RaftSnapshotData::Checkpoint => {
+                let (applied, _) = self.applied_state().await?;
+                if applied >= meta.last_log_id {
+                    return Ok(());
+                }
+                return Err(io::Error::other(
+                    "a checkpoint of this state is newer than the state",
+                ));
+            }
+        };
+        let turn = self.store.lock_writer().await;
+        let store = Arc::clone(&self.store);
+        let install = move || {
+            let _turn = turn;
+            store.install(loaded)
+        };
+        let durable = self.threads.run_in_pool(install).await??;
+        let revision = durable.applied.map_or(0, |at| at.index);
+        info!(
+            event = "snapshot_installed",
+            revision, "snapshot installed at revision {revision}"
+        );
+        Ok(())
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
+        let reader = self.store.snapshot()?;
+        let (last_log_id, last_membership) = position(reader.position())?;
+        if last_log_id.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(RaftSnapshot {
+            meta: RaftSnapshotMetadata {
+                last_log_id,
+                last_membership,
+            },
+            snapshot: RaftSnapshotData::Outgoing(Box::new(reader)),
+        }))
+    }
+}
+
+/// Writes a checkpoint of the directory's state, so that the Raft engine may remove the log entries
+/// before it.
+pub(crate) struct RaftCheckpointBuilder(CheckpointWriter);
+
+impl RaftSnapshotBuilder<TypeConfig> for RaftCheckpointBuilder {
+    type SnapshotData = RaftSnapshotData;
+
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
+        let durable = self.0.write().await?;
+        let (last_log_id, last_membership) = position(&durable)?;
+        Ok(RaftSnapshot {
+            meta: RaftSnapshotMetadata {
+                last_log_id,
+                last_membership,
+            },
+            snapshot: RaftSnapshotData::Checkpoint,
+        })
+    }
+}
+
+/// Stores the cluster membership of a log entry in the directory's state.
+pub(super) fn store_membership(
+    state: &mut StateWriteBatch<'_, '_>,
+    log_id: RaftLogId,
+    membership: RaftMembership,
+) -> Result<(), Fault> {
+    let highest = membership.nodes().map(|(id, _)| *id).max();
+    let stored = RaftMembershipWithLogId::new(Some(log_id), membership);
+    let bytes = wire::encode_stored_membership(&stored);
+    let level = wire::level_of(stored.membership());
+    state.membership(wire::log_pos(&log_id), &bytes, highest.unwrap_or(0), level)
+}
+
+pub(super) fn position(
+    durable: &AppliedPositionAndMembership,
+) -> Result<(Option<RaftLogId>, RaftMembershipWithLogId), Fault> {
+    let membership = wire::decode_stored_membership(&durable.membership)?;
+    Ok((durable.applied.map(wire::log_id), membership))
+}
+
+/// Returns true if a bug that is injected for testing skips this command on servers where no client
+/// waits for its answer. The bug affects changes of attributes other than login names.
+fn is_left_out(command: &[u8]) -> Result<bool, Fault> {
+    if !is_planted(PlantedBug::EditSkippedByFollower) {
+        return Ok(false);
+    }
+    let Operation::Change { edits, members, .. } = decode_command(command)?.operation else {
+        return Ok(false);
+    };
+    Ok(members.is_none() && edits.iter().all(|edit| edit.attribute != LOGIN_NAME))
+}
+
+/// Copies a command with another request id, so that it is executed a second time. Simulations
+/// inject this bug to test that their checks detect it.
+fn as_another_request(command: &[u8]) -> Result<Vec<u8>, Fault> {
+    let mut command = decode_command(command)?;
+    let other = command.request.uuid().as_u128() ^ 1;
+    let other = RequestId::from_uuid(uuid::Uuid::from_u128(other));
+    command.request = other.or_fault("planting a bug")?;
+    Ok(encode_command(&command))
+}

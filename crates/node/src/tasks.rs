@@ -1,0 +1,324 @@
+//! Background tasks of a server in the cluster, such as checkpoints and checks of its disk.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures_util::FutureExt as _;
+use openraft::{
+    ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _, errors::Fatal,
+};
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_state::DirectoryStateStore;
+use quorid_storage::{
+    Fault, IntoStorageFault as _, ServerStorageBackend, StateScrubProgress, StateStore,
+};
+use tokio::{
+    sync::watch,
+    task::{JoinError, JoinSet},
+    time::{MissedTickBehavior, interval, timeout},
+};
+use tracing::{debug, error, info, warn};
+
+use super::{
+    checkpoints::CheckpointWriter,
+    member_registry::ClusterMemberRegistry,
+    own_identity::OwnServerIdentityStore,
+    types::{RaftEngine, RaftMember, TypeConfig},
+};
+
+/// Number of bytes that the server reads from its state at a time to find disk damage. With the
+/// pause after each step, a state of 1 GB takes less than an hour, at 0.5 % of a core.
+const SCRUB_BYTES: usize = 512 << 10;
+const SCRUB_PAUSE: Duration = Duration::from_secs(1);
+
+/// Pause before a leader retries to write the new addresses of members to the log.
+const MOVES_AGAIN: Duration = Duration::from_secs(1);
+
+/// Interval at which a server checks that its data directory was not removed or replaced.
+const PLACE_CHECK: Duration = Duration::from_secs(1);
+
+/// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
+/// after many changes.
+pub(super) async fn make_checkpoints(
+    store: Arc<DirectoryStateStore>,
+    checkpoints: CheckpointWriter,
+    raft: RaftEngine,
+    every: Duration,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let mut timer = interval(every);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = timer.tick() => {}
+            () = store.checkpoint_due() => timer.reset(),
+        }
+        let applied = raft
+            .metrics()
+            .borrow_watched()
+            .last_applied
+            .map(|last| last.index);
+        if applied <= store.durable().applied.map(|at| at.index) {
+            continue;
+        }
+        match checkpoints.write().await {
+            Ok(durable) => {
+                let revision = durable.applied.map_or(0, |at| at.index);
+                debug!(
+                    event = "checkpoint",
+                    revision, "checkpoint at revision {revision}"
+                );
+            }
+            // `watch_state` stops the server, after it has renamed the file.
+            Err(_) if store.damaged().now_or_never().is_some() => return,
+            Err(error) => {
+                error!(event = "fault", %error, "a checkpoint failed");
+                fault.send_replace(Some(error));
+                return;
+            }
+        }
+    }
+}
+
+/// Stores the members of the cluster, with the log entries and votes that each has acknowledged, in
+/// the server's identity file. Does so after each change or start of a member and at regular
+/// intervals, once the log has an entry.
+pub(super) async fn note_members(
+    raft: RaftEngine,
+    own: Arc<OwnServerIdentityStore>,
+    roll: Arc<ClusterMemberRegistry>,
+    (configured, every): (ServerNameAndAddresses, Duration),
+    threads: Arc<dyn ServerWorkExecutor>,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let mut metrics = raft.metrics();
+    while metrics.borrow_watched().last_log_index.is_none() {
+        if metrics.changed().await.is_err() {
+            return;
+        }
+    }
+    let mut metrics = raft.server_metrics();
+    let mut known = None::<ServerNameAndAddresses>;
+    loop {
+        {
+            let metrics = metrics.borrow_watched();
+            let effective = &metrics.membership_config;
+            roll.note_members(effective, &metrics.committed_membership_config);
+        }
+        let (member_as_of, members) = roll.to_remember();
+        let found = members.iter().find(|it| it.name == configured.name);
+        let found = found.map(ServerNameAndAddresses::from);
+        if found != known {
+            tell_of_own(found.as_ref(), &configured);
+            known = found;
+        }
+        let own = Arc::clone(&own);
+        let noted = threads.run_in_pool(move || own.note_members(member_as_of, members));
+        match noted.await {
+            Ok(Ok(())) => {}
+            Ok(Err(failed)) => {
+                fault.send_replace(Some(failed));
+                return;
+            }
+            Err(_) => return,
+        }
+        tokio::select! {
+            changed = timeout(every, metrics.changed()) => if let Ok(Err(_)) = changed {
+                return;
+            },
+            () = roll.wait_new_start() => {}
+        }
+    }
+}
+
+/// Writes new addresses of members to the log once this server leads. An operator has set the
+/// addresses while all servers were stopped.
+pub(super) async fn note_moves(raft: RaftEngine, roll: Arc<ClusterMemberRegistry>) {
+    let mut metrics = raft.server_metrics();
+    loop {
+        let moved = roll.moved();
+        if moved.is_empty() {
+            return;
+        }
+        let (leads, members) = {
+            let now = metrics.borrow_watched();
+            let leads = now.state == ServerState::Leader;
+            (leads, Arc::clone(&now.membership_config))
+        };
+        if leads {
+            let nodes = members.membership().nodes();
+            let moved: BTreeMap<u64, RaftMember> = nodes
+                .filter_map(|(id, known)| {
+                    let (server, level) = (moved.get(id)?.clone(), known.level);
+                    Some((*id, RaftMember { server, level }))
+                })
+                .collect();
+            let change = ChangeMembers::SetNodes(moved);
+            match raft.change_membership(change, true).await {
+                Ok(_) => info!(
+                    event = "members_moved",
+                    "the log has the members' new addresses"
+                ),
+                // An operator may be changing the cluster's membership at the same time, so the
+                // server tries again later.
+                Err(error) => debug!("the members' new addresses are not in the log yet: {error}"),
+            }
+        }
+        if let Ok(Err(_)) = timeout(MOVES_AGAIN, metrics.changed()).await {
+            return;
+        }
+    }
+}
+
+/// Stops this server when it must not be a member of the cluster any more: it was removed, has lost data that it
+/// acknowledged, or has changes that the cluster lacks.
+pub(super) async fn watch_membership(
+    own: Arc<OwnServerIdentityStore>,
+    roll: Arc<ClusterMemberRegistry>,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let why = roll.wait_membership_end().await;
+    let hint = why.hint().unwrap_or_default();
+    error!(event = "refused", "{why}; this server stops; try: {hint}");
+    if let Err(error) = own.note_end(&why) {
+        error!(event = "fault", %error, "could not record on the disk that this server must not start again");
+    }
+    fault.send_replace(Some(Fault::new("continuing as a member", why)));
+}
+
+/// Warns the operator if the cluster knows this server at other addresses than those in the server's configuration.
+fn tell_of_own(known: Option<&ServerNameAndAddresses>, configured: &ServerNameAndAddresses) {
+    if let Some(known) = known.filter(|known| *known != configured) {
+        let ServerNameAndAddresses {
+            name,
+            client_address,
+            peer_address,
+        } = configured;
+        warn!(
+            event = "address_differs",
+            "the cluster knows this server as {known}, but its configuration says {configured}; other servers and \
+             clients use the addresses that the cluster knows; correct the configuration, or try: \
+             quorid cluster move {name} \
+             --client-address {client_address} --peer-address {peer_address}"
+        );
+    }
+}
+
+/// Reads the whole state of the directory from disk in small steps, again and again, to find damage. [`watch_state`]
+/// stops the server if there is any.
+pub(super) async fn scrub(store: Arc<DirectoryStateStore>, threads: Arc<dyn ServerWorkExecutor>) {
+    let mut timer = interval(SCRUB_PAUSE);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut scrub = StateScrubProgress::of(&store);
+    loop {
+        timer.tick().await;
+        let state = Arc::clone(&store);
+        let read = move || scrub.read_on(&state, SCRUB_BYTES).map(|done| (done, scrub));
+        let Ok(Ok((done, rest))) = threads.run_in_pool(read).await else {
+            return;
+        };
+        scrub = match done {
+            true => StateScrubProgress::of(&store),
+            false => rest,
+        };
+    }
+}
+
+/// Stops this server when its state on disk is damaged, and renames the state file. At the next
+/// start, the server fetches the state from another member.
+pub(super) async fn watch_state(
+    store: Arc<DirectoryStateStore>,
+    disk: Arc<dyn ServerStorageBackend>,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let damage = store.damaged().await;
+    error!(
+        event = "state_damaged",
+        error = %damage,
+        "the state of this server is damaged; it stops, and at its next start takes the state from its log or from \
+         another server, if they have it"
+    );
+    if let Err(error) = StateStore::rename_damaged_state(&*disk) {
+        error!(event = "fault", %error, "could not rename the damaged state file");
+    }
+    fault.send_replace(Some(damage));
+}
+
+/// Stops this server when its data directory is removed or replaced. Everything that the server
+/// wrote after that would be lost when the process ends.
+pub(super) async fn watch_place(
+    disk: Arc<dyn ServerStorageBackend>,
+    threads: Arc<dyn ServerWorkExecutor>,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let mut timer = interval(PLACE_CHECK);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        timer.tick().await;
+        let checked = Arc::clone(&disk);
+        let checked = threads.run_in_pool(move || {
+            checked
+                .check_not_replaced()
+                .or_fault("looking for the data directory")
+        });
+        match checked.await {
+            Ok(Ok(())) => {}
+            Ok(Err(gone)) => {
+                error!(
+                    event = "data_directory_gone",
+                    error = %gone,
+                    "the data directory of this server was removed or replaced while it ran; it stops"
+                );
+                fault.send_replace(Some(gone));
+                return;
+            }
+            Err(_) => return,
+        }
+    }
+}
+
+/// Stops this server when the Raft engine stops, as it does after the first disk error.
+pub(super) async fn watch_engine(
+    raft: RaftEngine,
+    store: Arc<DirectoryStateStore>,
+    fault: watch::Sender<Option<Fault>>,
+) {
+    let mut server = raft.server_metrics();
+    while server.changed().await.is_ok() {}
+    // The Raft engine has stopped because the state is damaged, which `watch_state` reports.
+    if store.damaged().now_or_never().is_some() {
+        return;
+    }
+    let state = raft.metrics().borrow_watched().running_state.clone();
+    match state {
+        Err(Fatal::Stopped) => {}
+        Err(fatal) => {
+            error!(event = "fault", error = %fatal, "the consensus engine stopped");
+            fault.send_replace(Some(Fault::new("running the consensus engine", fatal)));
+        }
+        // The engine records the reason of every end but a panic.
+        Ok(()) => {
+            let panicked = Fatal::<TypeConfig>::Panicked;
+            fault.send_replace(Some(Fault::new("running the consensus engine", panicked)));
+        }
+    }
+}
+
+/// Stops this server when one of its background tasks panics. Without the task, the server would
+/// look healthy and not do all of its work.
+pub(super) async fn supervise(mut tasks: JoinSet<()>, fault: watch::Sender<Option<Fault>>) {
+    while let Some(ended) = tasks.join_next().await {
+        if let Err(error) = ended
+            && error.is_panic()
+        {
+            error!(event = "fault", %error, "a task of this server panicked");
+            fault.send_replace(Some(Fault::new("running the server", error)));
+        }
+    }
+}
+
+/// Whether the server has stopped because the Raft engine or a background task has panicked.
+pub fn is_panic(fault: &Fault) -> bool {
+    let why = fault.why();
+    why.is::<JoinError>() || matches!(why.downcast_ref(), Some(Fatal::<TypeConfig>::Panicked))
+}

@@ -1,0 +1,106 @@
+//! Tests of a server as a member of its cluster. This file runs the conformance suite of `openraft`
+//! on the real log and state.
+
+mod any_server;
+mod clocks;
+mod copies;
+mod damage;
+mod flaky_network;
+mod hand_over;
+mod harness;
+mod heartbeats;
+mod large_commands;
+mod late_snapshot;
+mod leader_death;
+mod leader_silence;
+mod levels;
+mod membership;
+mod network;
+mod read_barrier;
+mod secrets;
+mod start;
+mod stories;
+mod strangers;
+
+use std::sync::Arc;
+
+use openraft::{
+    StorageError,
+    storage::RaftLogStorage as _,
+    testing::log::{StoreBuilder, Suite},
+};
+use quorid_directory::FeatureLevel;
+use quorid_runtime::seams::CallerThreadExecutor;
+use quorid_state::DirectoryStateStore;
+use quorid_storage::{
+    DataDirectory, RaftLogStorageOptions, ServerStorageBackend, StateStoreOptions, StoredRaftVote,
+};
+use tempfile::TempDir;
+
+use super::{
+    checkpoints::LastSyncedRaftLogIndex,
+    log_store::RaftLogStore,
+    state_machine::DirectoryRaftStateMachine,
+    types::{RaftVote, TypeConfig},
+    wire,
+};
+
+struct RaftStoreTestBuilder;
+
+impl StoreBuilder<TypeConfig, RaftLogStore, DirectoryRaftStateMachine, TempDir>
+    for RaftStoreTestBuilder
+{
+    async fn build(
+        &self,
+    ) -> Result<(TempDir, RaftLogStore, DirectoryRaftStateMachine), StorageError<TypeConfig>> {
+        let folder = TempDir::new().expect("a temporary folder");
+        let (log, state) = open(&folder);
+        Ok((folder, log, state))
+    }
+}
+
+fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
+    let disk: Arc<dyn ServerStorageBackend> =
+        Arc::new(DataDirectory::open(&folder.path().join("data")).expect("a data directory"));
+    let log = disk
+        .open_log(&RaftLogStorageOptions::default())
+        .expect("a log");
+    let store = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state");
+    let flushed = LastSyncedRaftLogIndex::default();
+    // The conformance suite applies entries that it never appended to the log, so the whole log
+    // counts as synced.
+    flushed.note(Some(u64::MAX));
+    (
+        RaftLogStore::new(log, Arc::default()),
+        DirectoryRaftStateMachine::new(
+            Arc::new(store),
+            Arc::new(CallerThreadExecutor),
+            flushed,
+            FeatureLevel::SUPPORTED,
+        ),
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn storage_passes_the_engines_suite() {
+    Suite::test_all(RaftStoreTestBuilder)
+        .await
+        .expect("the suite passes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_vote_is_on_the_disk_when_save_vote_returns() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let vote: RaftVote = wire::vote(StoredRaftVote {
+        term: 7,
+        candidate: 3,
+        committed: false,
+    });
+    {
+        let (mut log, _state) = open(&folder);
+        log.save_vote(&vote).await.expect("saved");
+    }
+    let (mut log, _state) = open(&folder);
+    use openraft::RaftLogReader as _;
+    assert_eq!(log.read_vote().await.expect("read"), Some(vote));
+}

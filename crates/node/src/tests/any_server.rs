@@ -1,0 +1,23 @@
+//! Tests of followers that forward their clients' requests to the leader.
+
+use super::harness::{TestCluster, create};
+use crate::{ForwardOrRefusePolicy, ServerUnavailable};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_server_that_was_shut_down_forwards_nothing() {
+    let mut cluster = TestCluster::new(3).await;
+    cluster.start(&[0, 1, 2]).await;
+    let (leading, _) = cluster.leader().await;
+    let mut others = cluster.running.iter().filter(|(it, _)| **it != leading);
+    let follower = others.next().expect("another server").1.node.clone();
+
+    let barrier = || follower.read_barrier_anywhere(ForwardOrRefusePolicy::Forward);
+    follower.propose_anywhere(create(1)).await.expect("made");
+    barrier().await.expect("caught up");
+    follower.shutdown().await.expect("stopped");
+    let refused = barrier().await;
+    assert!(
+        matches!(refused, Err(ServerUnavailable::ShuttingDown)),
+        "{refused:?}"
+    );
+}

@@ -1,0 +1,176 @@
+//! A TCP network for tests. The test can reset connections, drop sent bytes, and refuse connections to an address.
+
+use std::{
+    collections::BTreeSet,
+    io,
+    net::SocketAddr,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll},
+};
+
+use futures_util::task::AtomicWaker;
+use parking_lot::Mutex;
+use quorid_runtime::seams::{
+    AcceptedSocketToStreamFn, BoxFuture, BoxedIo, ConnectionListener, Network, TcpNetwork,
+};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// The simulated network of one server. Clones share the same state.
+#[derive(Clone, Default)]
+pub(super) struct FlakyTestNetwork {
+    /// Connections that this server has accepted from other servers.
+    accepted: Arc<Mutex<Vec<Arc<TestConnectionResetFlag>>>>,
+    /// Addresses that refuse connections from this server.
+    refusing: Arc<Mutex<BTreeSet<String>>>,
+    /// True if all bytes that this server sends are dropped.
+    mute: Arc<AtomicBool>,
+}
+
+impl FlakyTestNetwork {
+    /// Resets all connections that this server has accepted. Returns how many of them were open.
+    pub(super) fn reset_accepted(&self) -> usize {
+        let mut accepted = self.accepted.lock();
+        let resets = std::mem::take(&mut *accepted);
+        // Only open connections are counted: a closed one has dropped its clone of the `Arc`.
+        let open = resets.iter().filter(|reset| Arc::strong_count(reset) > 1);
+        let open = open.count();
+        for reset in resets {
+            reset.done.store(true, Ordering::SeqCst);
+            reset.reader.wake();
+        }
+        open
+    }
+
+    /// Drops all bytes that this server sends from now on. The server still receives messages.
+    pub(super) fn fall_mute(&self) {
+        self.mute.store(true, Ordering::SeqCst);
+    }
+
+    /// Sets whether connections from this server to `address` are refused.
+    pub(super) fn set_refusing(&self, address: &str, refusing: bool) {
+        let mut all = self.refusing.lock();
+        match refusing {
+            true => all.insert(address.to_owned()),
+            false => all.remove(address),
+        };
+    }
+}
+
+impl Network for FlakyTestNetwork {
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
+        let refusing = self.refusing.lock();
+        if refusing.contains(address) {
+            return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) });
+        }
+        Box::pin(async move {
+            let stream = FlakyTestStream {
+                io: TcpNetwork.connect(address).await?,
+                reset: Arc::default(),
+                mute: Arc::clone(&self.mute),
+            };
+            Ok(Box::new(stream) as BoxedIo)
+        })
+    }
+
+    fn bind<'a>(
+        &'a self,
+        address: &'a str,
+    ) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
+        Box::pin(async move {
+            let listener = FlakyTestListener {
+                listener: TcpNetwork.bind(address).await?,
+                accepted: Arc::clone(&self.accepted),
+                mute: Arc::clone(&self.mute),
+            };
+            Ok(Box::new(listener) as Box<dyn ConnectionListener>)
+        })
+    }
+}
+
+struct FlakyTestListener {
+    listener: Box<dyn ConnectionListener>,
+    accepted: Arc<Mutex<Vec<Arc<TestConnectionResetFlag>>>>,
+    mute: Arc<AtomicBool>,
+}
+
+impl ConnectionListener for FlakyTestListener {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>> {
+        Box::pin(async move {
+            let (opens, from) = self.listener.accept().await?;
+            let reset = Arc::new(TestConnectionResetFlag::default());
+            let mut accepted = self.accepted.lock();
+            accepted.push(Arc::clone(&reset));
+            let mute = Arc::clone(&self.mute);
+            let open = move || {
+                let io = opens()?;
+                Ok(Box::new(FlakyTestStream { io, reset, mute }) as BoxedIo)
+            };
+            Ok((Box::new(open) as AcceptedSocketToStreamFn, from))
+        })
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+}
+
+/// Shows whether the test has reset a connection.
+#[derive(Default)]
+struct TestConnectionResetFlag {
+    done: AtomicBool,
+    reader: AtomicWaker,
+}
+
+struct FlakyTestStream {
+    io: BoxedIo,
+    reset: Arc<TestConnectionResetFlag>,
+    mute: Arc<AtomicBool>,
+}
+
+impl FlakyTestStream {
+    fn check(&self) -> io::Result<()> {
+        match self.reset.done.load(Ordering::SeqCst) {
+            true => Err(io::ErrorKind::ConnectionReset.into()),
+            false => Ok(()),
+        }
+    }
+}
+
+impl AsyncRead for FlakyTestStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.reset.reader.register(context.waker());
+        self.check()?;
+        Pin::new(&mut self.io).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for FlakyTestStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.check()?;
+        if self.mute.load(Ordering::SeqCst) {
+            return Poll::Ready(Ok(bytes.len()));
+        }
+        Pin::new(&mut self.io).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.check()?;
+        Pin::new(&mut self.io).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,64 @@
+//! Tests that a leader hands over leadership although the network fails for a moment.
+//!
+//! The leader's lease is so long that only the handover can cause an election within it.
+
+use std::time::Duration;
+
+use super::harness::TestCluster;
+use crate::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
+
+/// Time for which the next leader is unreachable in this test. The leader sends two requests to take over in this time.
+/// A handover may take 3 s.
+const AWAY: Duration = Duration::from_millis(900);
+
+/// Starts a cluster, and returns it with its leader and a follower.
+async fn cluster() -> (
+    TestCluster,
+    (usize, RunningRaftNode),
+    (usize, RunningRaftNode),
+) {
+    let timing = RaftHeartbeatAndElectionTiming {
+        heartbeat_ms: 60,
+        election_min_ms: 400,
+        election_max_ms: 4000,
+    };
+    let cluster = TestCluster::started(3, timing).await;
+    let (leading, leader) = cluster.leader().await;
+    cluster.write(0..10).await;
+    let follower = cluster
+        .running
+        .iter()
+        .find(|(number, _)| **number != leading);
+    let follower = follower.map(|(number, it)| (*number, it.node.clone()));
+    (
+        cluster,
+        (leading, leader),
+        follower.expect("another server"),
+    )
+}
+
+fn name(cluster: &TestCluster, number: usize) -> String {
+    cluster.servers[number].name.clone()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_request_to_take_over_is_repeated_until_it_arrives() {
+    let (cluster, (leading, leader), (next, follower)) = cluster().await;
+    let network = cluster.networks[&name(&cluster, leading)].clone();
+    let address = cluster.servers[next].peer_address.clone();
+    network.set_refusing(&address, true);
+    cluster.networks[&name(&cluster, next)].reset_accepted();
+    let back = tokio::spawn(async move {
+        // This sleep is the duration of the simulated network outage, not a wait for an event.
+        tokio::time::sleep(AWAY).await;
+        network.set_refusing(&address, false);
+    });
+    let to = name(&cluster, next);
+    leader
+        .transfer_leadership(Some(&to))
+        .await
+        .expect("handed over");
+    back.await.expect("the network came back");
+    cluster.write(10..20).await;
+    assert!(follower.state().leads());
+}

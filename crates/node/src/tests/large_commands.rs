@@ -1,0 +1,144 @@
+//! Tests of logs with large commands.
+
+use std::{ops::Range, pin::pin, sync::Arc};
+
+use futures_util::{FutureExt as _, TryStreamExt as _, stream};
+use openraft::{
+    EntryPayload, RaftLogReader as _,
+    storage::{IOFlushed, RaftLogStorage as _, RaftStateMachine as _},
+};
+use quorid_directory::{
+    AttributeEditAction, AttributeValue, AttributeValuesEdit, Command, CommonName, FeatureLevel,
+    LoginName, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME,
+    ValidatedGroupName,
+};
+use quorid_runtime::seams::CallerThreadExecutor;
+use quorid_state::{DirectoryStateStore, encode_command};
+use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
+use tempfile::TempDir;
+
+use super::harness::{TestCluster, create, wait};
+use crate::{
+    network::MESSAGE_BYTES_MAX,
+    state_machine::DirectoryRaftStateMachine,
+    types::{EncodedLogCommand, RaftEntry},
+    wire,
+};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
+    const COMMAND_BYTES: usize = 1 << 20;
+    let mut cluster = TestCluster::new(3).await;
+    cluster.start(&[0, 1, 2]).await;
+    let absent = (cluster.leader().await.0 + 1) % 3;
+    cluster.kill(absent);
+    let mut last = None;
+    for number in 0..=MESSAGE_BYTES_MAX / COMMAND_BYTES {
+        // The command is rejected, but only after it was replicated.
+        let mut command = create(number as u64);
+        if let Operation::Create { edits, .. } = &mut command.operation {
+            edits.push(AttributeValuesEdit {
+                attribute: REAL_NAME,
+                action: AttributeEditAction::Replace(vec![AttributeValue::Text(
+                    "x".repeat(COMMAND_BYTES),
+                )]),
+            });
+        }
+        last = Some(cluster.propose(command).await.revision);
+    }
+
+    cluster.start(&[absent]).await;
+    let node = &cluster.running[&absent].node;
+    let has_all = || (Some(node.applied()) >= last).then_some(());
+    wait("the follower's last entry", has_all).await;
+    assert_eq!(node.inner.store.durable().received, None, "by the log");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entries_are_read_in_pieces_of_limited_size() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let (mut log, _state) = super::open(&folder);
+    let kibibytes = [400, 400, 400, 2_000, 1, 1];
+    let entries = (0..).zip(kibibytes).map(|(index, size)| RaftEntry {
+        log_id: wire::log_id(RaftLogPosition { term: 1, index }),
+        payload: EntryPayload::Normal(EncodedLogCommand(vec![0; size << 10].into())),
+    });
+    let entries: Vec<_> = entries.collect();
+    let appended = log.append(entries, IOFlushed::noop()).await;
+    appended.expect("appended");
+    let indexes =
+        |entries: Vec<RaftEntry>| Vec::from_iter(entries.iter().map(|it| it.log_id.index));
+
+    for (start, expected) in [(0, &[0, 1][..]), (2, &[2]), (3, &[3]), (4, &[4, 5])] {
+        let piece = log.limited_get_log_entries(start, 6).await.expect("read");
+        assert_eq!(indexes(piece), expected);
+    }
+    let all = log.entries_stream(1..5).await.try_collect().await;
+    assert_eq!(indexes(all.expect("read")), [1, 2, 3, 4]);
+}
+
+#[tokio::test]
+async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
+    const ACCOUNTS: u64 = 100;
+    const GROUPS: u64 = 30;
+    let folder = TempDir::new().expect("a temporary folder");
+    let disk = DataDirectory::open(&folder.path().join("data")).expect("a data directory");
+    let store = DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default());
+    let store = Arc::new(store.expect("a state"));
+    let first = RaftLogPosition { term: 1, index: 0 };
+    let written = store.write(|state| state.membership(first, &[], 1, FeatureLevel::SUPPORTED));
+    written.expect("written");
+    let (threads, level) = (Arc::new(CallerThreadExecutor), FeatureLevel::SUPPORTED);
+    let mut machine =
+        DirectoryRaftStateMachine::new(Arc::clone(&store), threads, Default::default(), level);
+    let group = |number: u64| ObjectId::from_bytes(u128::from(number).to_be_bytes());
+    let account = |number| {
+        ObjectSelector::LoginName(LoginName::parse(&format!("name{number}")).expect("valid"))
+    };
+    let creations = (1..=GROUPS).map(|number| Operation::Create {
+        id: group(number),
+        kind: ObjectKind::Group,
+        edits: vec![AttributeValuesEdit::group_name(
+            &ValidatedGroupName::parse(&format!("group{number}")).expect("valid"),
+        )],
+        verifier: None,
+        members: (0..ACCOUNTS).map(account).collect(),
+    });
+    let deletions = (1..=GROUPS).map(|number| Operation::Delete {
+        target: ObjectSelector::GroupId(group(number)),
+        expected_version: None,
+    });
+    let accounts = (0..ACCOUNTS).map(|number| create(number).operation);
+    let mut operations = accounts.chain(creations).chain(deletions);
+    let mut entries = |indexes: Range<u64>| {
+        let entries = indexes.zip(&mut operations).map(|(index, operation)| {
+            let principal = Principal::Operator(CommonName::of_certificate("olga"));
+            let command = encode_command(&Command {
+                principal,
+                operation,
+                ..create(0)
+            });
+            let log_id = wire::log_id(RaftLogPosition { term: 1, index });
+            let payload = EntryPayload::Normal(EncodedLogCommand(command.into()));
+            Ok((RaftEntry { log_id, payload }, None))
+        });
+        stream::iter(Vec::from_iter(entries))
+    };
+    let groups = || {
+        store
+            .read()
+            .and_then(|view| view.count_accounts_and_groups())
+            .expect("read")
+            .1
+    };
+    let created = 1 + ACCOUNTS + GROUPS;
+    machine.apply(entries(1..created)).await.expect("applied");
+    assert_eq!(groups(), GROUPS);
+
+    let mut apply = pin!(machine.apply(entries(created..created + GROUPS)));
+    assert!((&mut apply).now_or_never().is_none(), "it yields");
+    assert!((1..GROUPS).contains(&groups()), "{} groups", groups());
+
+    apply.await.expect("applied");
+    assert_eq!(groups(), 0);
+}

@@ -1,0 +1,209 @@
+//! Tests of messages to a server that refuses connections or does not answer.
+
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::stream;
+use openraft::{
+    errors::RPCError,
+    network::{RPCOption, RaftNetworkFactory as _, v2::RaftNetworkV2 as _},
+    raft::VoteRequest,
+};
+use quorid_net::{named_server::ServerNameAndAddresses, tls::PeerTlsClientConfig};
+use quorid_runtime::{
+    revoked::CertificateRevocationList,
+    seams::{BoxFuture, BoxedIo, CallerThreadExecutor, ConnectionListener, Network},
+};
+use quorid_storage::{RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
+use rustls::{RootCertStore, crypto::ring};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
+
+use crate::{
+    dialer::PeerDialer,
+    member_registry::ClusterMemberRegistry,
+    network::{PeerClientFactory, RaftPeerClient},
+    types::{RaftAppendRequest, RaftMember},
+    wire,
+};
+
+/// A simulated network that refuses all connections, and counts the attempts.
+#[derive(Default)]
+struct RefusingTestNetwork(AtomicU64);
+
+impl Network for RefusingTestNetwork {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
+    }
+
+    fn bind<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}
+
+/// A simulated network on which connections are never completed. It counts the attempts.
+#[derive(Default)]
+struct UnresponsiveTestNetwork(AtomicU64);
+
+impl Network for UnresponsiveTestNetwork {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Box::pin(std::future::pending())
+    }
+
+    fn bind<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}
+
+const OPTION: Duration = Duration::from_millis(100);
+
+/// Creates a sender of messages on a network where no server can be reached.
+pub(super) fn refusing() -> PeerClientFactory {
+    peers(&Arc::new(RefusingTestNetwork::default()))
+}
+
+fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
+        .with_root_certificates(RootCertStore::empty())
+        .with_no_client_auth();
+    let network: Arc<dyn Network> = Arc::clone(network) as _;
+    let tls = PeerTlsClientConfig {
+        config: watch::Sender::new(Arc::new(tls)).subscribe(),
+        revoked: CertificateRevocationList::default(),
+    };
+    let dialer = PeerDialer::new(network, tls, OPTION);
+    let roll = Arc::new(ClusterMemberRegistry::new(1, None));
+    PeerClientFactory::new(dialer, Arc::new(CallerThreadExecutor), roll, OPTION)
+}
+
+fn member() -> RaftMember {
+    let server = ServerNameAndAddresses {
+        name: "n2".to_owned(),
+        client_address: "n2:7400".to_owned(),
+        peer_address: "n2:7401".to_owned(),
+    };
+    RaftMember {
+        server,
+        ..RaftMember::default()
+    }
+}
+
+async fn connection(network: &Arc<RefusingTestNetwork>) -> RaftPeerClient {
+    peers(network).new_client(2, &member()).await
+}
+
+/// Creates an append request with one blank entry at index `first`. The request names `prev` as the
+/// index of the previous entry.
+fn request(prev: u64, first: u64) -> RaftAppendRequest {
+    let at = |index| RaftLogPosition { term: 1, index };
+    RaftAppendRequest {
+        vote: wire::vote(StoredRaftVote {
+            term: 1,
+            candidate: 1,
+            committed: true,
+        }),
+        prev_log_id: Some(wire::log_id(at(prev))),
+        entries: vec![wire::entry(at(first), RaftLogEntryPayload::Blank).expect("an entry")],
+        leader_commit: None,
+    }
+}
+
+// After a failure, the Raft engine delays its next request to a follower. If connections were
+// opened before there is a request, failed connection attempts would repeat without that delay.
+#[tokio::test(start_paused = true)]
+async fn no_connection_is_opened_before_there_is_a_request() {
+    let network = Arc::new(RefusingTestNetwork::default());
+    let mut connection = connection(&network).await;
+    let append = connection.stream_append(stream::pending(), RPCOption::new(OPTION));
+    assert!(timeout(100 * OPTION, append).await.is_err(), "it waits");
+    assert_eq!(network.0.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn entries_that_would_leave_a_hole_in_a_followers_log_are_not_sent() {
+    let network = Arc::new(RefusingTestNetwork::default());
+    let mut connection = connection(&network).await;
+    let hole = stream::iter([request(5, 9)]);
+    let append = connection.stream_append(hole, RPCOption::new(OPTION)).await;
+    assert!(matches!(append.err(), Some(RPCError::Network(_))));
+    assert_eq!(network.0.load(Ordering::Relaxed), 0);
+
+    let fits = stream::iter([request(5, 6)]);
+    let append = connection.stream_append(fits, RPCOption::new(OPTION)).await;
+    assert!(matches!(append.err(), Some(RPCError::Unreachable(_))));
+    assert_eq!(network.0.load(Ordering::Relaxed), 1);
+}
+
+/// Creates an append request without entries, as a heartbeat.
+fn heartbeat() -> RaftAppendRequest {
+    RaftAppendRequest {
+        entries: Vec::new(),
+        ..request(5, 6)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_heartbeat_tries_once_to_reach_a_server() {
+    let network = Arc::new(RefusingTestNetwork::default());
+    let mut connection = peers(&network).new_heartbeat_client(2, &member()).await;
+    for tries in 1..=3 {
+        let option = RPCOption::new(OPTION);
+        let outcome = connection.append_entries(heartbeat(), option).await;
+        assert!(matches!(outcome, Err(RPCError::Unreachable(_))));
+        assert_eq!(network.0.load(Ordering::Relaxed), tries);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_heartbeat_waits_no_longer_than_the_engine() {
+    let network = Arc::new(UnresponsiveTestNetwork::default());
+    let mut connection = peers(&network).new_heartbeat_client(2, &member()).await;
+    let began = Instant::now();
+    let option = RPCOption::new(OPTION / 2);
+    let outcome = connection.append_entries(heartbeat(), option).await;
+    assert!(matches!(outcome, Err(RPCError::Timeout(_))));
+    assert!(began.elapsed() < OPTION, "{:?}", began.elapsed());
+    assert_eq!(network.0.load(Ordering::Relaxed), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_attempt_continues_after_the_time_out_of_a_vote() {
+    let network = Arc::new(UnresponsiveTestNetwork::default());
+    let mut connection = peers(&network).new_client(2, &member()).await;
+    let request = VoteRequest {
+        vote: heartbeat().vote,
+        last_log_id: None,
+        leadership_transfer: false,
+    };
+    for _ in 0..3 {
+        let option = RPCOption::new(OPTION / 4);
+        let outcome = connection.vote(request.clone(), option).await;
+        assert!(matches!(outcome, Err(RPCError::Timeout(_))));
+        assert_eq!(network.0.load(Ordering::Relaxed), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn heartbeats_and_entries_use_separate_connections() {
+    let network = Arc::new(RefusingTestNetwork::default());
+    let mut heartbeats = peers(&network).new_heartbeat_client(2, &member()).await;
+    let mut entries = peers(&network).new_client(2, &member()).await;
+    let option = RPCOption::new(OPTION);
+    let with_entries = heartbeats.append_entries(request(5, 6), option.clone());
+    assert!(matches!(with_entries.await, Err(RPCError::Network(_))));
+    let alone = entries.append_entries(heartbeat(), option);
+    assert!(matches!(alone.await, Err(RPCError::Network(_))));
+    assert_eq!(network.0.load(Ordering::Relaxed), 0);
+}

@@ -1,0 +1,78 @@
+//! Types of `openraft`, with the type parameters that this server uses.
+
+use std::{fmt, sync::Arc};
+
+use bytes::Bytes;
+use openraft::{
+    async_runtime::watch::WatchReceiver as _,
+    type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf},
+};
+use quorid_directory::{CommandOutcomeWithObject, FeatureLevel};
+use quorid_net::named_server::ServerNameAndAddresses;
+use tokio::time::Instant;
+
+use super::snapshot::RaftSnapshotData;
+
+openraft::declare_raft_types!(
+    /// Configuration of `openraft`: at most one leader in a term, as in standard Raft, and the tokio runtime.
+    pub(crate) TypeConfig:
+        D = EncodedLogCommand,
+        R = AppliedLogEntryResult,
+        NodeId = u64,
+        Node = RaftMember,
+        LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>,
+        AsyncRuntime = openraft::impls::TokioRuntime,
+);
+
+pub(crate) type RaftEngine =
+    openraft::Raft<TypeConfig, super::state_machine::DirectoryRaftStateMachine>;
+pub(crate) type RaftLogId = LogIdOf<TypeConfig>;
+pub(crate) type RaftVote = VoteOf<TypeConfig>;
+pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(crate) type RaftMembership = openraft::Membership<u64, RaftMember>;
+pub(crate) type RaftMembershipWithLogId = StoredMembershipOf<TypeConfig>;
+pub(crate) type RaftSnapshotMetadata = SnapshotMetaOf<TypeConfig>;
+pub(crate) type RaftSnapshot = SnapshotOf<TypeConfig, RaftSnapshotData>;
+pub(crate) type RaftAppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
+pub(crate) type RaftStreamAppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
+
+/// The latest membership in this server's Raft log, committed or not.
+pub(super) fn current_members(raft: &RaftEngine) -> Arc<RaftMembershipWithLogId> {
+    Arc::clone(&raft.server_metrics().borrow_watched().membership_config)
+}
+
+/// A member of the cluster, as the Raft log stores it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct RaftMember {
+    /// Name and addresses of the cluster member.
+    pub(crate) server: ServerNameAndAddresses,
+    /// The highest feature level that the member supported when it joined the cluster.
+    pub(crate) level: FeatureLevel,
+}
+
+/// An encoded command in a Raft log entry. It is decoded only when the entry is applied.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct EncodedLogCommand(pub(crate) Bytes);
+
+/// Shows only the length of the command for debugging, because the command may have a password
+/// hash.
+impl fmt::Debug for EncodedLogCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "EncodedLogCommand({} bytes)", self.0.len())
+    }
+}
+
+impl fmt::Display for EncodedLogCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
+
+/// Result of applying a Raft log entry.
+#[derive(Debug, Clone)]
+pub(crate) struct AppliedLogEntryResult {
+    /// Reply to the command in the log entry; `None` if the entry has no command.
+    pub(crate) reply: Option<CommandOutcomeWithObject>,
+    /// Time at which the server began to apply the batch that includes this log entry.
+    pub(crate) began: Instant,
+}

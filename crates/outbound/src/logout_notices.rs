@@ -1,0 +1,360 @@
+//! Tells apps that a session has ended (OpenID Connect Back-Channel Logout).
+//!
+//! Pending logout notices are part of the replicated state. The Raft leader sends them, and the
+//! next leader continues after a failover, so an app may get a notice twice but a failover loses
+//! none.
+//!
+//! Each app has its own task and its own position among its notices. So an app that is down delays no other, and a
+//! notice that it always refuses delays its others by one pause.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use http::{Request, StatusCode, Uri, header};
+use http_body_util::Full;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use quorid_directory::{BackChannelLogoutNotice, ObjectId, TokenId};
+use quorid_runtime::seams::Network;
+use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
+use tokio::{
+    task::{JoinSet, yield_now},
+    time::{sleep, timeout},
+};
+use tokio_rustls::TlsConnector;
+use tokio_util::either::Either;
+use tracing::{info, warn};
+
+/// Interval at which the leader checks for new logout notices to send to apps.
+const LOOK: Duration = Duration::from_secs(1);
+/// Time-out for an app's response to a logout notice.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Delay before the first retry of a logout notice to an app. It doubles with each further failure.
+const FIRST_PAUSE: Duration = Duration::from_secs(2);
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// Age in ms after which an undelivered logout notice is dropped. By then, the ID tokens that the
+/// app got in the session have expired.
+const GIVEN_UP_AFTER_MS: u64 = 60 * 60 * 1_000;
+/// Maximum number of logout notices that are sent to one app at the same time.
+const AT_ONCE: usize = 16;
+/// Maximum number of logout notices that are read at once, and that an app gets in one round.
+const BATCH: usize = 1_024;
+
+/// Task that sends back-channel logout notices to apps. Each server runs one.
+pub struct LogoutNoticeSender {
+    /// Service layer, from which pending logout notices are read. The sending task ends when it is
+    /// dropped.
+    pub service: Weak<DirectoryService>,
+    /// Network through which logout notices are sent to apps.
+    pub network: Arc<dyn Network>,
+    /// TLS configuration that trusts the authorities of the operating system and of the cluster.
+    pub tls: Arc<ClientConfig>,
+}
+
+/// Reason why a logout notice was not delivered to an app.
+#[derive(Debug, thiserror::Error)]
+enum LogoutNoticeDeliveryError {
+    #[error("its address is not valid")]
+    Address,
+    #[error("{0}")]
+    Connection(#[from] io::Error),
+    #[error("{0}")]
+    Http(#[from] hyper::Error),
+    #[error("it answered {0}")]
+    Refused(StatusCode),
+    #[error("it did not answer within {} s", ANSWER_TIMEOUT.as_secs())]
+    TimedOut,
+}
+
+/// Session and app of a notice.
+type Key = (TokenId, ObjectId);
+
+/// Progress of the deliveries to an app.
+#[derive(Debug, Clone, Copy, Default)]
+struct Progress {
+    /// Session of the last notice that was tried.
+    cursor: Option<TokenId>,
+    /// Number of consecutive rounds with a failure.
+    failures: u32,
+    is_running: bool,
+}
+
+/// The notices of an app's next round: those after its cursor, and then the first ones.
+#[derive(Default)]
+struct Round {
+    ahead: Vec<BackChannelLogoutNotice>,
+    wrapped: Vec<BackChannelLogoutNotice>,
+}
+
+impl Round {
+    fn offer(&mut self, notice: BackChannelLogoutNotice, cursor: Option<TokenId>) {
+        let is_ahead = Some(notice.session) > cursor;
+        let part = if is_ahead {
+            &mut self.ahead
+        } else {
+            &mut self.wrapped
+        };
+        if part.len() < BATCH {
+            part.push(notice);
+        }
+    }
+
+    fn into_notices(self) -> Vec<BackChannelLogoutNotice> {
+        self.ahead
+            .into_iter()
+            .chain(self.wrapped)
+            .take(BATCH)
+            .collect()
+    }
+}
+
+impl LogoutNoticeSender {
+    /// Sends logout notices to apps whenever this server is the leader. Returns when the server
+    /// stops.
+    pub async fn run(self) {
+        let sender = Arc::new(self);
+        let mut apps: BTreeMap<ObjectId, Progress> = BTreeMap::new();
+        let mut tasks = JoinSet::new();
+        loop {
+            sleep(LOOK).await;
+            let Some(service) = sender.service.upgrade() else {
+                return;
+            };
+            while let Some(finished) = tasks.try_join_next() {
+                apps.extend(finished);
+            }
+            let read = |after| service.logout_notices(after, BATCH);
+            let Ok(rounds) = next_rounds(read, &apps).await else {
+                // This server does not lead.
+                tasks.shutdown().await;
+                apps.clear();
+                continue;
+            };
+            apps.retain(|app, progress| progress.is_running || rounds.contains_key(app));
+            for (app, round) in rounds {
+                let progress = apps.entry(app).or_default();
+                let delivery = Arc::clone(&sender).deliver(round.into_notices(), *progress);
+                progress.is_running = true;
+                tasks.spawn(async move { (app, delivery.await) });
+            }
+        }
+    }
+
+    /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after a pause.
+    async fn deliver(
+        self: Arc<Self>,
+        notices: Vec<BackChannelLogoutNotice>,
+        mut progress: Progress,
+    ) -> Progress {
+        let mut has_failed = false;
+        for (number, chunk) in notices.chunks(AT_ONCE).enumerate() {
+            let Some(service) = self.service.upgrade() else {
+                break;
+            };
+            progress.cursor = chunk.last().map(|it| it.session);
+            let (mut done, failure) = self.send_all(&service, chunk).await;
+            let is_down = done.is_empty();
+            if let Some((notice, error)) = failure {
+                let failed = if is_down {
+                    &notices[number * AT_ONCE..]
+                } else {
+                    chunk
+                };
+                let old = failed
+                    .iter()
+                    .filter(|it| it.since.after(GIVEN_UP_AFTER_MS) < service.time());
+                let given_up: Vec<_> = old.map(key).filter(|it| !done.contains(it)).collect();
+                if progress.failures == 0 && !has_failed || !given_up.is_empty() {
+                    warn_not_told(&notice, &error, given_up.len());
+                }
+                has_failed = true;
+                done.extend(given_up);
+            }
+            // If removing the finished notices fails, they are sent again.
+            let is_stored = done.is_empty() || service.forget_logout_notices(done).await.is_ok();
+            if is_down || !is_stored {
+                break;
+            }
+        }
+        if has_failed {
+            sleep(LONGEST_PAUSE.min(FIRST_PAUSE * 2_u32.pow(progress.failures.min(8)))).await;
+        }
+        progress.failures = if has_failed { progress.failures + 1 } else { 0 };
+        progress
+    }
+
+    /// Sends notices at the same time. Returns the keys of those that need no retry, and one of the others.
+    async fn send_all(
+        &self,
+        service: &DirectoryService,
+        notices: &[BackChannelLogoutNotice],
+    ) -> (
+        Vec<Key>,
+        Option<(SignedLogoutNotice, LogoutNoticeDeliveryError)>,
+    ) {
+        let sending = notices.iter().map(|notice| async {
+            let signed = service.signed_logout_notice(notice.clone()).ok()??;
+            let sent = timeout(ANSWER_TIMEOUT, self.send(&signed)).await;
+            Some((
+                signed,
+                sent.unwrap_or(Err(LogoutNoticeDeliveryError::TimedOut)),
+            ))
+        });
+        let (mut done, mut failure) = (Vec::new(), None);
+        for (it, sent) in join_all(sending).await.into_iter().flatten() {
+            match sent {
+                Ok(()) => {
+                    let app = &it.client_id;
+                    info!(
+                        event = "app_told",
+                        app, "told {app} that a session has ended"
+                    );
+                    done.push(key(&it.notice));
+                }
+                // The app rejects the notice, for example for an unknown session. One that has cached the former keys
+                // will accept it later.
+                Err(error @ LogoutNoticeDeliveryError::Refused(StatusCode::BAD_REQUEST))
+                    if !service.has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
+                {
+                    warn_not_told(&it, &error, 1);
+                    done.push(key(&it.notice));
+                }
+                Err(error) => failure = Some((it, error)),
+            }
+        }
+        (done, failure)
+    }
+
+    async fn send(&self, notice: &SignedLogoutNotice) -> Result<(), LogoutNoticeDeliveryError> {
+        let address: Uri = notice
+            .address
+            .parse()
+            .map_err(|_| LogoutNoticeDeliveryError::Address)?;
+        let host = address.host().ok_or(LogoutNoticeDeliveryError::Address)?;
+        let has_tls = address.scheme_str() == Some("https");
+        let port = address.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
+        let stream = self.network.connect(&format!("{host}:{port}")).await?;
+        let stream = match has_tls {
+            true => {
+                let name = host.trim_matches(['[', ']']).to_owned();
+                let name =
+                    ServerName::try_from(name).map_err(|_| LogoutNoticeDeliveryError::Address)?;
+                let connector = TlsConnector::from(Arc::clone(&self.tls));
+                Either::Left(connector.connect(name, stream).await?)
+            }
+            false => Either::Right(stream),
+        };
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        // A JWT contains only URL-safe characters, so it needs no form encoding.
+        let form = format!("logout_token={}", notice.token);
+        let path = address.path_and_query().map_or("/", |it| it.as_str());
+        let authority = address.authority().map_or(host, |it| it.as_str());
+        let request = Request::post(path)
+            .header(header::HOST, authority)
+            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(Full::new(Bytes::from(form)))
+            .map_err(|_| LogoutNoticeDeliveryError::Address)?;
+        let answer = sender.send_request(request);
+        let mut answer = std::pin::pin!(answer);
+        let answer = tokio::select! {
+            answer = &mut answer => answer?,
+            // The app may close the connection right after its response, which is then still read.
+            _ = connection => answer.await?,
+        };
+        match answer.status() {
+            status if status.is_success() => Ok(()),
+            status => Err(LogoutNoticeDeliveryError::Refused(status)),
+        }
+    }
+}
+
+/// Chooses the notices for each app that has no running round. `read` returns the stored ones after a key.
+async fn next_rounds(
+    read: impl Fn(Option<Key>) -> Result<Vec<BackChannelLogoutNotice>, ServiceError>,
+    apps: &BTreeMap<ObjectId, Progress>,
+) -> Result<BTreeMap<ObjectId, Round>, ServiceError> {
+    let mut rounds: BTreeMap<_, Round> = BTreeMap::new();
+    let mut page = read(None)?;
+    while let Some(last) = page.last().map(key) {
+        for notice in page {
+            let progress = apps.get(&notice.app).copied().unwrap_or_default();
+            if !progress.is_running {
+                let round = rounds.entry(notice.app).or_default();
+                round.offer(notice, progress.cursor);
+            }
+        }
+        yield_now().await;
+        page = read(Some(last))?;
+    }
+    Ok(rounds)
+}
+
+fn warn_not_told(notice: &SignedLogoutNotice, error: &LogoutNoticeDeliveryError, given_up: usize) {
+    let (app, address) = (&notice.client_id, &notice.address);
+    let next = if given_up == 0 {
+        "trying again"
+    } else {
+        "giving up"
+    };
+    warn!(
+        event = "app_not_told",
+        app,
+        address,
+        given_up,
+        "cannot tell {app} at {address} that a session has ended: {error}; {next}"
+    );
+}
+
+fn key(notice: &BackChannelLogoutNotice) -> Key {
+    (notice.session, notice.app)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_directory::Time;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failing_app_does_not_delay_others_and_gets_its_notices_in_turns() {
+        let (dead, alive) = (ObjectId::from_bytes([1; 16]), ObjectId::from_bytes([2; 16]));
+        let notice = |session: u64, app| BackChannelLogoutNotice {
+            session: TokenId::from_bytes(session.to_be_bytes()),
+            app,
+            account: ObjectId::from_bytes([3; 16]),
+            since: Time(0),
+        };
+        let mut stored: Vec<_> = (0..25_000).map(|session| notice(session, dead)).collect();
+        stored.push(notice(30_000, alive));
+        let read = |after| {
+            let rest = stored.iter().filter(|it| Some(key(it)) > after);
+            Ok(rest.take(BATCH).cloned().collect())
+        };
+        let chosen = async |is_running| -> Vec<_> {
+            let cursor = Some(stored[24_998].session);
+            let progress = Progress {
+                cursor,
+                failures: 1,
+                is_running,
+            };
+            let rounds = next_rounds(read, &[(dead, progress)].into()).await;
+            rounds
+                .expect("read")
+                .into_values()
+                .map(Round::into_notices)
+                .collect()
+        };
+        assert_eq!(chosen(true).await, [[notice(30_000, alive)]]);
+        let later = chosen(false).await;
+        assert_eq!(later[0][..2], [notice(24_999, dead), notice(0, dead)]);
+        assert_eq!([later[0].len(), later[1].len()], [BATCH, 1]);
+    }
+}

@@ -1,0 +1,226 @@
+//! Sends mail through the configured mail server. Without one, no mail is sent.
+
+pub mod notices;
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use lettre::{
+    Address, AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
+    address::AddressError,
+    message::{
+        Mailbox,
+        header::{ContentType, HeaderName, HeaderValue},
+    },
+    transport::smtp::{
+        authentication::Credentials,
+        client::{Certificate, CertificateStore, Tls, TlsParameters},
+        extension::ClientId,
+    },
+};
+use quorid_api::pem::{self, PemError};
+use quorid_runtime::seams::{Clock, RandomByteSource};
+use serde::Deserialize;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use zeroize::Zeroizing;
+
+/// Time-out for each step of sending a mail.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Pauses between the attempts to send a mail while the mail server is busy or unreachable.
+pub const PAUSES: [Duration; 3] = [
+    Duration::from_secs(1),
+    Duration::from_secs(10),
+    Duration::from_secs(60),
+];
+
+/// Maximum number of mails that are sent at the same time.
+const PLACES: usize = 16;
+
+/// Start of TLS on a connection to the mail server: from the beginning, or by the command STARTTLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum MailTlsMode {
+    /// TLS begins after the command STARTTLS on an unencrypted connection to the mail server, as on
+    /// port 587.
+    #[default]
+    Starttls,
+    /// TLS begins as soon as the connection to the mail server opens, as on port 465.
+    Implicit,
+}
+
+impl MailTlsMode {
+    /// Returns the value that the configuration file has for this TLS mode.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Starttls => "starttls",
+            Self::Implicit => "implicit",
+        }
+    }
+}
+
+/// Address and login of the mail server, and the sender address of mails.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MailSettings {
+    /// Host name of the mail server. The server's certificate must be valid for this name.
+    pub host: String,
+    /// Port of the mail server.
+    pub port: u16,
+    /// Start of TLS on a connection to the mail server: from the beginning, or by STARTTLS. Mail is
+    /// never sent without TLS.
+    pub tls: MailTlsMode,
+    /// Sender address of the mails that the server sends.
+    pub from: Mailbox,
+    /// User name for the login at the mail server; none if no login is needed.
+    pub user: Option<String>,
+    /// Path of the file with the password for the mail server; none if no login is needed.
+    pub password_file: Option<PathBuf>,
+    /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
+    /// to trust those of the system.
+    pub authorities: Option<PathBuf>,
+}
+
+/// Reason why a mail could not be sent.
+#[derive(Debug, thiserror::Error)]
+pub enum MailError {
+    /// A file that the mail settings name cannot be read.
+    #[error("cannot read {}: {error}", path.display())]
+    File {
+        /// Path of the unreadable file that the mail settings name.
+        path: PathBuf,
+        /// Error of the operating system while reading the file that the mail settings name.
+        error: io::Error,
+    },
+    /// The file with trusted certificate authorities is invalid.
+    #[error(transparent)]
+    Pem(#[from] PemError),
+    /// The recipient's mail address is invalid.
+    #[error("the mail address of the account is not valid: {0}")]
+    Address(#[from] AddressError),
+    /// The mail message could not be created.
+    #[error("cannot write the message: {0}")]
+    Message(#[from] lettre::error::Error),
+    /// The mail server refused the message or is unreachable.
+    #[error("cannot deliver the message to the mail server: {}", whole(.0))]
+    Server(#[from] lettre::transport::smtp::Error),
+}
+
+impl MailError {
+    /// Returns true if sending the same mail later may succeed, because the mail server is busy or
+    /// unreachable.
+    #[must_use]
+    pub fn may_pass(&self) -> bool {
+        match self {
+            Self::Server(error) => !error.is_permanent(),
+            Self::File { .. } | Self::Pem(_) | Self::Address(_) | Self::Message(_) => false,
+        }
+    }
+}
+
+/// Formats an error of the mail library with all its causes, which the library's own text omits.
+fn whole(error: &(dyn std::error::Error + 'static)) -> String {
+    let texts: Vec<_> = anyhow::Chain::new(error).map(ToString::to_string).collect();
+    texts.join(": ")
+}
+
+/// Client that sends mails through the configured mail server.
+pub struct MailClient {
+    server: AsyncSmtpTransport<Tokio1Executor>,
+    from: Mailbox,
+    places: Semaphore,
+    clock: Arc<dyn Clock>,
+    entropy: Arc<dyn RandomByteSource>,
+}
+
+impl MailClient {
+    /// Creates a client for the mail server. Reads the files that the settings name, but does not
+    /// connect yet.
+    pub fn new(
+        settings: &MailSettings,
+        clock: Arc<dyn Clock>,
+        entropy: Arc<dyn RandomByteSource>,
+    ) -> Result<Self, MailError> {
+        let mut tls = TlsParameters::builder(settings.host.clone());
+        if let Some(file) = &settings.authorities {
+            tls = tls.certificate_store(CertificateStore::None);
+            for authority in pem::authorities(file)? {
+                tls = tls.add_root_certificate(Certificate::from_der(authority.to_vec())?);
+            }
+        }
+        let tls = tls.build()?;
+        let from = Mailbox::new(
+            settings.from.name.clone(),
+            with_ascii_domain(&settings.from.email)?,
+        );
+        let mut server = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(&settings.host)
+            .port(settings.port)
+            .hello_name(ClientId::Domain(from.email.domain().to_owned()))
+            .timeout(Some(PATIENCE))
+            .tls(match settings.tls {
+                MailTlsMode::Implicit => Tls::Wrapper(tls),
+                MailTlsMode::Starttls => Tls::Required(tls),
+            });
+        if let (Some(user), Some(file)) = (&settings.user, &settings.password_file) {
+            let password = Zeroizing::new(read(file)?);
+            let password = String::from_utf8_lossy(&password).trim_end().to_owned();
+            server = server.credentials(Credentials::new(user.clone(), password));
+        }
+        Ok(Self {
+            server: server.build(),
+            from,
+            places: Semaphore::new(PLACES),
+            clock,
+            entropy,
+        })
+    }
+
+    /// Reserves a slot for sending one mail. Returns none if too many mails are being sent. The
+    /// caller keeps the slot until the mail is sent.
+    pub fn place(&self) -> Option<SemaphorePermit<'_>> {
+        self.places.try_acquire().ok()
+    }
+
+    /// Sends a plain text mail. Returns once the mail server has accepted it.
+    pub async fn send(&self, to: &str, subject: &str, text: String) -> Result<(), MailError> {
+        let mut random = [0; 16];
+        self.entropy.fill(&mut random);
+        let id = u128::from_be_bytes(random);
+        let now = Duration::from_millis(self.clock.now().0);
+        // This header prevents automatic replies, such as vacation notices.
+        let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
+        let message = Message::builder()
+            .from(self.from.clone())
+            .to(Mailbox::new(None, with_ascii_domain(&to.parse()?)?))
+            .subject(subject)
+            .date(SystemTime::UNIX_EPOCH + now)
+            .message_id(Some(format!("<{id:032x}@{}>", self.from.email.domain())))
+            .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
+            .header(ContentType::TEXT_PLAIN)
+            .body(text)?;
+        self.server.send(message).await?;
+        Ok(())
+    }
+}
+
+/// Converts an international domain to its form with `xn--`, for which a mail server needs no SMTPUTF8 (RFC 6531, 3.2).
+fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
+    if address.domain().is_ascii() {
+        return Ok(address.clone());
+    }
+    let domain = idna::domain_to_ascii(address.domain())
+        .ok()
+        .ok_or(AddressError::InvalidDomain)?;
+    Address::new(address.user(), domain)
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, MailError> {
+    fs::read(path).map_err(|error| MailError::File {
+        path: path.to_owned(),
+        error,
+    })
+}

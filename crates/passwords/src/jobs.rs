@@ -1,0 +1,122 @@
+//! Hashing jobs that outlive their requests.
+//!
+//! A client ends a try after two seconds and sends the request again. If a hash takes longer, every try would begin it
+//! anew and none would finish. So a retry waits for the job that an earlier try has started.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_storage::{Fault, IntoStorageFault as _};
+use tokio::{sync::watch, time::Instant};
+
+/// Time after the start of a job for which retries can get its result.
+const KEPT_FOR: Duration = Duration::from_secs(120);
+const KEPT_MAX: usize = 1024;
+/// Number of look-ups for other passwords in its scope that a job survives. One request may bring two passwords. More
+/// would let a guesser cancel each request that gets no quick answer, so that none is counted.
+const MISSES_MAX: u32 = 2;
+
+/// Requests that may share a job. Sharing between accounts would give them the same salt, and quick answers would reveal
+/// which of them do not exist.
+#[derive(Debug, Clone, Copy)]
+pub struct Scope<'a> {
+    /// Address of the client.
+    pub source: Option<RateLimitedClientAddress>,
+    /// Id or name of the account that the password is for.
+    pub account: &'a [u8],
+}
+
+/// Identity of a job.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Key {
+    /// Address of the client, and a keyed digest of the account.
+    pub(super) scope: (Option<RateLimitedClientAddress>, [u8; 32]),
+    /// Keyed digest of account, stored hash and password.
+    pub(super) input: [u8; 32],
+}
+
+type Outcome<T> = Option<Result<T, Fault>>;
+
+/// A job that is running or has ended.
+#[derive(Clone)]
+pub(super) struct Job<T> {
+    outcome: watch::Receiver<Outcome<T>>,
+    until: Instant,
+    misses: u32,
+}
+
+impl<T: Clone> Job<T> {
+    pub(super) async fn result(mut self) -> Result<T, Fault> {
+        let outcome = self.outcome.wait_for(Option::is_some).await;
+        let outcome = outcome.or_fault("hashing a password on another thread")?;
+        outcome.clone().expect("the job has ended")
+    }
+}
+
+/// Running jobs, and those whose first request did not wait for the result.
+pub(super) struct Jobs<T>(Mutex<HashMap<Key, Job<T>>>);
+
+impl<T: Clone> Jobs<T> {
+    pub(super) fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    pub(super) fn get(&self, key: &Key) -> Option<Job<T>> {
+        let mut jobs = self.0.lock();
+        let job = jobs.get(key).cloned();
+        if job.is_none() {
+            jobs.retain(|other, job| {
+                job.misses += u32::from(other.scope == key.scope);
+                job.misses <= MISSES_MAX
+            });
+        }
+        job.filter(|job| Instant::now() < job.until)
+    }
+
+    /// Registers a job, and returns it with the sender for its result. The oldest job makes room if need be.
+    pub(super) fn insert(&self, key: Key) -> (watch::Sender<Outcome<T>>, Job<T>) {
+        let (mut jobs, now) = (self.0.lock(), Instant::now());
+        jobs.retain(|_, job| now < job.until);
+        if jobs.len() >= KEPT_MAX {
+            let oldest = jobs.values().map(|job| job.until).min();
+            jobs.retain(|_, job| Some(job.until) != oldest);
+        }
+        let (sender, outcome) = watch::channel(None);
+        let until = now + KEPT_FOR;
+        let job = Job {
+            outcome,
+            until,
+            misses: 0,
+        };
+        jobs.insert(key, job.clone());
+        (sender, job)
+    }
+
+    pub(super) fn remove(&self, key: &Key) {
+        self.0.lock().remove(key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn jobs_are_bounded_in_number_and_age() {
+        let jobs = Jobs::<bool>::new();
+        let key = |number: usize| Key {
+            scope: (None, [0; 32]),
+            input: std::array::from_fn(|at| number.to_le_bytes()[at % 2]),
+        };
+        for number in 0..=KEPT_MAX {
+            jobs.insert(key(number));
+            advance(Duration::from_millis(1)).await;
+        }
+        assert!(jobs.get(&key(0)).is_none() && jobs.get(&key(1)).is_some());
+        advance(KEPT_FOR).await;
+        assert!(jobs.get(&key(KEPT_MAX)).is_none());
+    }
+}

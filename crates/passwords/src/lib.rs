@@ -1,0 +1,557 @@
+//! Hashes and verifies passwords with Argon2id, in a bounded thread pool with a bounded queue.
+//!
+//! Each hash takes tens of milliseconds and many megabytes of memory. So a hash is never computed
+//! on a thread that replicates, and a full queue refuses further requests instead of delaying all
+//! logins.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod jobs;
+mod queue;
+mod scheme;
+
+use std::{fmt, sync::Arc};
+
+use argon2::{
+    Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, Version,
+    password_hash::{Output, SaltString},
+};
+use hmac::{Hmac, Mac as _};
+use quorid_directory::{ClearTextPassword, StoredPasswordHash, WeakPasswordReason};
+use quorid_runtime::{
+    seams::{RandomByteSource, ServerWorkExecutor},
+    source::{IpNetwork, RateLimitedClientAddress},
+    traces::part,
+};
+use quorid_storage::{Fault, IntoStorageFault as _};
+use sha2::Sha256;
+use tokio::sync::Semaphore;
+use tracing::warn;
+
+use self::{jobs::Jobs, queue::PasswordHashQueue, scheme::ParsedPasswordHash};
+pub use self::{
+    jobs::Scope,
+    queue::PasswordHashPriority,
+    scheme::{
+        BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
+        UnsupportedPasswordHashReason, given_hash, has_hash_scheme, is_hash,
+    },
+};
+
+/// Maximum memory of one Argon2 hash, in KiB. Hashes that need more are neither created nor
+/// verified.
+pub const MEMORY_KIB_MAX: u32 = 256 * 1024;
+/// Maximum number of iterations of one Argon2 hash.
+pub const ITERATIONS_MAX: u32 = 16;
+/// Maximum parallelism (lanes) of one Argon2 hash.
+pub const PARALLELISM_MAX: u32 = 16;
+
+/// Minimum length of a password that is the only factor of a login, in characters (NIST SP 800-63B-4, 3.1.1.2).
+pub const NIST_LENGTH_MIN: usize = 15;
+
+const SALT_BYTES: usize = 16;
+
+/// Memory that concurrent hashes leave to the rest of the server, in KiB. They leave half of a smaller machine's memory.
+const RESERVED_MEMORY_KIB: u32 = 128 * 1024;
+
+/// Cost of password hashes, size of the thread pool, and minimum length of passwords.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PasswordHashAndLengthSettings {
+    /// Memory that Argon2 uses for one password hash, in KiB.
+    pub memory_kib: u32,
+    /// Memory of the whole server, in KiB. It limits the hashes that are computed at the same time.
+    pub server_memory_kib: u32,
+    /// Number of iterations of one password hash.
+    pub iterations: u32,
+    /// Parallelism (lanes) of one password hash.
+    pub parallelism: u32,
+    /// Maximum number of password hashes that are computed at the same time.
+    pub threads: usize,
+    /// Maximum number of login and password-change requests that wait for a thread to hash their
+    /// password.
+    pub queue: usize,
+    /// Minimum length of a new password, in characters.
+    pub length_min: usize,
+    /// Whether new passwords follow NIST SP 800-63B-4, which also refuses predictable ones.
+    pub nist: bool,
+    /// Client networks in which many people share an IP address, such as those of HTTP proxies.
+    pub shared_networks: Vec<IpNetwork>,
+}
+
+impl PasswordHashAndLengthSettings {
+    /// Returns the Argon2id parameters that OWASP recommends, with a thread pool that uses all
+    /// cores but one.
+    #[must_use]
+    pub fn for_cores(cores: usize) -> Self {
+        Self {
+            memory_kib: 19_456,
+            server_memory_kib: u32::MAX,
+            iterations: 2,
+            parallelism: 1,
+            threads: cores.saturating_sub(1).max(1),
+            queue: 64,
+            length_min: 8,
+            nist: false,
+            shared_networks: Vec::new(),
+        }
+    }
+}
+
+/// Reason why a password could not be hashed or verified.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum PasswordHashingError {
+    /// The queue of passwords that wait to be hashed is full.
+    #[error("too many passwords are waiting to be checked ({queue}); try again in a moment")]
+    Busy {
+        /// Maximum number of passwords that may wait to be hashed.
+        queue: usize,
+    },
+    /// The new password is too easy to guess.
+    #[error(transparent)]
+    Weak(#[from] WeakPasswordReason),
+    /// The settings for password hashing or a stored password hash are invalid.
+    #[error("this server has a fault: {0}; its log says more")]
+    Fault(#[from] Fault),
+}
+
+/// Thread pool for hashing and verifying passwords.
+pub struct PasswordHashThreadPool {
+    params: Params,
+    entropy: Arc<dyn RandomByteSource>,
+    threads: Arc<dyn ServerWorkExecutor>,
+    queue: Arc<PasswordHashQueue>,
+    hashes: Jobs<StoredPasswordHash>,
+    checks: Jobs<bool>,
+    /// Memory that running hashes leave unused: one permit for each KiB.
+    free_memory: Arc<Semaphore>,
+    /// Number of all permits of `free_memory`.
+    concurrent_kib_max: u32,
+    server_memory_kib: u32,
+    length_min: usize,
+    nist: bool,
+    shared_networks: Vec<IpNetwork>,
+    /// Dummy password hash. A login to an account that does not exist or has no password is checked
+    /// against it, so that the response time reveals nothing.
+    dummy_hash: StoredPasswordHash,
+}
+
+impl fmt::Debug for PasswordHashThreadPool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PasswordHashPool")
+            .field("params", &self.params)
+            .field("in_flight", &self.in_flight())
+            .finish_non_exhaustive()
+    }
+}
+
+impl PasswordHashThreadPool {
+    /// Creates the thread pool for password hashing. Returns an error if the Argon2 parameters
+    /// exceed their limits.
+    pub fn new(
+        settings: PasswordHashAndLengthSettings,
+        entropy: Arc<dyn RandomByteSource>,
+        threads: Arc<dyn ServerWorkExecutor>,
+    ) -> Result<Self, Fault> {
+        let params = Params::new(
+            settings.memory_kib,
+            settings.iterations,
+            settings.parallelism,
+            None,
+        )
+        .or_fault("reading the settings of Argon2id")?;
+        within_bounds(&params)?;
+        let nobody = random_hash(&params, entropy.as_ref())?;
+        // A semaphore has fewer permits than a `u32` on machines with 32 bits.
+        let permits_max = u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX);
+        let server_memory_kib = settings.server_memory_kib;
+        let reserved_kib = RESERVED_MEMORY_KIB.min(server_memory_kib / 2);
+        let concurrent_kib_max = (server_memory_kib - reserved_kib).clamp(1, permits_max);
+        Ok(Self {
+            params,
+            entropy,
+            threads,
+            queue: PasswordHashQueue::new(settings.threads.max(1), settings.queue),
+            hashes: Jobs::new(),
+            checks: Jobs::new(),
+            free_memory: Arc::new(Semaphore::new(concurrent_kib_max as usize)),
+            concurrent_kib_max,
+            server_memory_kib,
+            length_min: settings.length_min,
+            nist: settings.nist,
+            shared_networks: settings.shared_networks,
+            dummy_hash: nobody,
+        })
+    }
+
+    /// Returns a hash that no password matches, in place of the hash of a new password in a dry run.
+    pub fn placeholder(&self) -> StoredPasswordHash {
+        self.dummy_hash.clone()
+    }
+
+    /// Returns an error if a new password is too easy to guess. The names are those that its account has before and
+    /// after the change.
+    ///
+    /// A name in the password is an error only in a browser or with `nist`. Otherwise it is returned as a warning,
+    /// because a script cannot choose another password.
+    pub fn check_strength(
+        &self,
+        password: &ClearTextPassword,
+        login_names: &[&str],
+        real_names: &[&str],
+        in_browser: bool,
+    ) -> Result<Option<WeakPasswordReason>, PasswordHashingError> {
+        password.strength(self.length_min)?;
+        let logins = login_names
+            .iter()
+            .map(|it| password.check_without_login_name(it));
+        let reals = real_names.iter().map(|it| password.check_not_real_name(it));
+        let weakness = logins.chain(reals).find_map(Result::err);
+        if let Some(weakness) = weakness
+            && (in_browser || self.nist)
+        {
+            return Err(weakness.into());
+        }
+        if self.nist {
+            for login_name in login_names {
+                password.check_not_predictable(login_name)?;
+            }
+        }
+        Ok(weakness)
+    }
+
+    /// Minimum length of a new password, in characters.
+    #[must_use]
+    pub fn length_min(&self) -> usize {
+        self.length_min
+    }
+
+    /// Hashes a password with Argon2id and a random salt.
+    pub async fn hash(
+        &self,
+        password: ClearTextPassword,
+        asker: PasswordHashPriority,
+        scope: Scope<'_>,
+    ) -> Result<StoredPasswordHash, PasswordHashingError> {
+        let key = self.key(scope, "", &password);
+        let params = self.params.clone();
+        let salt = salt(self.entropy.as_ref());
+        let job = move || hash(&params, password.expose().as_bytes(), &salt);
+        let hashed = self.on_pool(&self.hashes, key, asker, self.params.m_cost(), job);
+        let hashed = part("password", hashed).await?;
+        // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a later hash.
+        self.hashes.remove(&key);
+        Ok(hashed)
+    }
+
+    /// Returns true if the password matches the stored hash `verifier`.
+    ///
+    /// For an account that does not exist or has no password, the caller passes `None`: the result
+    /// is false, after the same time as for a wrong password. Only the check of an imported hash
+    /// that costs more than the server's own hashes takes longer. No password matches a hash that
+    /// needs more memory than the server has.
+    pub async fn verify(
+        &self,
+        password: ClearTextPassword,
+        verifier: Option<StoredPasswordHash>,
+        asker: PasswordHashPriority,
+        scope: Scope<'_>,
+    ) -> Result<bool, PasswordHashingError> {
+        let verifier = verifier.filter(|it| self.has_memory_for(it));
+        let somebody = verifier.is_some();
+        let nobody = self.dummy_hash.clone();
+        let verifier = verifier.unwrap_or_else(|| nobody.clone());
+        let foreign = !self.are_as_made_here(&verifier);
+        let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
+        let key = self.key(scope, verifier.as_str(), &password);
+        let fits = part(
+            "password",
+            self.on_pool(&self.checks, key, asker, memory_kib, move || {
+                let fits = verify(password.expose().as_bytes(), &verifier)?;
+                if foreign && !fits {
+                    // Verifying a cheap imported hash is faster than verifying the dummy hash for
+                    // an unknown account. So the dummy hash is verified too, or the duration would
+                    // reveal that the account exists.
+                    verify(password.expose().as_bytes(), &nobody)?;
+                }
+                Ok::<_, Fault>(fits)
+            }),
+        );
+        Ok(fits.await? && somebody)
+    }
+
+    /// Returns true if a stored password hash has the algorithm and the parameters that this server
+    /// uses for new hashes.
+    pub fn are_as_made_here(&self, verifier: &StoredPasswordHash) -> bool {
+        let scheme = ParsedPasswordHash::parse(verifier.as_str());
+        scheme.is_ok_and(|scheme| scheme.is_argon2id_of(&self.params))
+    }
+
+    /// Returns true if the settings list the client address as one that many people share.
+    #[must_use]
+    pub fn shares(&self, source: RateLimitedClientAddress) -> bool {
+        self.shared_networks.iter().any(|it| it.has(source))
+    }
+
+    /// Number of passwords that are being hashed or wait to be hashed.
+    #[must_use]
+    pub fn in_flight(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Whether checking a password against this hash can fit into the server's memory. Logs a warning if not. The client
+    /// is not told, because the reason would reveal that the account exists.
+    fn has_memory_for(&self, verifier: &StoredPasswordHash) -> bool {
+        let (needed, has) = (memory_kib_of(verifier), self.server_memory_kib);
+        if needed >= has {
+            warn!(
+                event = "password_hash_too_large",
+                "an imported password hash needs {needed} KiB of memory, and this server has {has} KiB; give the server \
+                 more memory, or the account a new password"
+            );
+        }
+        needed < has
+    }
+
+    /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only in this process.
+    fn key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
+        let digest = Hmac::<Sha256>::new_from_slice(self.dummy_hash.as_str().as_bytes());
+        let mut digest = digest.expect("HMAC accepts keys of any length");
+        let fields = [
+            scope.account,
+            verifier.as_bytes(),
+            password.expose().as_bytes(),
+        ];
+        let [account, _, input] = fields.map(|field| {
+            digest.update(&field.len().to_be_bytes());
+            digest.update(field);
+            <[u8; 32]>::from(digest.clone().finalize().into_bytes())
+        });
+        jobs::Key {
+            scope: (scope.source, account),
+            input,
+        }
+    }
+
+    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it. A job that needs more
+    /// than all concurrent hashes may use runs alone. If an earlier try has started the job, returns its result.
+    async fn on_pool<T: Clone + Send + Sync + 'static>(
+        &self,
+        jobs: &Jobs<T>,
+        key: jobs::Key,
+        asker: PasswordHashPriority,
+        memory_kib: u32,
+        job: impl FnOnce() -> Result<T, Fault> + Send + 'static,
+    ) -> Result<T, PasswordHashingError> {
+        if let Some(earlier) = jobs.get(&key) {
+            return Ok(earlier.result().await?);
+        }
+        let turn = self.queue.turn(asker).await;
+        let turn = turn.map_err(|_| PasswordHashingError::Busy {
+            queue: self.queue.waiting_max(),
+        })?;
+        let memory = Arc::clone(&self.free_memory)
+            .acquire_many_owned(memory_kib.min(self.concurrent_kib_max));
+        let memory = memory.await.expect("the semaphore is never closed");
+        let (sender, started) = jobs.insert(key);
+        // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
+        // until the hash is complete.
+        self.threads.run(Box::new(move || {
+            let result = job();
+            drop((turn, memory));
+            sender.send_replace(Some(result));
+        }));
+        let result = started.result().await;
+        // Not reached if the request is cancelled, so the job stays for its retries.
+        jobs.remove(&key);
+        Ok(result?)
+    }
+}
+
+/// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check fails at once.
+fn memory_kib_of(verifier: &StoredPasswordHash) -> u32 {
+    ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |it| it.memory_kib())
+}
+
+fn salt(entropy: &dyn RandomByteSource) -> SaltString {
+    let mut bytes = [0; SALT_BYTES];
+    entropy.fill(&mut bytes);
+    SaltString::encode_b64(&bytes).expect("16 bytes are a salt of valid length")
+}
+
+fn hash(params: &Params, password: &[u8], salt: &SaltString) -> Result<StoredPasswordHash, Fault> {
+    const DOING: &str = "hashing a password";
+    let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params.clone());
+    let phc = argon2.hash_password(password, salt).or_fault(DOING)?;
+    StoredPasswordHash::parse(&phc.to_string()).or_fault(DOING)
+}
+
+/// Creates a random password hash that matches no password, with these Argon2 parameters.
+fn random_hash(
+    params: &Params,
+    entropy: &dyn RandomByteSource,
+) -> Result<StoredPasswordHash, Fault> {
+    const DOING: &str = "creating a random password hash";
+    let mut output = [0; Params::DEFAULT_OUTPUT_LEN];
+    entropy.fill(&mut output);
+    let salt = salt(entropy);
+    let phc = PasswordHash {
+        algorithm: Algorithm::Argon2id.ident(),
+        version: Some(Version::V0x13.into()),
+        params: params.try_into().or_fault(DOING)?,
+        salt: Some(salt.as_salt()),
+        hash: Some(Output::new(&output).or_fault(DOING)?),
+    };
+    StoredPasswordHash::parse(&phc.to_string()).or_fault(DOING)
+}
+
+fn verify(password: &[u8], verifier: &StoredPasswordHash) -> Result<bool, Fault> {
+    let scheme = ParsedPasswordHash::parse(verifier.as_str());
+    let scheme = scheme.or_fault("using a stored password verifier")?;
+    Ok(scheme.fits(password))
+}
+
+fn within_bounds(params: &Params) -> Result<(), Fault> {
+    match over_bounds(params) {
+        None => Ok(()),
+        Some((what, value, most)) => {
+            let why = format!("{what}: {value} is more than {most}");
+            Err(Fault::new("reading the parameters of Argon2id", why))
+        }
+    }
+}
+
+/// Returns the first Argon2 parameter that exceeds its limit: name, value and limit.
+fn over_bounds(params: &Params) -> Option<(&'static str, u32, u32)> {
+    let bounds = [
+        ("memory in KiB", params.m_cost(), MEMORY_KIB_MAX),
+        ("number of iterations", params.t_cost(), ITERATIONS_MAX),
+        ("parallelism", params.p_cost(), PARALLELISM_MAX),
+    ];
+    bounds.into_iter().find(|(_, value, most)| value > most)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_runtime::seams::{CallerThreadExecutor, SystemRandomByteSource};
+
+    use super::*;
+
+    const ANA: Scope<'_> = Scope {
+        source: None,
+        account: b"ana",
+    };
+
+    fn cheap(threads: usize, queue: usize) -> PasswordHashThreadPool {
+        let settings = PasswordHashAndLengthSettings {
+            memory_kib: 8,
+            server_memory_kib: 48,
+            iterations: 1,
+            parallelism: 1,
+            threads,
+            queue,
+            length_min: 8,
+            nist: false,
+            shared_networks: Vec::new(),
+        };
+        let passwords = PasswordHashThreadPool::new(
+            settings,
+            Arc::new(SystemRandomByteSource),
+            Arc::new(CallerThreadExecutor),
+        );
+        passwords.expect("valid settings")
+    }
+
+    fn password(typed: &str) -> ClearTextPassword {
+        ClearTextPassword::parse(typed).expect("valid password")
+    }
+
+    #[tokio::test]
+    async fn a_hash_matches_only_its_password() {
+        let passwords = cheap(1, 8);
+        let verifier = passwords
+            .hash(password("right"), PasswordHashPriority::Known, ANA)
+            .await
+            .expect("hashed");
+        assert!(verifier.as_str().starts_with("$argon2id$"));
+        let check = |typed: &str, verifier| {
+            passwords.verify(password(typed), verifier, PasswordHashPriority::Known, ANA)
+        };
+        assert!(
+            check("right", Some(verifier.clone()))
+                .await
+                .expect("checked")
+        );
+        assert!(!check("wrong", Some(verifier)).await.expect("checked"));
+        assert!(!check("right", None).await.expect("checked"));
+        assert!(passwords.are_as_made_here(&passwords.dummy_hash));
+    }
+
+    #[tokio::test]
+    async fn hashes_with_other_parameters_are_accepted_up_to_the_limits() {
+        let passwords = cheap(1, 8);
+        let other = Params::new(16, 2, 1, None).expect("valid");
+        let verifier = hash(&other, b"right", &salt(&SystemRandomByteSource)).expect("hashed");
+        let check = |verifier| {
+            passwords.verify(
+                password("right"),
+                Some(verifier),
+                PasswordHashPriority::Known,
+                ANA,
+            )
+        };
+        assert!(check(verifier).await.expect("checked"));
+        let costly = "$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHRzb21lc2FsdA$\
+                      Zm9ydHkgdHdvIGZvcnR5IHR3byBmb3J0eSB0d28gZm9ydHk";
+        let costly = StoredPasswordHash::parse(costly).expect("a PHC string");
+        let refused = check(costly).await;
+        assert!(
+            matches!(refused, Err(PasswordHashingError::Fault(_))),
+            "{refused:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_hash_waits_for_its_memory_and_does_not_match_if_the_server_has_too_little() {
+        let passwords = cheap(2, 8);
+        let check = |memory_kib| {
+            let params = Params::new(memory_kib, 1, 1, None).expect("valid");
+            let verifier = hash(&params, b"right", &salt(&SystemRandomByteSource)).expect("hashed");
+            Box::pin(passwords.verify(
+                password("right"),
+                Some(verifier),
+                PasswordHashPriority::Known,
+                ANA,
+            ))
+        };
+        let of_another_hash = passwords.free_memory.acquire_many(16).await.expect("free");
+        assert!(check(8).await.expect("checked"));
+        let mut waiting = check(16);
+        assert!(futures_util::poll!(waiting.as_mut()).is_pending());
+        drop(of_another_hash);
+        assert!(waiting.await.expect("checked"));
+
+        assert!(check(32).await.expect("checked alone"));
+        assert!(!check(48).await.expect("checked"));
+    }
+
+    #[tokio::test]
+    async fn a_full_queue_refuses_at_once() {
+        let passwords = cheap(1, 1);
+        let running = passwords
+            .queue
+            .turn(PasswordHashPriority::Known)
+            .await
+            .expect("free");
+        let hash =
+            |typed| Box::pin(passwords.hash(password(typed), PasswordHashPriority::Known, ANA));
+        let mut first = hash("first");
+        assert!(futures_util::poll!(first.as_mut()).is_pending());
+        let second = hash("second").await;
+        assert!(matches!(
+            second,
+            Err(PasswordHashingError::Busy { queue: 1 })
+        ));
+        drop(running);
+        assert!(first.await.is_ok());
+    }
+}

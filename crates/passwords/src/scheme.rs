@@ -1,0 +1,698 @@
+//! Password hash formats that can be verified: the Argon2id hashes that this server creates, and
+//! imported hashes of other programs.
+//!
+//! The parameters in a stored hash determine the cost of a password check, and any client can cause
+//! a check by sending a password. So each scheme has a maximum cost.
+
+mod django;
+mod phpass;
+mod recognize;
+
+use argon2::{
+    Algorithm, Argon2, Params, PasswordVerifier as _, Version, password_hash::PasswordHash,
+};
+use base64::{
+    Engine as _, alphabet,
+    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
+};
+use base64ct::{Base64ShaCrypt, Encoding as _};
+use hmac::{Hmac, Mac as _};
+use pbkdf2::pbkdf2_hmac;
+use quorid_directory::StoredPasswordHash;
+use quorid_runtime::hex;
+use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
+use sha1::Sha1;
+use sha2::{Sha256, Sha384, Sha512};
+use subtle::ConstantTimeEq as _;
+use zeroize::Zeroizing;
+
+use self::phpass::PhpassHash;
+pub use self::recognize::is_hash;
+use super::over_bounds;
+
+/// Maximum cost parameter of an accepted bcrypt hash. The number of rounds is 2 to the power of the
+/// cost.
+pub const BCRYPT_COST_MAX: u32 = 14;
+/// Maximum number of rounds of an accepted sha256-crypt or sha512-crypt hash.
+pub const SHA512_CRYPT_ROUNDS_MAX: u32 = 1_000_000;
+/// Maximum number of iterations of an accepted PBKDF2 hash.
+pub const PBKDF2_ITERATIONS_MAX: u32 = 2_000_000;
+/// Maximum memory traffic of a scrypt or yescrypt password check, in bytes: 128 · `r` · `p` · 2^`ln`.
+pub const SCRYPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
+
+/// Number of bytes of a bcrypt hash that are stored and compared. The algorithm computes 24.
+const BCRYPT_HASH_BYTES: usize = 23;
+/// Number of password bytes that bcrypt uses, including the final zero byte. Further bytes are
+/// ignored.
+const BCRYPT_KEY_BYTES: usize = 72;
+const SALT_BYTES_MAX: usize = 64;
+const HASH_BYTES_MIN: usize = 16;
+
+/// Reason why an imported password hash is refused. The error messages contain no part of the hash.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UnsupportedPasswordHashReason {
+    /// The format of the password hash is not supported.
+    #[error(
+        "this format of password hashes is not supported; supported are $argon2id$, \
+         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), \
+         $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
+         {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and those of Django, Drupal and WordPress"
+    )]
+    Unknown,
+    /// The prefix names a supported password hash format, but the rest of the hash is invalid.
+    #[error(
+        "it begins like a hash of {scheme} but the rest is malformed; it must look like {example}"
+    )]
+    Malformed {
+        /// Name of the password hash scheme, such as `bcrypt`.
+        scheme: &'static str,
+        /// Example of a valid password hash of the scheme.
+        example: &'static str,
+    },
+    /// Verifying a password against this hash would take too much time or memory.
+    #[error(
+        "its {what} is {value}, and {scheme} is accepted up to {most}: a password must be set instead"
+    )]
+    TooCostly {
+        /// Name of the password hash scheme, such as `bcrypt`.
+        scheme: &'static str,
+        /// Name of the cost parameter that exceeds its limit.
+        what: &'static str,
+        /// Value of the cost parameter in the refused password hash.
+        value: u64,
+        /// Maximum value of the cost parameter that is accepted in a password hash.
+        most: u64,
+    },
+    /// The password hash is longer than any hash of a supported scheme.
+    #[error(
+        "it has {bytes} bytes; it may have {} at most",
+        StoredPasswordHash::BYTES_MAX
+    )]
+    TooLong {
+        /// Length of the refused password hash, in bytes.
+        bytes: usize,
+    },
+}
+
+/// Checks a password hash that another program created, and converts it for storage. Removes a
+/// redundant prefix, as in `{CRYPT}$6$...`.
+pub fn given_hash(text: &str) -> Result<StoredPasswordHash, UnsupportedPasswordHashReason> {
+    let mut text = text.trim();
+    for wrapping in ["{CRYPT}", "{ARGON2}", "{BCRYPT}"] {
+        if let Some(rest) = without_prefix(text, wrapping).filter(|rest| rest.starts_with('$')) {
+            text = rest;
+        }
+    }
+    if text.len() > StoredPasswordHash::BYTES_MAX {
+        return Err(UnsupportedPasswordHashReason::TooLong { bytes: text.len() });
+    }
+    let converted = django::convert(text)?;
+    let text = converted.as_deref().unwrap_or(text);
+    ParsedPasswordHash::parse(text)?;
+    StoredPasswordHash::parse(text).map_err(|_| UnsupportedPasswordHashReason::Unknown)
+}
+
+/// Whether a value of the LDAP attribute `userPassword` is a hash, supported or not. Schemes are written in capitals,
+/// as in `{MD5}`, or are well known. Any other text, such as `{ana}1234567`, is a clear-text password.
+#[must_use]
+pub fn has_hash_scheme(text: &str) -> bool {
+    const KNOWN: [&str; 21] = [
+        "apr1",
+        "argon2",
+        "bcrypt",
+        "clear",
+        "cleartext",
+        "crypt",
+        "gost",
+        "k5key",
+        "kerberos",
+        "md4",
+        "md5",
+        "noop",
+        "ns-mta",
+        "pbkdf2",
+        "plain",
+        "sasl",
+        "scrypt",
+        "sha",
+        "smd5",
+        "ssha",
+        "unix",
+    ];
+    let Some((scheme, _)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
+        return false;
+    };
+    let is_known = |known: &&str| {
+        let rest = without_prefix(scheme, known);
+        rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_alphabetic()))
+    };
+    let is_capital = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "-_.".contains(c);
+    KNOWN.iter().any(is_known) || !scheme.is_empty() && scheme.chars().all(is_capital)
+}
+
+/// Password hash, parsed into the parameters that are needed to check a password.
+pub(super) enum ParsedPasswordHash<'t> {
+    Argon2(Box<(PasswordHash<'t>, Params)>),
+    Bcrypt {
+        key: BcryptKeyDerivation,
+        cost: u32,
+        salt: [u8; 16],
+        hash: Vec<u8>,
+    },
+    ShaCrypt {
+        function: PasswordHashShaVariant,
+        rounds: usize,
+        salt: &'t str,
+        hash: &'t str,
+    },
+    Yescrypt {
+        params: yescrypt::Params,
+        salt: Vec<u8>,
+        hash: Vec<u8>,
+    },
+    Phpass(PhpassHash<'t>),
+    Pbkdf2 {
+        function: PasswordHashShaVariant,
+        iterations: u32,
+        salt: Vec<u8>,
+        hash: Vec<u8>,
+    },
+    Scrypt {
+        params: scrypt::Params,
+        salt: Vec<u8>,
+        hash: Vec<u8>,
+    },
+    /// Hash that applies a hash function once to the password and the salt, as in `{SSHA}`.
+    Plain {
+        function: PasswordHashShaVariant,
+        salt: Vec<u8>,
+        hash: Vec<u8>,
+    },
+}
+
+/// Input of bcrypt. Some programs hash the password first, because bcrypt uses only its first 72 bytes.
+#[derive(Clone, Copy)]
+pub(super) enum BcryptKeyDerivation {
+    Password,
+    /// The HMAC-SHA-384 of the password, in base64, as WordPress 6.8 and later compute it.
+    WordPress,
+    /// The SHA-256 of the password, in hexadecimal digits.
+    Django,
+}
+
+impl BcryptKeyDerivation {
+    fn of(self, password: &[u8]) -> Vec<u8> {
+        match self {
+            Self::Password => password.to_vec(),
+            Self::WordPress => {
+                let mac = Hmac::<Sha384>::new_from_slice(b"wp-sha384");
+                let mac = mac.expect("HMAC accepts any key").chain_update(password);
+                ANY_BASE64.encode(mac.finalize().into_bytes()).into_bytes()
+            }
+            Self::Django => hex::encode(&digest::<Sha256>([password, &[]])).into_bytes(),
+        }
+    }
+}
+
+/// Hash function on which a password hash scheme is based, such as SHA-256.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PasswordHashShaVariant {
+    Sha1,
+    Sha256,
+    Sha512,
+}
+
+impl PasswordHashShaVariant {
+    fn bytes(self) -> usize {
+        match self {
+            Self::Sha1 => 20,
+            Self::Sha256 => 32,
+            Self::Sha512 => 64,
+        }
+    }
+}
+
+const ARGON2: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "Argon2",
+    example: "$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH",
+};
+const BCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "bcrypt",
+    example: "$2b$12$ and 53 letters, digits, `.` and `/`",
+};
+const SHA512_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "sha512-crypt",
+    example: "$6$SALT$HASH or $6$rounds=5000$SALT$HASH, where HASH has 86 characters",
+};
+const SHA256_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "sha256-crypt",
+    example: "$5$SALT$HASH or $5$rounds=5000$SALT$HASH, where HASH has 43 characters",
+};
+const YESCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "yescrypt",
+    example: "$y$j9T$SALT$HASH, where HASH has 43 characters",
+};
+const PBKDF2: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "PBKDF2",
+    example: "$pbkdf2-sha256$i=600000,l=32$SALT$HASH, $pbkdf2-sha256$600000$SALT$HASH or \
+              {PBKDF2-SHA256}600000$SALT$HASH",
+};
+const SCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "scrypt",
+    example: "$scrypt$ln=17,r=8,p=1$SALT$HASH",
+};
+const PLAIN: PasswordHashSchemeExample = PasswordHashSchemeExample {
+    scheme: "LDAP",
+    example: "{SSHA} and the base64 of hash and salt",
+};
+
+/// Name and example of a password hash scheme, for error messages.
+struct PasswordHashSchemeExample {
+    scheme: &'static str,
+    example: &'static str,
+}
+
+impl PasswordHashSchemeExample {
+    fn malformed(&self) -> UnsupportedPasswordHashReason {
+        UnsupportedPasswordHashReason::Malformed {
+            scheme: self.scheme,
+            example: self.example,
+        }
+    }
+
+    fn number<N: std::str::FromStr>(&self, text: &str) -> Result<N, UnsupportedPasswordHashReason> {
+        let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        let number = digits.then(|| text.parse().ok()).flatten();
+        number.ok_or_else(|| self.malformed())
+    }
+
+    fn bounded(
+        &self,
+        what: &'static str,
+        value: u64,
+        most: u64,
+    ) -> Result<(), UnsupportedPasswordHashReason> {
+        match value <= most {
+            true => Ok(()),
+            false => Err(UnsupportedPasswordHashReason::TooCostly {
+                scheme: self.scheme,
+                what,
+                value,
+                most,
+            }),
+        }
+    }
+
+    /// Decodes base64 with or without padding. Accepts `.` in place of `+`, because some programs
+    /// write PBKDF2 hashes in this way.
+    fn bytes(&self, text: &str) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+        let text = text.replace('.', "+");
+        ANY_BASE64.decode(text).map_err(|_| self.malformed())
+    }
+
+    fn salt(&self, text: &str) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+        let salt = self.bytes(text)?;
+        match salt.len() <= SALT_BYTES_MAX {
+            true => Ok(salt),
+            false => Err(self.malformed()),
+        }
+    }
+
+    fn hash(&self, text: &str, bytes_max: usize) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+        let hash = self.bytes(text)?;
+        match (HASH_BYTES_MIN..=bytes_max).contains(&hash.len()) {
+            true => Ok(hash),
+            false => Err(self.malformed()),
+        }
+    }
+}
+
+const LENIENT: GeneralPurposeConfig = GeneralPurposeConfig::new()
+    .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+    .with_decode_allow_trailing_bits(true);
+const ANY_BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, LENIENT);
+const BCRYPT_BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::BCRYPT, LENIENT);
+
+impl<'t> ParsedPasswordHash<'t> {
+    /// Parses a password hash. Returns an error if verifying a password against the hash would
+    /// exceed the cost limits.
+    pub(super) fn parse(text: &'t str) -> Result<Self, UnsupportedPasswordHashReason> {
+        if text.starts_with("$argon2") {
+            return argon2(text);
+        }
+        for (prefix, function) in [
+            ("$pbkdf2-sha256$", PasswordHashShaVariant::Sha256),
+            ("$pbkdf2-sha512$", PasswordHashShaVariant::Sha512),
+            ("{PBKDF2-SHA256}", PasswordHashShaVariant::Sha256),
+            ("{PBKDF2-SHA512}", PasswordHashShaVariant::Sha512),
+        ] {
+            if let Some(rest) = without_prefix(text, prefix) {
+                return pbkdf2(rest, function);
+            }
+        }
+        for (prefix, function, salted) in [
+            ("{SSHA}", PasswordHashShaVariant::Sha1, true),
+            ("{SSHA256}", PasswordHashShaVariant::Sha256, true),
+            ("{SSHA512}", PasswordHashShaVariant::Sha512, true),
+            ("{SHA512}", PasswordHashShaVariant::Sha512, false),
+        ] {
+            if let Some(rest) = without_prefix(text, prefix) {
+                return plain(rest, function, salted);
+            }
+        }
+        let scheme = text.strip_prefix('$').and_then(|it| it.split_once('$'));
+        match scheme.unwrap_or_default() {
+            ("2a" | "2b" | "2y", _) => bcrypt(&text[1..], BcryptKeyDerivation::Password),
+            ("wp", rest) => bcrypt(rest, BcryptKeyDerivation::WordPress),
+            ("bcrypt_sha256", rest) => bcrypt(rest, BcryptKeyDerivation::Django),
+            ("5", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha256),
+            ("6", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha512),
+            ("scrypt", rest) => scrypt(rest),
+            ("y", rest) => yescrypt(rest),
+            (id @ ("P" | "H" | "S"), rest) => PhpassHash::parse(id, rest).map(Self::Phpass),
+            _ => Err(UnsupportedPasswordHashReason::Unknown),
+        }
+    }
+
+    /// Returns true if the password hash is an Argon2id hash of the current version with exactly
+    /// these parameters.
+    pub(super) fn is_argon2id_of(&self, own: &Params) -> bool {
+        let Self::Argon2(argon2) = self else {
+            return false;
+        };
+        let (phc, params) = argon2.as_ref();
+        let cost = |it: &Params| (it.m_cost(), it.t_cost(), it.p_cost());
+        phc.algorithm == Algorithm::Argon2id.ident()
+            && phc.version == Some(Version::V0x13.into())
+            && cost(params) == cost(own)
+    }
+
+    /// Memory that checking a password against this hash needs, in KiB. 0 for schemes that need next to none.
+    pub(super) fn memory_kib(&self) -> u32 {
+        // The table of scrypt and yescrypt has `n` blocks of 128 times `r` bytes.
+        let table_kib = |n: u64, r: u32| u32::try_from(n * u64::from(r) / 8).unwrap_or(u32::MAX);
+        match self {
+            Self::Argon2(argon2) => argon2.1.m_cost(),
+            Self::Scrypt { params, .. } => table_kib(1 << params.log_n(), params.r()),
+            Self::Yescrypt { params, .. } => table_kib(params.n(), params.r()),
+            Self::Bcrypt { .. }
+            | Self::ShaCrypt { .. }
+            | Self::Phpass(_)
+            | Self::Pbkdf2 { .. }
+            | Self::Plain { .. } => 0,
+        }
+    }
+
+    /// Returns true if the password matches this stored hash.
+    pub(super) fn fits(&self, password: &[u8]) -> bool {
+        match self {
+            Self::Argon2(argon2) => {
+                let (phc, _) = argon2.as_ref();
+                Argon2::default().verify_password(password, phc).is_ok()
+            }
+            Self::Bcrypt {
+                key,
+                cost,
+                salt,
+                hash,
+            } => {
+                let mut key = Zeroizing::new(key.of(password));
+                key.push(0);
+                key.truncate(BCRYPT_KEY_BYTES);
+                let made = bcrypt::bcrypt(*cost, *salt, &key);
+                same(&made[..BCRYPT_HASH_BYTES], hash)
+            }
+            Self::ShaCrypt {
+                function,
+                rounds,
+                salt,
+                hash,
+            } => {
+                let salt = salt.as_bytes();
+                let made = match *function == PasswordHashShaVariant::Sha256 {
+                    true => Sha256Params::new(*rounds)
+                        .and_then(|it| sha256_crypt_b64(password, salt, &it)),
+                    false => Sha512Params::new(*rounds)
+                        .and_then(|it| sha512_crypt_b64(password, salt, &it)),
+                };
+                made.is_ok_and(|made| same(made.as_bytes(), hash.as_bytes()))
+            }
+            Self::Yescrypt { params, salt, hash } => {
+                let mut made = vec![0; hash.len()];
+                yescrypt::yescrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
+            }
+            Self::Phpass(phpass) => phpass.fits(password),
+            Self::Pbkdf2 {
+                function,
+                iterations,
+                salt,
+                hash,
+            } => {
+                let mut made = vec![0; hash.len()];
+                match function {
+                    PasswordHashShaVariant::Sha1 => {
+                        pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut made)
+                    }
+                    PasswordHashShaVariant::Sha256 => {
+                        pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut made);
+                    }
+                    PasswordHashShaVariant::Sha512 => {
+                        pbkdf2_hmac::<Sha512>(password, salt, *iterations, &mut made);
+                    }
+                }
+                same(&made, hash)
+            }
+            Self::Scrypt { params, salt, hash } => {
+                let mut made = vec![0; hash.len()];
+                scrypt::scrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
+            }
+            Self::Plain {
+                function,
+                salt,
+                hash,
+            } => {
+                let both = [password, salt.as_slice()];
+                let made = match function {
+                    PasswordHashShaVariant::Sha1 => digest::<Sha1>(both),
+                    PasswordHashShaVariant::Sha256 => digest::<Sha256>(both),
+                    PasswordHashShaVariant::Sha512 => digest::<Sha512>(both),
+                };
+                same(&made, hash)
+            }
+        }
+    }
+}
+
+fn digest<D: sha2::Digest>(parts: [&[u8]; 2]) -> Vec<u8> {
+    let hash = parts
+        .into_iter()
+        .fold(D::new(), |hash, part| hash.chain_update(part));
+    hash.finalize().to_vec()
+}
+
+/// Compares two password hashes in constant time, so that the duration does not reveal how many
+/// bytes match.
+fn same(one: &[u8], other: &[u8]) -> bool {
+    one.ct_eq(other).into()
+}
+
+/// Removes a prefix from a text, ignoring upper and lower case. Returns `None` if the text has
+/// another prefix.
+fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
+    let (beginning, rest) = text.split_at_checked(prefix.len())?;
+    beginning.eq_ignore_ascii_case(prefix).then_some(rest)
+}
+
+fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || ARGON2.malformed();
+    let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
+    let known = Algorithm::try_from(phc.algorithm).is_ok();
+    // The reference implementation wrote no version before 0x13. The crate `argon2` would assume the newest one.
+    let version = *phc.version.get_or_insert(Version::V0x10.into());
+    let version = Version::try_from(version).is_ok();
+    let long_enough = phc.hash.is_some_and(|hash| hash.len() >= HASH_BYTES_MIN);
+    if !known || !version || phc.salt.is_none() || !long_enough {
+        return Err(malformed());
+    }
+    let params = Params::try_from(&phc).map_err(|_| malformed())?;
+    if let Some((what, value, most)) = over_bounds(&params) {
+        ARGON2.bounded(what, value.into(), most.into())?;
+    }
+    Ok(ParsedPasswordHash::Argon2(Box::new((phc, params))))
+}
+
+/// Parses a bcrypt hash without its first `$`.
+fn bcrypt(
+    text: &str,
+    key: BcryptKeyDerivation,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || BCRYPT.malformed();
+    let Some(("2a" | "2b" | "2y", rest)) = text.split_once('$') else {
+        return Err(malformed());
+    };
+    let (cost, salt_and_hash) = rest.split_once('$').ok_or_else(malformed)?;
+    let cost: u32 = BCRYPT.number(cost)?;
+    let (salt, hash) = salt_and_hash.split_at_checked(22).ok_or_else(malformed)?;
+    let decoded = |text| BCRYPT_BASE64.decode(text).map_err(|_| malformed());
+    let (salt, hash) = (decoded(salt)?, decoded(hash)?);
+    let salt = <[u8; 16]>::try_from(salt).map_err(|_| malformed())?;
+    if cost < 4 || hash.len() != BCRYPT_HASH_BYTES {
+        return Err(malformed());
+    }
+    BCRYPT.bounded("cost", cost.into(), BCRYPT_COST_MAX.into())?;
+    Ok(ParsedPasswordHash::Bcrypt {
+        key,
+        cost,
+        salt,
+        hash,
+    })
+}
+
+fn sha_crypt(
+    rest: &str,
+    function: PasswordHashShaVariant,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let (scheme, hash_chars) = match function == PasswordHashShaVariant::Sha256 {
+        true => (SHA256_CRYPT, 43),
+        false => (SHA512_CRYPT, 86),
+    };
+    let malformed = || scheme.malformed();
+    let (rounds, rest) = match rest.strip_prefix("rounds=") {
+        Some(rest) => {
+            let (rounds, rest) = rest.split_once('$').ok_or_else(malformed)?;
+            (scheme.number(rounds)?, rest)
+        }
+        None => (sha_crypt::ROUNDS_DEFAULT, rest),
+    };
+    scheme.bounded(
+        "number of rounds",
+        rounds as u64,
+        SHA512_CRYPT_ROUNDS_MAX.into(),
+    )?;
+    let (salt, hash) = rest.split_once('$').ok_or_else(malformed)?;
+    if salt.len() > 16
+        || !salt.bytes().all(|it| it.is_ascii_graphic())
+        || hash.len() != hash_chars
+        || !is_crypt_base64(hash)
+        || rounds < sha_crypt::ROUNDS_MIN
+    {
+        return Err(malformed());
+    }
+    Ok(ParsedPasswordHash::ShaCrypt {
+        function,
+        rounds,
+        salt,
+        hash,
+    })
+}
+
+/// Whether a text has only characters of the base64 alphabet of crypt(3).
+fn is_crypt_base64(text: &str) -> bool {
+    let mut bytes = text.bytes();
+    bytes.all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
+}
+
+fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || YESCRYPT.malformed();
+    let parts: Vec<_> = rest.split('$').collect();
+    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones could ask for any time.
+    let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|it| it.len()))
+    else {
+        return Err(malformed());
+    };
+    let params: yescrypt::Params = cost.parse().map_err(|_| malformed())?;
+    let bytes = params.n().saturating_mul(128 * u64::from(params.r()));
+    YESCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
+    let decoded = |text| Base64ShaCrypt::decode_vec(text).map_err(|_| malformed());
+    let (salt, hash) = (decoded(salt)?, decoded(hash)?);
+    match hash.len() == 32 && salt.len() <= SALT_BYTES_MAX {
+        true => Ok(ParsedPasswordHash::Yescrypt { params, salt, hash }),
+        false => Err(malformed()),
+    }
+}
+
+fn pbkdf2(
+    rest: &str,
+    function: PasswordHashShaVariant,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || PBKDF2.malformed();
+    let parts: Vec<_> = rest.split('$').collect();
+    let [cost, salt, hash] = parts.as_slice() else {
+        return Err(malformed());
+    };
+    let hash = PBKDF2.hash(hash, function.bytes())?;
+    let params = cost.strip_prefix("i=").unwrap_or(cost);
+    let (iterations, length) = match params.split_once(",l=") {
+        Some((iterations, length)) => (iterations, PBKDF2.number(length)?),
+        None => (params, function.bytes()),
+    };
+    if length != hash.len() {
+        return Err(malformed());
+    }
+    let iterations = PBKDF2.number(iterations)?;
+    PBKDF2.bounded(
+        "number of iterations",
+        iterations,
+        PBKDF2_ITERATIONS_MAX.into(),
+    )?;
+    let iterations = u32::try_from(iterations).map_err(|_| malformed())?;
+    if iterations == 0 {
+        return Err(malformed());
+    }
+    Ok(ParsedPasswordHash::Pbkdf2 {
+        function,
+        iterations,
+        salt: PBKDF2.salt(salt)?,
+        hash,
+    })
+}
+
+fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let malformed = || SCRYPT.malformed();
+    let parts: Vec<_> = rest.split('$').collect();
+    let [cost, salt, hash] = parts.as_slice() else {
+        return Err(malformed());
+    };
+    let cost = cost.strip_prefix("ln=").and_then(|it| it.split_once(",r="));
+    let (ln, cost) = cost.ok_or_else(malformed)?;
+    let (r, p) = cost.split_once(",p=").ok_or_else(malformed)?;
+    let (ln, r, p) = (
+        SCRYPT.number::<u8>(ln)?,
+        SCRYPT.number::<u32>(r)?,
+        SCRYPT.number::<u32>(p)?,
+    );
+    let n = 1_u64.checked_shl(ln.into()).unwrap_or(u64::MAX);
+    let bytes = 128_u64.saturating_mul(n).saturating_mul(r.into());
+    let bytes = bytes.saturating_mul(p.into());
+    SCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
+    let hash = SCRYPT.hash(hash, 64)?;
+    let params = scrypt::Params::new(ln, r, p, hash.len()).map_err(|_| malformed())?;
+    Ok(ParsedPasswordHash::Scrypt {
+        params,
+        salt: SCRYPT.salt(salt)?,
+        hash,
+    })
+}
+
+fn plain(
+    rest: &str,
+    function: PasswordHashShaVariant,
+    salted: bool,
+) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+    let mut hash = PLAIN.bytes(rest)?;
+    let most = if salted { SALT_BYTES_MAX } else { 0 };
+    let least = usize::from(salted);
+    let salt = hash.len().checked_sub(function.bytes());
+    if !salt.is_some_and(|salt| (least..=most).contains(&salt)) {
+        return Err(PLAIN.malformed());
+    }
+    let salt = hash.split_off(function.bytes());
+    Ok(ParsedPasswordHash::Plain {
+        function,
+        salt,
+        hash,
+    })
+}
+
+#[cfg(test)]
+mod tests;

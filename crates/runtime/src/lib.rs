@@ -1,0 +1,16 @@
+//! The base of a Quorid server: clock, randomness, network and threads, fair scheduling, traces and the audit log.
+//!
+//! This crate is internal: its public items may change in any version.
+
+pub mod access;
+pub mod atomic_file;
+pub mod audit;
+pub mod build;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+pub mod hex;
+pub mod revoked;
+pub mod seams;
+pub mod source;
+pub mod traces;
+pub mod turns;

@@ -1,0 +1,379 @@
+//! Mapping between SCIM attribute paths and the attributes of the directory (RFC 7643; RFC 7644, 3.10).
+
+use std::fmt;
+
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, Schema, SchemaAttribute};
+
+use super::filter::ScimFilterCondition;
+
+/// SCIM schema of the enterprise user extension (RFC 7643, 4.3).
+pub(super) const ENTERPRISE: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
+
+/// Name of the SCIM sub-attribute that has the actual value in a list entry, as in `emails.value`.
+pub(super) const VALUE: &str = "value";
+
+/// Standard SCIM attributes that the directory does not store. The server ignores them in requests, because identity
+/// providers send them without being configured to.
+const NOT_KEPT: [&str; 13] = [
+    "name",
+    "nickName",
+    "profileUrl",
+    "userType",
+    "addresses",
+    "ims",
+    "photos",
+    "entitlements",
+    "roles",
+    "x509Certificates",
+    "costCenter",
+    "organization",
+    "division",
+];
+
+/// Fallback SCIM paths, each paired with a main path. A value at the fallback path is used only if
+/// the main attribute has none.
+const INSTEAD_OF: [(&str, &str); 2] = [
+    ("name.formatted", "displayName"),
+    ("locale", "preferredLanguage"),
+];
+
+/// Type of SCIM resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScimResourceType {
+    /// SCIM user, which is a person. Service accounts are not SCIM resources.
+    User,
+    Group,
+}
+
+impl ScimResourceType {
+    pub(super) const ALL: [Self; 2] = [Self::User, Self::Group];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::User => "User",
+            Self::Group => "Group",
+        }
+    }
+
+    /// URL path segment of the SCIM resource type, such as `Users`.
+    pub(super) fn endpoint(self) -> &'static str {
+        match self {
+            Self::User => "Users",
+            Self::Group => "Groups",
+        }
+    }
+
+    /// URL of a SCIM resource.
+    pub(super) fn location(self, base: &str, id: &impl fmt::Display) -> String {
+        format!("{base}/{}/{id}", self.endpoint())
+    }
+
+    /// URN of the core schema of the SCIM resource type.
+    pub(super) fn core(self) -> &'static str {
+        match self {
+            Self::User => "urn:ietf:params:scim:schemas:core:2.0:User",
+            Self::Group => "urn:ietf:params:scim:schemas:core:2.0:Group",
+        }
+    }
+
+    /// URN of Quorid's SCIM schema extension, for attributes that the standard lacks. Entra ID accepts only extension
+    /// names of this form.
+    pub(super) fn own(self) -> &'static str {
+        match self {
+            Self::User => "urn:ietf:params:scim:schemas:extension:quorid:2.0:User",
+            Self::Group => "urn:ietf:params:scim:schemas:extension:quorid:2.0:Group",
+        }
+    }
+
+    pub(super) fn extensions(self) -> &'static [&'static str] {
+        match self {
+            Self::User => &[
+                ENTERPRISE,
+                "urn:ietf:params:scim:schemas:extension:quorid:2.0:User",
+            ],
+            Self::Group => &["urn:ietf:params:scim:schemas:extension:quorid:2.0:Group"],
+        }
+    }
+
+    pub(super) fn schemas(self) -> impl Iterator<Item = &'static str> {
+        [self.core()]
+            .into_iter()
+            .chain(self.extensions().iter().copied())
+    }
+
+    pub(super) fn kinds(self) -> &'static [ObjectKind] {
+        match self {
+            Self::User => ObjectKind::PERSONS,
+            Self::Group => ObjectKind::GROUPS,
+        }
+    }
+
+    /// Selector for the account or group with this id. The account can be a service account, so callers check the kind.
+    pub(super) fn selector(self, id: ObjectId) -> ObjectSelector {
+        match self {
+            Self::User => ObjectSelector::AccountId(id),
+            Self::Group => ObjectSelector::GroupId(id),
+        }
+    }
+
+    /// Directory attributes that SCIM resources of this type can have.
+    pub(super) fn rows(self, schema: &Schema) -> impl Iterator<Item = &SchemaAttribute> {
+        let rows = schema.rows().iter();
+        rows.filter(move |row| row.kinds.iter().any(|kind| self.kinds().contains(kind)))
+    }
+}
+
+/// Path of a directory attribute in a SCIM resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct ScimAttributePath<'r> {
+    pub(super) schema: &'static str,
+    pub(super) attribute: &'r str,
+    /// SCIM sub-attribute, such as `givenName` in `name.givenName`.
+    pub(super) sub: Option<&'r str>,
+}
+
+impl<'r> ScimAttributePath<'r> {
+    pub(super) fn of(row: &'r SchemaAttribute, of: ScimResourceType) -> Self {
+        let (schema, path) = match row.scim.strip_prefix(ENTERPRISE) {
+            Some(path) => (ENTERPRISE, path.trim_start_matches(':')),
+            None if row.scim.is_empty() => (of.own(), &*row.name),
+            None => (of.core(), row.scim),
+        };
+        let (attribute, sub) = match path.split_once('.') {
+            Some((attribute, sub)) => (attribute, Some(sub)),
+            None => (path, None),
+        };
+        Self {
+            schema,
+            attribute,
+            sub,
+        }
+    }
+
+    /// Whether the values of the SCIM attribute are list entries with a type, such as `work` in `emails`.
+    pub(super) fn is_typed(&self, row: &SchemaAttribute) -> bool {
+        row.values_max > 1
+            && ScimResourceType::ALL
+                .iter()
+                .any(|it| it.core() == self.schema)
+    }
+}
+
+/// Formats a SCIM attribute path as in requests, without the core schema.
+impl fmt::Display for ScimAttributePath<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !ScimResourceType::ALL
+            .iter()
+            .any(|it| it.core() == self.schema)
+        {
+            write!(f, "{}:", self.schema)?;
+        }
+        f.write_str(self.attribute)?;
+        self.sub.map_or(Ok(()), |sub| write!(f, ".{sub}"))
+    }
+}
+
+/// Attribute path in a SCIM request, such as `emails[type eq "work"].value`.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct RequestedScimAttributePath {
+    /// URN of the SCIM schema in the path. `None` if the path has no URN, which means the core schema.
+    pub(super) schema: Option<String>,
+    /// SCIM attribute name. Empty if the path is only a schema URN, which means all attributes of the schema.
+    pub(super) attribute: String,
+    /// Condition in the brackets of a SCIM path, which selects entries of a list.
+    pub(super) which: Option<Box<ScimFilterCondition>>,
+    pub(super) sub: Option<String>,
+}
+
+impl RequestedScimAttributePath {
+    /// Parses a SCIM attribute path without a condition, such as `name.givenName`.
+    pub(super) fn plain(text: &str) -> Self {
+        let is_start = |schema: &&str| {
+            let start = text.get(..schema.len());
+            let rest = text.get(schema.len()..).unwrap_or_default();
+            start.is_some_and(|start| start.eq_ignore_ascii_case(schema))
+                && (rest.is_empty() || rest.starts_with(':'))
+        };
+        let known = ScimResourceType::ALL
+            .into_iter()
+            .flat_map(ScimResourceType::schemas)
+            .find(is_start);
+        let (schema, path) = match known {
+            Some(schema) => (Some(schema), text[schema.len()..].trim_start_matches(':')),
+            None => match text.rsplit_once(':') {
+                Some((schema, path)) => (Some(schema), path),
+                None => (None, text),
+            },
+        };
+        let (attribute, sub) = match path.split_once('.') {
+            Some((attribute, sub)) => (attribute, Some(sub.to_owned())),
+            None => (path, None),
+        };
+        Self {
+            schema: schema.map(str::to_owned),
+            attribute: attribute.to_owned(),
+            which: None,
+            sub,
+        }
+    }
+
+    fn is_of(&self, schema: &str, core: &str) -> bool {
+        let own = self.schema.as_deref().unwrap_or(core);
+        own.eq_ignore_ascii_case(schema)
+    }
+
+    pub(super) fn is_sub(&self, name: &str) -> bool {
+        self.sub
+            .as_deref()
+            .is_some_and(|sub| sub.eq_ignore_ascii_case(name))
+    }
+}
+
+/// Attribute that the path in a SCIM request selects.
+#[derive(Debug)]
+pub(super) enum SelectedScimAttribute<'s> {
+    Id,
+    /// Common SCIM attribute `schemas`, which is read-only.
+    Schemas,
+    Meta,
+    /// SCIM attribute `groups` of a user, which is read-only.
+    Groups,
+    Members,
+    Password,
+    /// SCIM attribute `active`. The field is the directory attribute for disabled accounts, which has the opposite
+    /// value.
+    Active(&'s SchemaAttribute),
+    /// SCIM attribute `externalId`. The field is the directory attribute with the external ids of all SCIM clients.
+    ExternalId(&'s SchemaAttribute),
+    /// SCIM attribute that has the same value as one attribute of the directory.
+    Row(&'s SchemaAttribute),
+    /// Fallback SCIM path: its value sets this directory attribute only if the attribute has no
+    /// other value.
+    AlternativeOf(&'s SchemaAttribute),
+    /// The SCIM path covers several directory attributes: it is `name` or a whole schema extension.
+    Several(Vec<&'s SchemaAttribute>),
+    /// Standard SCIM attribute that the directory does not store.
+    NotStored,
+}
+
+impl<'s> SelectedScimAttribute<'s> {
+    /// Resolves a SCIM attribute path. `None` if the attribute is unknown.
+    pub(super) fn of(
+        schema: &'s Schema,
+        of: ScimResourceType,
+        path: &RequestedScimAttributePath,
+    ) -> Option<Self> {
+        let core = path.is_of(of.core(), of.core());
+        let name = path.attribute.to_ascii_lowercase();
+        if core {
+            match (name.as_str(), of) {
+                ("id", _) => return Some(Self::Id),
+                ("schemas", _) => return Some(Self::Schemas),
+                ("meta", _) => return Some(Self::Meta),
+                ("groups", ScimResourceType::User) => return Some(Self::Groups),
+                ("password", ScimResourceType::User) => return Some(Self::Password),
+                ("members", ScimResourceType::Group) => return Some(Self::Members),
+                _ => {}
+            }
+        }
+        let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
+        let is_in = |row: &&SchemaAttribute| {
+            let place = ScimAttributePath::of(row, of);
+            let is_part = match (place.sub, &path.sub) {
+                (Some(own), Some(asked)) => same(own, asked),
+                (Some(_) | None, _) => true,
+            };
+            path.is_of(place.schema, of.core())
+                && (name.is_empty() || same(place.attribute, &name))
+                && is_part
+        };
+        let mut rows: Vec<_> = of.rows(schema).filter(is_in).collect();
+        let in_parts = |row: &SchemaAttribute| {
+            ScimAttributePath::of(row, of).sub.is_some() && path.sub.is_none()
+        };
+        match rows.as_slice() {
+            [] => {}
+            [row] if !name.is_empty() && !in_parts(row) => {
+                let row = rows.remove(0);
+                return Some(match row.scim {
+                    "active" => Self::Active(row),
+                    "externalId" => Self::ExternalId(row),
+                    _ => Self::Row(row),
+                });
+            }
+            _ => return Some(Self::Several(rows)),
+        }
+        if core && of == ScimResourceType::User {
+            let asked = match &path.sub {
+                Some(sub) => format!("{name}.{sub}"),
+                None => name.clone(),
+            };
+            let other = INSTEAD_OF.iter().find(|(from, _)| same(from, &asked));
+            let row = other.and_then(|(_, to)| of.rows(schema).find(|row| row.scim == *to));
+            if let Some(row) = row {
+                return Some(Self::AlternativeOf(row));
+            }
+        }
+        let standard = core || path.is_of(ENTERPRISE, of.core());
+        let not_kept =
+            standard && of == ScimResourceType::User && NOT_KEPT.iter().any(|it| same(it, &name));
+        not_kept.then_some(Self::NotStored)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_attribute_is_found_by_its_path_in_any_case() {
+        let schema = Schema::builtin();
+        let mut places = BTreeSet::new();
+        for of in ScimResourceType::ALL {
+            for row in of.rows(schema) {
+                let path = ScimAttributePath::of(row, of).to_string();
+                assert!(places.insert((of.name(), path.clone())), "{path} twice");
+                for text in [path.clone(), path.to_uppercase()] {
+                    let found = match SelectedScimAttribute::of(
+                        schema,
+                        of,
+                        &RequestedScimAttributePath::plain(&text),
+                    ) {
+                        Some(
+                            SelectedScimAttribute::Row(row)
+                            | SelectedScimAttribute::Active(row)
+                            | SelectedScimAttribute::ExternalId(row),
+                        ) => row,
+                        other => panic!("{text}: {other:?}"),
+                    };
+                    assert_eq!(found, row, "{text}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn reference_page_lists_every_attribute_with_its_path() {
+        let page = include_str!("../../../docs/reference/scim.md");
+        for of in ScimResourceType::ALL {
+            let table = page.split(&format!("\n### {}s\n", of.name())).nth(1);
+            let table = table.expect("a part for each type").split("\n#").next();
+            let listed = table.into_iter().flat_map(str::lines).filter_map(|line| {
+                let cells: Vec<_> = line.split('|').map(str::trim).collect();
+                let own = cells.get(2)?.strip_prefix('`')?.strip_suffix('`')?;
+                Some((cells[1].trim_matches('`').to_owned(), own.to_owned()))
+            });
+            let listed: BTreeSet<_> = listed.collect();
+            let rows = of.rows(Schema::builtin()).map(|row| {
+                let place = ScimAttributePath::of(row, of).to_string();
+                let short = place
+                    .replace(of.own(), "quorid")
+                    .replace(ENTERPRISE, "enterprise");
+                (short, row.name.to_string())
+            });
+            assert_eq!(listed, rows.collect(), "{}", of.name());
+        }
+    }
+}

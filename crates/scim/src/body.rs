@@ -1,0 +1,165 @@
+//! Bodies of SCIM responses with resources. The members of groups are read in steps while the body is sent, so neither
+//! the memory nor the wait of other clients grows with a group.
+
+use std::collections::VecDeque;
+
+use axum::body::Body;
+use futures_util::{StreamExt as _, stream};
+use quorid_directory::{GroupMembership, ObjectId};
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use serde::Serialize;
+
+use super::resource::{ScimResource, type_of};
+
+/// Number of members that are read in one step.
+const STEP_MEMBERS: usize = 250;
+/// A body up to this size is sent in one piece, with its length.
+const WHOLE_BYTES_MAX: usize = 256 << 10;
+
+/// The JSON of a response, with gaps for lists of members.
+pub(super) struct ScimBodyWriter {
+    reading: AccessCheckedDirectoryReader,
+    /// URL of the SCIM service.
+    base: String,
+    parts: VecDeque<ScimBodyPart>,
+}
+
+enum ScimBodyPart {
+    Text(Vec<u8>),
+    Members {
+        group: ObjectId,
+        /// The last membership that was read.
+        after: Option<GroupMembership>,
+        is_first: bool,
+    },
+}
+
+#[derive(Serialize)]
+struct ScimGroupMember {
+    value: String,
+    #[serde(rename = "$ref")]
+    location: String,
+    #[serde(rename = "type")]
+    kind: &'static str,
+}
+
+impl ScimBodyWriter {
+    pub(super) fn new(reading: &AccessCheckedDirectoryReader, base: &str) -> Self {
+        Self {
+            reading: reading.clone(),
+            base: base.to_owned(),
+            parts: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn push_resource(&mut self, resource: &ScimResource) {
+        let Some(group) = resource.members_of else {
+            return self.push_text(&to_json(resource));
+        };
+        self.push_with_list(resource, "members", |body| {
+            body.parts.push_back(ScimBodyPart::Members {
+                group,
+                after: None,
+                is_first: true,
+            });
+        });
+    }
+
+    /// Adds a list response: its fields, and its resources after them.
+    pub(super) fn push_list(&mut self, fields: &impl Serialize, resources: &[ScimResource]) {
+        self.push_with_list(fields, "Resources", |body| {
+            for (index, resource) in resources.iter().enumerate() {
+                body.push_text(if index == 0 { b"" } else { b"," });
+                body.push_resource(resource);
+            }
+        });
+    }
+
+    /// Adds an object that is not empty, with a further field that is a list. `push_items` adds the list's items.
+    fn push_with_list(
+        &mut self,
+        object: &impl Serialize,
+        name: &str,
+        push_items: impl FnOnce(&mut Self),
+    ) {
+        let mut text = to_json(object);
+        assert_eq!(text.pop(), Some(b'}'));
+        self.push_text(&text);
+        self.push_text(format!(",\"{name}\":[").as_bytes());
+        push_items(self);
+        self.push_text(b"]}");
+    }
+
+    fn push_text(&mut self, text: &[u8]) {
+        match self.parts.back_mut() {
+            Some(ScimBodyPart::Text(last)) => last.extend(text),
+            Some(ScimBodyPart::Members { .. }) | None => {
+                self.parts.push_back(ScimBodyPart::Text(text.to_vec()));
+            }
+        }
+    }
+
+    /// Returns the body. An error in a part that is read later closes the connection.
+    pub(super) async fn finish(mut self) -> Result<Body, ServiceError> {
+        let mut first = Vec::new();
+        while first.len() < WHOLE_BYTES_MAX && !self.parts.is_empty() {
+            self.write_next(&mut first).await?;
+        }
+        if self.parts.is_empty() {
+            return Ok(Body::from(first));
+        }
+        let rest = stream::try_unfold(self, async |mut body| {
+            let mut piece = Vec::new();
+            while piece.is_empty() && !body.parts.is_empty() {
+                body.write_next(&mut piece).await?;
+            }
+            Ok::<_, ServiceError>((!piece.is_empty()).then_some((piece, body)))
+        });
+        Ok(Body::from_stream(stream::iter([Ok(first)]).chain(rest)))
+    }
+
+    /// Writes the next text, or one step of the next members.
+    async fn write_next(&mut self, to: &mut Vec<u8>) -> Result<(), ServiceError> {
+        let (group, after, mut is_first) = match self.parts.pop_front() {
+            Some(ScimBodyPart::Members {
+                group,
+                after,
+                is_first,
+            }) => (group, after, is_first),
+            Some(ScimBodyPart::Text(text)) => {
+                to.extend(text);
+                return Ok(());
+            }
+            None => return Ok(()),
+        };
+        self.reading.turn().await;
+        let step = self
+            .reading
+            .members_step(&group, after.as_ref(), STEP_MEMBERS)?;
+        for GroupMembership { kind, member, .. } in &step.members {
+            let Some(of) = type_of(*kind) else {
+                continue;
+            };
+            if !std::mem::take(&mut is_first) {
+                to.push(b',');
+            }
+            to.extend(to_json(&ScimGroupMember {
+                value: member.to_string(),
+                location: of.location(&self.base, member),
+                kind: of.name(),
+            }));
+        }
+        if step.next.is_some() {
+            self.parts.push_front(ScimBodyPart::Members {
+                group,
+                after: step.next,
+                is_first,
+            });
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn to_json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("names are text, and nothing else can fail")
+}

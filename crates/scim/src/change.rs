@@ -1,0 +1,388 @@
+//! SCIM requests that create, change and delete resources (RFC 7644, 3.3, 3.5 and 3.6).
+
+use std::collections::BTreeSet;
+
+use axum::response::Response;
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use quorid_directory::{
+    AttributeValuesEdit, DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision,
+    WeakPasswordReason,
+};
+use quorid_service::{
+    AccessCheckedDirectoryReader, ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest,
+    ObjectDeletionRequest, ReadConsistency, RequestedPasswordChange,
+};
+use serde_json::{Map, Value as Json};
+use tracing::warn;
+
+use super::{
+    ScimRequest,
+    attribute_paths::ScimResourceType,
+    draft::{ScimDraftChanges, ScimPatchOperationKind, ScimResourceDraft},
+    entry::{part, text},
+    errors::ScimError,
+    filter,
+    members::ScimMemberChanges,
+    resource::{names_version, type_of},
+};
+
+/// Number of attempts at a SCIM change if other changes of the same resource intervene. Each failed attempt means that
+/// another change succeeded.
+const TRIES: usize = 64;
+/// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the response has no body,
+/// unless the request has the parameter `attributes`.
+const SHOWN_MEMBERS_MAX: usize = 1_000;
+/// Number of group members that a SCIM request reads or looks up before it yields to other tasks.
+const MEMBERS_PER_YIELD: usize = 250;
+/// Maximum number of left-out values that a response names.
+const WARNINGS_MAX: usize = 8;
+
+/// Content of a SCIM PUT or PATCH request for a resource.
+pub(super) enum ScimPutOrPatchBody {
+    /// Content of a SCIM PUT request: the new resource.
+    Whole(Map<String, Json>),
+    /// Content of a SCIM PATCH request: operations that are applied in their order.
+    Operations(Vec<Json>),
+}
+
+impl ScimPutOrPatchBody {
+    /// Parses the body of a SCIM PATCH request.
+    pub(super) fn operations(mut body: Map<String, Json>) -> Result<Self, ScimError> {
+        let name = body.keys().find(|it| it.eq_ignore_ascii_case("operations"));
+        let operations = name.cloned().and_then(|name| body.remove(&name));
+        match operations {
+            Some(Json::Array(operations)) if !operations.is_empty() => {
+                Ok(Self::Operations(operations))
+            }
+            _ => Err(ScimError::invalid_syntax(
+                "a change needs Operations, such as [{\"op\": \"replace\", \"path\": \"title\", \"value\": \"Boss\"}]",
+            )),
+        }
+    }
+
+    /// Applies the requested change to the draft of a SCIM resource.
+    pub(super) fn apply(&self, draft: &mut ScimResourceDraft<'_>) -> Result<(), ScimError> {
+        match self {
+            Self::Whole(resource) => {
+                draft.apply_resource(ScimPatchOperationKind::Replace, resource)?;
+                draft.is_whole()
+            }
+            Self::Operations(operations) => {
+                operations.iter().try_for_each(|it| operation(draft, it))
+            }
+        }
+    }
+}
+
+fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), ScimError> {
+    let Json::Object(operation) = operation else {
+        return Err(ScimError::invalid_syntax(
+            "each element of Operations must be an object",
+        ));
+    };
+    let action = part(operation, "op").map(text).unwrap_or_default();
+    // Entra ID capitalizes the names of PATCH operations, as in `Add`.
+    let action = match action.to_ascii_lowercase().as_str() {
+        "add" => ScimPatchOperationKind::Add,
+        "replace" => ScimPatchOperationKind::Replace,
+        "remove" => ScimPatchOperationKind::Remove,
+        _ => {
+            let why = format!("unknown op {action:?}; use add, replace or remove");
+            return Err(ScimError::invalid_syntax(why));
+        }
+    };
+    let value = part(operation, "value");
+    let path = part(operation, "path").map(text).unwrap_or_default();
+    if !path.is_empty() {
+        return draft.apply(action, &filter::path(&path)?, value, true);
+    }
+    match (action, value) {
+        (ScimPatchOperationKind::Remove, _) => {
+            Err(ScimError::no_target("op remove needs a path".to_owned()))
+        }
+        (_, Some(Json::Object(resource))) => draft.apply_resource(action, resource),
+        (_, _) => Err(ScimError::invalid_value(
+            "without a path, the value must be an object with attributes",
+        )),
+    }
+}
+
+impl ScimRequest {
+    /// Creates a SCIM user or group.
+    pub(super) async fn create(
+        &self,
+        of: ScimResourceType,
+        resource: Map<String, Json>,
+    ) -> Result<Response, ScimError> {
+        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let client = self.client(&reading)?;
+        let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, None);
+        draft.apply_resource(ScimPatchOperationKind::Replace, &resource)?;
+        let changes = draft.changes()?.without_unknown_references(&reading, of)?;
+        let new = ObjectCreationRequest {
+            members: selectors(
+                &reading,
+                &changes.members.add,
+                UnknownScimMemberPolicy::Refused,
+            )
+            .await?,
+            password: match changes.password {
+                RequestedPasswordChange::Set(password) => Some(password),
+                RequestedPasswordChange::Keep
+                | RequestedPasswordChange::Remove
+                | RequestedPasswordChange::SetVerifier(_) => None,
+            },
+            ..ObjectCreationRequest::new(of.kinds()[0], changes.edits)
+        };
+        let made = self.frontend.service.create(&self.caller, new).await?;
+        let reading = match of {
+            ScimResourceType::User => reading,
+            // The response to the creation of a group lists its members, so they are read after the creation.
+            ScimResourceType::Group => {
+                let newest = ReadConsistency::AtLeast(made.revision);
+                self.reading(newest).await?
+            }
+        };
+        let (made, weakness) = (&made.value.object, made.value.weakness);
+        let response = self.shown(StatusCode::CREATED, of, &reading, made).await?;
+        Ok(with_warnings(response, made, &changes.left_out, weakness))
+    }
+
+    /// Changes a SCIM user or group for a PUT or PATCH request.
+    pub(super) async fn change(
+        &self,
+        of: ScimResourceType,
+        id: ObjectId,
+        change: &ScimPutOrPatchBody,
+    ) -> Result<Response, ScimError> {
+        let mut tries = 1;
+        loop {
+            let reading = self.reading(ReadConsistency::Linearizable).await?;
+            let object = find_resource(&reading, of, id)?;
+            check(&self.headers, &object)?;
+            let client = self.client(&reading)?;
+            let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, Some(&object));
+            change.apply(&mut draft)?;
+            let mut changes = draft.changes()?.without_unknown_references(&reading, of)?;
+            let left_out = std::mem::take(&mut changes.left_out);
+            // A PATCH is atomic, except that no invalid value may keep a person in who has left, or out who is back.
+            let is_active = |it: &AttributeValuesEdit| {
+                reading
+                    .schema()
+                    .by_number(it.attribute)
+                    .is_some_and(|row| row.scim == "active")
+            };
+            if let (ScimPutOrPatchBody::Operations(_), Some(why)) = (change, left_out.first())
+                && !changes.edits.iter().any(is_active)
+            {
+                return Err(ScimError::invalid_value(why.clone()));
+            }
+            let changed = self.apply_changes(&reading, of, &object, changes).await;
+            let (object, weakness, reading) = match changed {
+                Ok(None) => (object, None, reading),
+                Ok(Some((changed, revision))) if of == ScimResourceType::Group => {
+                    let newest = ReadConsistency::AtLeast(revision);
+                    (changed.object, None, self.reading(newest).await?)
+                }
+                // The changed user is not read again: clients who just changed their own password would be refused with
+                // the old one.
+                Ok(Some((changed, _))) => (changed.object, changed.weakness, reading),
+                // Another change of the resource intervened, so the edits are computed again from the current state. If
+                // the request has an `If-Match` header, the client has to decide whether to repeat it.
+                Err(refusal)
+                    if refusal.status == StatusCode::PRECONDITION_FAILED
+                        && !self.headers.contains_key(header::IF_MATCH)
+                        && tries < TRIES =>
+                {
+                    tries += 1;
+                    continue;
+                }
+                Err(refusal) => return Err(refusal),
+            };
+            let is_long = of == ScimResourceType::Group
+                && matches!(change, ScimPutOrPatchBody::Operations(_))
+                && !self.parameters.wanted(of).names_some()
+                && reading.members_page(&id, None, SHOWN_MEMBERS_MAX).await?.1;
+            let response = match is_long {
+                true => super::empty(),
+                false => self.shown(StatusCode::OK, of, &reading, &object).await?,
+            };
+            return Ok(with_warnings(response, &object, &left_out, weakness));
+        }
+    }
+
+    /// Changes a user or a group with its members. `None` if nothing differs from the stored object.
+    async fn apply_changes(
+        &self,
+        reading: &AccessCheckedDirectoryReader,
+        of: ScimResourceType,
+        object: &DirectoryObject,
+        changes: ScimDraftChanges,
+    ) -> Result<Option<(ClientViewOfObject, Revision)>, ScimError> {
+        let members = members(reading, object, &changes.members).await?;
+        let keeps_attributes =
+            changes.edits.is_empty() && matches!(changes.password, RequestedPasswordChange::Keep);
+        if keeps_attributes && members.is_none() {
+            return Ok(None);
+        }
+        // A SCIM request that only adds or removes members skips the check of the group's version,
+        // so that concurrent requests do not conflict.
+        let by_version = !keeps_attributes
+            || changes.members.replace
+            || self.headers.contains_key(header::IF_MATCH);
+        let change = ObjectChangeRequest {
+            expected_version: by_version.then_some(object.version),
+            members,
+            password: changes.password,
+            ..ObjectChangeRequest::new(of.selector(object.id), changes.edits)
+        };
+        let service = &self.frontend.service;
+        let changed = service.modify(&self.caller, change).await?;
+        Ok(Some((changed.value, changed.revision)))
+    }
+
+    /// Deletes a SCIM resource. The deleted object can be restored for the retention time of the directory.
+    pub(super) async fn delete(
+        &self,
+        of: ScimResourceType,
+        id: ObjectId,
+    ) -> Result<Response, ScimError> {
+        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let object = find_resource(&reading, of, id)?;
+        check(&self.headers, &object)?;
+        let conditional = self.headers.contains_key(header::IF_MATCH);
+        let removal = ObjectDeletionRequest {
+            target: of.selector(id),
+            expected_version: conditional.then_some(object.version),
+            current_password: None,
+            request: None,
+        };
+        self.frontend.service.delete(&self.caller, removal).await?;
+        Ok(super::empty())
+    }
+}
+
+/// Names a weak password and the values that were left out, in `Warning` headers. Identity providers do not show these,
+/// so the log has the values too. It must not help its readers to guess a password.
+fn with_warnings(
+    mut response: Response,
+    object: &DirectoryObject,
+    left_out: &[String],
+    weakness: Option<WeakPasswordReason>,
+) -> Response {
+    let mut warnings = Vec::from_iter(weakness.map(|it| it.to_string()));
+    for why in left_out.iter().take(WARNINGS_MAX) {
+        warn!(
+            "SCIM: {} {} is stored without a value of {why}",
+            object.kind, object.id
+        );
+        warnings.push(format!("left out: {why}"));
+    }
+    for warning in warnings {
+        let text = format!("299 - \"{}\"", warning.replace(['"', '\\'], "'"));
+        if let Ok(value) = HeaderValue::try_from(text) {
+            response.headers_mut().append(header::WARNING, value);
+        }
+    }
+    response
+}
+
+/// Returns the user or group with this id. Fails with HTTP status 404 if it does not exist.
+pub(super) fn find_resource(
+    reading: &AccessCheckedDirectoryReader,
+    of: ScimResourceType,
+    id: ObjectId,
+) -> Result<DirectoryObject, ScimError> {
+    let found = reading.find(&of.selector(id))?;
+    let found = found.filter(|it| of.kinds().contains(&it.kind));
+    found.ok_or_else(|| ScimError::not_found(&format!("{} {id}", of.name().to_lowercase())))
+}
+
+/// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
+fn check(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
+    let known = headers.get(header::IF_MATCH);
+    let known = known.is_none_or(|it| {
+        let text = it.to_str().unwrap_or_default();
+        names_version(text, object.version)
+    });
+    known.then_some(()).ok_or_else(ScimError::changed)
+}
+
+/// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
+async fn members(
+    reading: &AccessCheckedDirectoryReader,
+    group: &DirectoryObject,
+    asked: &ScimMemberChanges,
+) -> Result<Option<GroupMemberEdits>, ScimError> {
+    if asked.are_kept() {
+        return Ok(None);
+    }
+    let mut add = asked.add.clone();
+    let remove = match asked.replace {
+        true => members_not_listed(reading, &group.id, &mut add).await?,
+        false => selectors(reading, &asked.remove, UnknownScimMemberPolicy::PassedOver).await?,
+    };
+    let add = selectors(reading, &add, UnknownScimMemberPolicy::Refused).await?;
+    let is_same = add.is_empty() && remove.is_empty();
+    Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
+}
+
+/// Returns the members of a group that are not in `listed`, and removes the other members from `listed`.
+async fn members_not_listed(
+    reading: &AccessCheckedDirectoryReader,
+    group: &ObjectId,
+    listed: &mut BTreeSet<ObjectId>,
+) -> Result<Vec<ObjectSelector>, ScimError> {
+    let (mut not_listed, mut after) = (Vec::new(), None);
+    loop {
+        let step = reading.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
+        for membership in &step.members {
+            // SCIM does not show service accounts, so a client's list of all members lacks them. They stay in the group.
+            if let Some(of) = type_of(membership.kind)
+                && !listed.remove(&membership.member)
+            {
+                not_listed.push(of.selector(membership.member));
+            }
+        }
+        after = step.next;
+        if after.is_none() {
+            return Ok(not_listed);
+        }
+        reading.turn().await;
+    }
+}
+
+/// Whether a SCIM member id that belongs to no user or group is an error or is ignored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum UnknownScimMemberPolicy {
+    Refused,
+    PassedOver,
+}
+
+/// Creates selectors for users and groups from their ids. An id does not show whether it belongs to a user or a group,
+/// so both are looked up.
+async fn selectors(
+    reading: &AccessCheckedDirectoryReader,
+    ids: &BTreeSet<ObjectId>,
+    missing: UnknownScimMemberPolicy,
+) -> Result<Vec<ObjectSelector>, ScimError> {
+    let mut selectors = Vec::with_capacity(ids.len());
+    for (index, id) in ids.iter().enumerate() {
+        if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
+            reading.turn().await;
+        }
+        let named = ScimResourceType::ALL.map(|of| of.selector(*id));
+        let mut found = None;
+        for selector in named {
+            if found.is_none() && reading.find(&selector)?.is_some() {
+                found = Some(selector);
+            }
+        }
+        if found.is_none() && missing == UnknownScimMemberPolicy::Refused {
+            let why = format!("members: there is no user or group {id}");
+            return Err(ScimError::invalid_value(why));
+        }
+        selectors.extend(found);
+    }
+    Ok(selectors)
+}

@@ -1,0 +1,594 @@
+//! Draft of a SCIM resource. Requested operations are applied to the draft one after the other. Then only the
+//! differences from the stored object become edits.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
+    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, InvalidAttributeValue, LOGIN_NAME,
+    REAL_NAME, Schema, SchemaAttribute,
+};
+use quorid_service::{AccessCheckedDirectoryReader, RequestedPasswordChange};
+use serde_json::{Map, Value as Json};
+use zeroize::Zeroizing;
+
+use super::{
+    attribute_paths::{
+        RequestedScimAttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute,
+        VALUE,
+    },
+    entry::{ScimMultiValuedAttributeItem, is_kept, is_primary, names_type, text},
+    errors::ScimError,
+    filter::{self, ScimFilterCondition},
+    members::ScimMemberChanges,
+};
+
+/// Operation on an attribute of a SCIM resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScimPatchOperationKind {
+    Add,
+    Replace,
+    Remove,
+}
+
+/// SCIM user or group that a request creates or changes.
+pub(super) struct ScimResourceDraft<'a> {
+    schema: &'a Schema,
+    of: ScimResourceType,
+    /// Name under which the external ids of this SCIM client are stored.
+    client: &'a str,
+    /// Stored account or group before the SCIM change. `None` for a new resource.
+    before: Option<&'a DirectoryObject>,
+    /// New values of the attributes that the SCIM request changes.
+    values: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
+    password: RequestedPasswordChange,
+    members: ScimMemberChanges,
+    left_out: Vec<String>,
+}
+
+/// Differences between the draft of a SCIM resource and the stored object.
+#[derive(Debug)]
+pub(super) struct ScimDraftChanges {
+    pub(super) edits: Vec<AttributeValuesEdit>,
+    pub(super) password: RequestedPasswordChange,
+    pub(super) members: ScimMemberChanges,
+    /// For each invalid value of a descriptive attribute, its path and what is wrong. No edit has these values.
+    pub(super) left_out: Vec<String>,
+}
+
+impl ScimDraftChanges {
+    /// Leaves out descriptive references to accounts that do not exist, such as a manager who is provisioned later.
+    pub(super) fn without_unknown_references(
+        mut self,
+        reading: &AccessCheckedDirectoryReader,
+        of: ScimResourceType,
+    ) -> Result<Self, ScimError> {
+        let rows = of.rows(reading.schema());
+        for row in
+            rows.filter(|row| row.syntax == AttributeSyntax::Reference && row.is_descriptive())
+        {
+            let edit = self.edits.iter().find(|it| it.attribute == row.number);
+            if let Some([value]) = edit.map(|it| it.action.values())
+                && reading.referenced(value)?.is_none()
+            {
+                let place = ScimAttributePath::of(row, of);
+                self.left_out
+                    .push(format!("{place}: no account has that login name or id"));
+                self.edits.retain(|it| it.attribute != row.number);
+            }
+        }
+        Ok(self)
+    }
+}
+
+impl<'a> ScimResourceDraft<'a> {
+    pub(super) fn new(
+        schema: &'a Schema,
+        of: ScimResourceType,
+        client: &'a str,
+        before: Option<&'a DirectoryObject>,
+    ) -> Self {
+        Self {
+            schema,
+            of,
+            client,
+            before,
+            values: BTreeMap::new(),
+            password: RequestedPasswordChange::Keep,
+            members: ScimMemberChanges::default(),
+            left_out: Vec::new(),
+        }
+    }
+
+    /// Applies the attributes of a SCIM resource to the draft. Attributes that are missing in the request keep their
+    /// values, because clients send only attributes that they know.
+    pub(super) fn apply_resource(
+        &mut self,
+        action: ScimPatchOperationKind,
+        resource: &Map<String, Json>,
+    ) -> Result<(), ScimError> {
+        for (name, value) in resource {
+            let path = match name.contains('[') {
+                true => filter::path(name)?,
+                false => RequestedScimAttributePath::plain(name),
+            };
+            self.apply(action, &path, Some(value), false)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a SCIM PUT request lacks a required attribute.
+    pub(super) fn is_whole(&self) -> Result<(), ScimError> {
+        let lacks = |row: &&SchemaAttribute| {
+            is_needed(row) && self.values.get(&row.number).is_none_or(Vec::is_empty)
+        };
+        match self.of.rows(self.schema).find(lacks) {
+            Some(row) => {
+                let place = ScimAttributePath::of(row, self.of);
+                Err(ScimError::invalid_value(format!("{place} is missing")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Applies one operation to the attribute at a SCIM path. `named` tells whether the client gave this path
+    /// explicitly: an unknown or read-only attribute is an error then, and is ignored otherwise.
+    pub(super) fn apply(
+        &mut self,
+        action: ScimPatchOperationKind,
+        path: &RequestedScimAttributePath,
+        value: Option<&Json>,
+        named: bool,
+    ) -> Result<(), ScimError> {
+        let value = value.filter(|it| !it.is_null());
+        let Some(target) = SelectedScimAttribute::of(self.schema, self.of, path) else {
+            return match named {
+                true => Err(ScimError::invalid_path(format!(
+                    "{}s have no {:?}; /Schemas lists what they have",
+                    self.of.name(),
+                    path.attribute
+                ))),
+                false => Ok(()),
+            };
+        };
+        let read_only = || match named {
+            true => Err(ScimError::mutability(format!(
+                "{} is read-only",
+                path.attribute
+            ))),
+            false => Ok(()),
+        };
+        match target {
+            SelectedScimAttribute::NotStored => Ok(()),
+            SelectedScimAttribute::Id
+            | SelectedScimAttribute::Schemas
+            | SelectedScimAttribute::Meta
+            | SelectedScimAttribute::Groups => read_only(),
+            SelectedScimAttribute::Row(row) if row.is_read_only() => read_only(),
+            SelectedScimAttribute::Members => self.members.change(action, path, value),
+            SelectedScimAttribute::Password => self.password(action, value),
+            SelectedScimAttribute::Active(row) => {
+                let value = match (action, value) {
+                    (ScimPatchOperationKind::Remove, _) | (_, None) => Vec::new(),
+                    (_, Some(value)) => self.disabled(row, value)?,
+                };
+                self.values.insert(row.number, value);
+                Ok(())
+            }
+            SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
+            SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
+            SelectedScimAttribute::AlternativeOf(row) => match self.is_open(row) {
+                true => self.row(
+                    action,
+                    row,
+                    &RequestedScimAttributePath::plain(row.scim),
+                    value,
+                ),
+                false => Ok(()),
+            },
+            SelectedScimAttribute::Several(rows) => match (action, value) {
+                (ScimPatchOperationKind::Remove, _) | (_, None) => {
+                    for row in rows.into_iter().filter(|row| !row.is_read_only()) {
+                        self.clear(action, row)?;
+                    }
+                    Ok(())
+                }
+                (_, Some(Json::Object(parts))) => parts.iter().try_for_each(|(name, value)| {
+                    self.apply(action, &part_of(path, name), Some(value), false)
+                }),
+                (_, Some(_)) => Err(ScimError::invalid_value(format!(
+                    "{} has sub-attributes: send an object",
+                    path.attribute
+                ))),
+            },
+        }
+    }
+
+    /// Computes the differences between the draft of a SCIM resource and the stored object.
+    pub(super) fn changes(mut self) -> Result<ScimDraftChanges, ScimError> {
+        if self.of == ScimResourceType::User {
+            self.name()?;
+        }
+        if self.before.is_none() {
+            self.is_whole()?;
+        }
+        let before = self.before;
+        let values = self.values.into_iter();
+        let edits = values.filter_map(|(attribute, values)| {
+            let own = before.map_or(&[][..], |it| it.values(attribute));
+            let action = match values.is_empty() {
+                _ if own == values => return None,
+                true => AttributeEditAction::Clear,
+                false => AttributeEditAction::Replace(values),
+            };
+            Some(AttributeValuesEdit { attribute, action })
+        });
+        Ok(ScimDraftChanges {
+            edits: edits.collect(),
+            password: self.password,
+            members: self.members,
+            left_out: self.left_out,
+        })
+    }
+
+    /// Whether an attribute has no value that a client has chosen: it has none, or it is a real name that was derived.
+    fn is_open(&self, row: &SchemaAttribute) -> bool {
+        let is_derived = |before: &DirectoryObject| {
+            let derived = derived_real_name(|attribute| before.values(attribute));
+            derived
+                .is_some_and(|it| row.syntax.parse(&it).ok().as_slice() == before.values(REAL_NAME))
+        };
+        self.values_of(row).is_empty()
+            || row.number == REAL_NAME
+                && !self.values.contains_key(&REAL_NAME)
+                && self.before.is_some_and(is_derived)
+    }
+
+    /// Derives the real name of a user who has none, or whose real name was derived before.
+    fn name(&mut self) -> Result<(), ScimError> {
+        let Some(row) = self
+            .schema
+            .by_number(REAL_NAME)
+            .filter(|row| self.is_open(row))
+        else {
+            return Ok(());
+        };
+        let name =
+            derived_real_name(
+                |attribute| match (self.values.get(&attribute), self.before) {
+                    (Some(values), _) => values,
+                    (None, before) => before.map_or(&[], |it| it.values(attribute)),
+                },
+            );
+        if let Some(name) = name {
+            let value = self.parsed(row, &name)?;
+            self.values.insert(row.number, vec![value]);
+        }
+        Ok(())
+    }
+
+    /// Parses a value. `None` if it is an invalid value of a descriptive attribute, which is recorded as left out.
+    fn usable(
+        &mut self,
+        row: &SchemaAttribute,
+        text: &str,
+    ) -> Result<Option<AttributeValue>, ScimError> {
+        match self.parse(row, text) {
+            Err(error) if row.is_descriptive() => {
+                let place = ScimAttributePath::of(row, self.of);
+                self.left_out.push(format!("{place}: {error}"));
+                Ok(None)
+            }
+            Ok(_) | Err(_) => self.parsed(row, text).map(Some),
+        }
+    }
+
+    fn values_of(&self, row: &SchemaAttribute) -> Vec<AttributeValue> {
+        match (self.values.get(&row.number), self.before) {
+            (Some(values), _) => values.clone(),
+            (None, Some(before)) => before.values(row.number).to_vec(),
+            (None, None) => Vec::new(),
+        }
+    }
+
+    fn parse(
+        &self,
+        row: &SchemaAttribute,
+        text: &str,
+    ) -> Result<AttributeValue, InvalidAttributeValue> {
+        let stored = self.before.map_or(&[][..], |it| it.values(row.number));
+        row.syntax
+            .parse(text)
+            .or_else(|error| error.unless_among(stored, text))
+    }
+
+    fn parsed(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
+        self.parse(row, text).map_err(|error| {
+            let place = ScimAttributePath::of(row, self.of);
+            ScimError::invalid_value(format!("{place}: {error}"))
+        })
+    }
+
+    fn clear(
+        &mut self,
+        action: ScimPatchOperationKind,
+        row: &SchemaAttribute,
+    ) -> Result<(), ScimError> {
+        if is_needed(row) {
+            let place = ScimAttributePath::of(row, self.of);
+            let why = format!("{place} is required: it can be replaced, but not removed");
+            return Err(match action {
+                ScimPatchOperationKind::Remove => ScimError::mutability(why),
+                ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace => {
+                    ScimError::invalid_value(why)
+                }
+            });
+        }
+        self.values.insert(row.number, Vec::new());
+        Ok(())
+    }
+
+    fn disabled(
+        &self,
+        row: &SchemaAttribute,
+        active: &Json,
+    ) -> Result<Vec<AttributeValue>, ScimError> {
+        match text(active).to_ascii_lowercase().as_str() {
+            "true" => Ok(Vec::new()),
+            "false" => Ok(vec![self.parsed(row, "true")?]),
+            _ => Err(ScimError::invalid_value("active must be true or false")),
+        }
+    }
+
+    fn password(
+        &mut self,
+        action: ScimPatchOperationKind,
+        value: Option<&Json>,
+    ) -> Result<(), ScimError> {
+        self.password = match (action, value) {
+            (ScimPatchOperationKind::Remove, _) => RequestedPasswordChange::Remove,
+            (_, None) => return Ok(()),
+            (_, Some(value)) => {
+                let text = Zeroizing::new(text(value));
+                let password = ClearTextPassword::parse(&text);
+                let invalid = |error| ScimError::invalid_value(format!("password: {error}"));
+                RequestedPasswordChange::Set(password.map_err(invalid)?)
+            }
+        };
+        Ok(())
+    }
+
+    /// Changes the external id that this SCIM client has set. The external ids of other clients stay.
+    fn external_id(
+        &mut self,
+        action: ScimPatchOperationKind,
+        row: &SchemaAttribute,
+        value: Option<&Json>,
+    ) -> Result<(), ScimError> {
+        let own = format!("{}:", self.client);
+        let mut ids = self.values_of(row);
+        ids.retain(|id| !id.to_string().starts_with(&own));
+        let id = value.map(text).filter(|id| !id.is_empty());
+        if let (ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace, Some(id)) =
+            (action, id)
+        {
+            ids.push(self.parsed(row, &(own + &id))?);
+        }
+        self.values.insert(row.number, ids);
+        Ok(())
+    }
+
+    fn row(
+        &mut self,
+        action: ScimPatchOperationKind,
+        row: &SchemaAttribute,
+        path: &RequestedScimAttributePath,
+        value: Option<&Json>,
+    ) -> Result<(), ScimError> {
+        if row.values_max > 1 {
+            return self.list(action, row, path, value);
+        }
+        // The SCIM sub-attribute `manager.displayName` is derived from the manager's account, so it is ignored in
+        // requests.
+        if row.syntax == AttributeSyntax::Reference && path.sub.is_some() && !path.is_sub(VALUE) {
+            return Ok(());
+        }
+        let given = match value {
+            Some(Json::Array(values)) => match values.as_slice() {
+                [] => None,
+                [value] => Some(value),
+                _ => {
+                    let place = ScimAttributePath::of(row, self.of);
+                    return Err(ScimError::invalid_value(format!("{place} has one value")));
+                }
+            },
+            other => other,
+        };
+        let given = given.map(text).filter(|text| !text.trim().is_empty());
+        match (action, given) {
+            (ScimPatchOperationKind::Remove, _) | (_, None) => self.clear(action, row),
+            (_, Some(given)) => {
+                let value = self.usable(row, &given)?;
+                self.values
+                    .extend(value.map(|value| (row.number, vec![value])));
+                Ok(())
+            }
+        }
+    }
+
+    fn list(
+        &mut self,
+        action: ScimPatchOperationKind,
+        row: &SchemaAttribute,
+        path: &RequestedScimAttributePath,
+        value: Option<&Json>,
+    ) -> Result<(), ScimError> {
+        let (mut own, left_out) = (self.values_of(row), self.left_out.len());
+        let count = own.len();
+        let key = |value: &AttributeValue| row.syntax.key(value);
+        if let Some(which) = &path.which {
+            self.entries(action, row, path, which, value, &mut own)?;
+        } else {
+            let given = self.given(row, value)?;
+            // The limit on the number of attribute values is checked first, because each value is then compared with
+            // all others.
+            if given.len() > row.values_max || own.len() > row.values_max {
+                let (place, max) = (ScimAttributePath::of(row, self.of), row.values_max);
+                let why = format!("{place} has {max} values at most");
+                return Err(ScimError::invalid_value(why));
+            }
+            match (action, value) {
+                (ScimPatchOperationKind::Remove, None) | (ScimPatchOperationKind::Replace, _) => {
+                    own.clear()
+                }
+                (ScimPatchOperationKind::Remove, Some(_)) => {
+                    own.retain(|value| !given.iter().any(|(it, _)| key(it) == key(value)));
+                }
+                (ScimPatchOperationKind::Add, _) => {}
+            }
+            if action != ScimPatchOperationKind::Remove {
+                for (value, is_first) in given {
+                    let there = own.iter().position(|it| key(it) == key(&value));
+                    match (there, is_first) {
+                        (Some(at), true) => own[..=at].rotate_right(1),
+                        (Some(_), false) => {}
+                        (None, true) => own.insert(0, value),
+                        (None, false) => own.push(value),
+                    }
+                }
+            }
+        }
+        // A value that is left out does not take the old one with it, unless valid ones replace that, or it is a key.
+        let keeps_old = self.left_out.len() > left_out
+            && own.len() < count
+            && (own.is_empty() || path.which.is_some())
+            && row.syntax != AttributeSyntax::SshKey;
+        if !keeps_old {
+            self.values.insert(row.number, own);
+        }
+        Ok(())
+    }
+
+    /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the value is marked as
+    /// primary.
+    fn given(
+        &mut self,
+        row: &SchemaAttribute,
+        value: Option<&Json>,
+    ) -> Result<Vec<(AttributeValue, bool)>, ScimError> {
+        let entries = match value {
+            Some(Json::Array(entries)) => entries.as_slice(),
+            Some(entry) => std::slice::from_ref(entry),
+            None => &[],
+        };
+        let typed = ScimAttributePath::of(row, self.of).is_typed(row);
+        let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
+        let given = kept.filter_map(|entry| {
+            let text = text(entry);
+            let value = (!text.trim().is_empty()).then(|| self.usable(row, &text))?;
+            value
+                .transpose()
+                .map(|value| Ok((value?, is_primary(entry))))
+        });
+        given.collect()
+    }
+
+    /// Changes the list values that a SCIM path with a condition selects, as in `emails[type eq "work"].value`.
+    fn entries(
+        &mut self,
+        action: ScimPatchOperationKind,
+        row: &SchemaAttribute,
+        path: &RequestedScimAttributePath,
+        which: &ScimFilterCondition,
+        value: Option<&Json>,
+        own: &mut Vec<AttributeValue>,
+    ) -> Result<(), ScimError> {
+        let is_meant = |value: &AttributeValue, is_first| {
+            let value = value.to_string();
+            let entry = ScimMultiValuedAttributeItem {
+                value: &value,
+                is_first,
+            };
+            entry.fits(which)
+        };
+        let meant: Vec<_> = own
+            .iter()
+            .enumerate()
+            .filter(|(at, value)| is_meant(value, *at == 0))
+            .map(|(at, _)| at)
+            .collect();
+        if path.is_sub("primary") {
+            let is_first = value.is_some_and(|it| text(it).eq_ignore_ascii_case("true"));
+            if let (Some(&at), true) = (meant.first(), is_first) {
+                own[..=at].rotate_right(1);
+            }
+            return Ok(());
+        }
+        if path.sub.is_some() && !path.is_sub(VALUE) {
+            return Ok(());
+        }
+        let new = match action {
+            ScimPatchOperationKind::Remove => None,
+            ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace => {
+                self.given(row, value)?.pop().map(|(new, _)| new)
+            }
+        };
+        if let (Some(new), None) = (&new, meant.first()) {
+            if is_meant(new, own.is_empty()) {
+                own.push(new.clone());
+            } else if !names_type(which) {
+                let place = ScimAttributePath::of(row, self.of);
+                return Err(ScimError::no_target(format!(
+                    "no entry of {place} matches the path"
+                )));
+            }
+            // The condition in the SCIM path asks for an entry type that the directory does not store, such as `home`.
+            // The new value is ignored.
+            return Ok(());
+        }
+        let mut at = 0;
+        own.retain(|_| {
+            at += 1;
+            !meant.contains(&(at - 1))
+        });
+        if let (Some(new), Some(&first)) = (new, meant.first()) {
+            own.retain(|value| row.syntax.key(value) != row.syntax.key(&new));
+            own.insert(first.min(own.len()), new);
+        }
+        Ok(())
+    }
+}
+
+/// The given and family name of a user, or else the user name.
+fn derived_real_name<'v>(
+    values: impl Fn(AttributeNumber) -> &'v [AttributeValue],
+) -> Option<String> {
+    let text = |attribute| values(attribute).first().map(AttributeValue::to_string);
+    let parts: Vec<_> = [GIVEN_NAME, FAMILY_NAME]
+        .into_iter()
+        .filter_map(text)
+        .collect();
+    match parts.is_empty() {
+        true => text(LOGIN_NAME),
+        false => Some(parts.join(" ")),
+    }
+}
+
+/// Whether a SCIM request must have this attribute. The real name is not required, because the server computes a
+/// missing one.
+fn is_needed(row: &SchemaAttribute) -> bool {
+    row.required && row.number != REAL_NAME
+}
+
+/// Creates the path of a SCIM sub-attribute, such as `name.givenName`.
+fn part_of(path: &RequestedScimAttributePath, name: &str) -> RequestedScimAttributePath {
+    let mut part = RequestedScimAttributePath::plain(name);
+    if part.schema.is_none() {
+        part.schema.clone_from(&path.schema);
+    }
+    if !path.attribute.is_empty() {
+        let name = std::mem::replace(&mut part.attribute, path.attribute.clone());
+        part.sub = Some(name);
+    }
+    part
+}

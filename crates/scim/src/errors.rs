@@ -1,0 +1,273 @@
+//! Mapping from the server's errors to HTTP status codes and the SCIM error code `scimType` (RFC 7644, 3.12).
+
+use std::time::Duration;
+
+use axum::{
+    body::Body,
+    response::{IntoResponse, Response},
+};
+use http::{HeaderValue, StatusCode, header};
+use quorid_directory::Rejection;
+use quorid_passwords::PasswordHashingError;
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{ServerUnavailable, ServiceError};
+use serde_json::json;
+use tonic::Code;
+
+use super::SCIM_JSON;
+
+/// Value of the `Retry-After` header if the server is overloaded or the Raft cluster has no leader.
+const SOON: Duration = Duration::from_secs(1);
+
+/// Maximum length of a SCIM error message in characters. The message can quote the request, which may be long.
+const DETAIL_CHARS_MAX: usize = 1_000;
+
+/// Error response to a SCIM request.
+#[derive(Debug)]
+pub(super) struct ScimError {
+    pub(super) status: StatusCode,
+    /// SCIM error code, the value of `scimType`.
+    pub(super) kind: Option<&'static str>,
+    pub(super) detail: String,
+    retry_after: Option<Duration>,
+    /// HTTP methods that the requested URL supports, for the `Allow` header.
+    allow: Option<String>,
+}
+
+impl ScimError {
+    pub(super) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+        let detail = detail.into();
+        Self {
+            status,
+            kind: None,
+            // The error message can quote a long value of the request, so it is shortened.
+            detail: detail.chars().take(DETAIL_CHARS_MAX).collect(),
+            retry_after: None,
+            allow: None,
+        }
+    }
+
+    /// Creates an error with HTTP status 400 and the SCIM error code `kind`.
+    fn invalid(kind: &'static str, detail: String) -> Self {
+        Self {
+            kind: Some(kind),
+            ..Self::new(StatusCode::BAD_REQUEST, detail)
+        }
+    }
+
+    pub(super) fn invalid_filter(detail: String) -> Self {
+        Self::invalid("invalidFilter", detail)
+    }
+
+    pub(super) fn invalid_path(detail: String) -> Self {
+        Self::invalid("invalidPath", detail)
+    }
+
+    pub(super) fn invalid_syntax(detail: impl Into<String>) -> Self {
+        Self::invalid("invalidSyntax", detail.into())
+    }
+
+    pub(super) fn invalid_value(detail: impl Into<String>) -> Self {
+        Self::invalid("invalidValue", detail.into())
+    }
+
+    pub(super) fn invalid_cursor(detail: impl Into<String>) -> Self {
+        Self::invalid("invalidCursor", detail.into())
+    }
+
+    /// Creates the error for an attribute that cannot be changed or removed.
+    pub(super) fn mutability(detail: String) -> Self {
+        Self::invalid("mutability", detail)
+    }
+
+    /// Creates the error for a PATCH operation whose path selects no existing value.
+    pub(super) fn no_target(detail: String) -> Self {
+        Self::invalid("noTarget", detail)
+    }
+
+    /// Creates the error for a SCIM search whose result exceeds a limit of the server.
+    pub(super) fn too_many(detail: String) -> Self {
+        Self::invalid("tooMany", detail)
+    }
+
+    pub(super) fn not_found(what: &str) -> Self {
+        Self::new(StatusCode::NOT_FOUND, format!("there is no {what}"))
+    }
+
+    /// Creates the error for a SCIM resource that has another version than the client expects.
+    pub(super) fn changed() -> Self {
+        let why = "the resource was changed in the meantime: read it again";
+        Self::new(StatusCode::PRECONDITION_FAILED, why)
+    }
+
+    pub(super) fn wrong_method(allow: String) -> Self {
+        let why = format!("this address takes {allow} only");
+        Self {
+            allow: Some(allow),
+            ..Self::new(StatusCode::METHOD_NOT_ALLOWED, why)
+        }
+    }
+
+    fn later(status: StatusCode, wait: Duration, detail: String) -> Self {
+        Self {
+            retry_after: Some(wait),
+            ..Self::new(status, detail)
+        }
+    }
+
+    pub(super) fn crowded() -> Self {
+        let why = "too many requests from your address are still being processed";
+        Self::later(StatusCode::TOO_MANY_REQUESTS, SOON, why.to_owned())
+    }
+
+    pub(super) fn too_late(deadline: Duration) -> Self {
+        let why = format!(
+            "no answer within {} s; a change may still be made: check before you send it again",
+            deadline.as_secs()
+        );
+        Self::new(StatusCode::GATEWAY_TIMEOUT, why)
+    }
+}
+
+/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
+/// interfaces.
+pub(super) fn code(status: StatusCode) -> Code {
+    match status {
+        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
+        StatusCode::FORBIDDEN => Code::PermissionDenied,
+        StatusCode::NOT_FOUND => Code::NotFound,
+        StatusCode::CONFLICT => Code::AlreadyExists,
+        StatusCode::PRECONDITION_FAILED => Code::Aborted,
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::INSUFFICIENT_STORAGE => Code::ResourceExhausted,
+        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
+        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
+        StatusCode::INTERNAL_SERVER_ERROR => Code::Internal,
+        StatusCode::NOT_IMPLEMENTED | StatusCode::METHOD_NOT_ALLOWED => Code::Unimplemented,
+        status if status.is_client_error() => Code::InvalidArgument,
+        _ => Code::Ok,
+    }
+}
+
+impl IntoResponse for ScimError {
+    fn into_response(self) -> Response {
+        let mut error = json!({
+            "schemas": ["urn:ietf:params:scim:api:messages:2.0:Error"],
+            "status": self.status.as_str(),
+            "detail": self.detail,
+        });
+        if let Some(kind) = self.kind {
+            error["scimType"] = kind.into();
+        }
+        let mut response = Response::new(Body::from(error.to_string()));
+        *response.status_mut() = self.status;
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(SCIM_JSON));
+        if self.status == StatusCode::UNAUTHORIZED {
+            for scheme in [
+                "Bearer realm=\"quorid\"",
+                "Basic realm=\"quorid\", charset=\"UTF-8\"",
+            ] {
+                headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+            }
+        }
+        if let Some(allow) = self.allow.and_then(|it| HeaderValue::from_str(&it).ok()) {
+            headers.insert(header::ALLOW, allow);
+        }
+        if let Some(wait) = self.retry_after {
+            headers.insert(header::RETRY_AFTER, wait.as_secs().max(1).into());
+        }
+        response
+    }
+}
+
+impl From<ServiceError> for ScimError {
+    fn from(error: ServiceError) -> Self {
+        let detail = error.to_string();
+        match &error {
+            ServiceError::Rejected { rejection, .. } => rejected(rejection, detail),
+            ServiceError::Denied(denied) => {
+                let status = match denied {
+                    AccessDenied::OperatorNeeded { .. }
+                    | AccessDenied::HiddenAttribute { .. }
+                    | AccessDenied::BarePassword
+                    | AccessDenied::PasswordNeeded => StatusCode::FORBIDDEN,
+                    AccessDenied::LoginNeeded
+                    | AccessDenied::WrongPassword
+                    | AccessDenied::PasswordChanged
+                    | AccessDenied::SecondFactorNeeded
+                    | AccessDenied::MalformedLogin
+                    | AccessDenied::WrongToken
+                    | AccessDenied::CertificateRevoked => StatusCode::UNAUTHORIZED,
+                };
+                Self::new(status, detail)
+            }
+            ServiceError::TooManyFailures { wait } => {
+                Self::later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
+            }
+            ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
+            ServiceError::Password(PasswordHashingError::Busy { .. })
+            | ServiceError::TooManyWatchers { .. } => {
+                Self::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+            }
+            ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => {
+                Self::new(StatusCode::GATEWAY_TIMEOUT, detail)
+            }
+            ServiceError::Unavailable(_) => {
+                Self::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+            }
+            ServiceError::InsufficientStorage { .. } => {
+                Self::new(StatusCode::INSUFFICIENT_STORAGE, detail)
+            }
+            ServiceError::Membership(_)
+            | ServiceError::ChangesGone { .. }
+            | ServiceError::SecretMissing
+            | ServiceError::NoChange { .. } => Self::new(StatusCode::BAD_REQUEST, detail),
+            ServiceError::Password(PasswordHashingError::Fault(_)) | ServiceError::Fault(_) => {
+                Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail)
+            }
+        }
+    }
+}
+
+fn rejected(rejection: &Rejection, detail: String) -> ScimError {
+    match rejection {
+        Rejection::ValueTaken { .. } => ScimError {
+            kind: Some("uniqueness"),
+            ..ScimError::new(StatusCode::CONFLICT, detail)
+        },
+        Rejection::SchemaViolation { .. }
+        | Rejection::ReferenceInvalid { .. }
+        | Rejection::GroupCycle { .. }
+        | Rejection::WrongKind { .. }
+        | Rejection::LimitExceeded { .. } => ScimError::invalid_value(detail),
+        Rejection::NotPermitted { .. }
+        | Rejection::AppNotOpen { .. }
+        | Rejection::SecondFactorNeeded { .. }
+        | Rejection::FreshLoginNeeded { .. }
+        | Rejection::FactorRefused { .. }
+        | Rejection::CodesLocked { .. }
+        | Rejection::OutOfScope { .. } => ScimError::new(StatusCode::FORBIDDEN, detail),
+        Rejection::NotFound { .. }
+        | Rejection::NotDeleted { .. }
+        | Rejection::TokenNotFound { .. } => ScimError::new(StatusCode::NOT_FOUND, detail),
+        Rejection::PasswordNeeded { .. }
+        | Rejection::PasswordChanged { .. }
+        | Rejection::TokenEnded { .. } => ScimError::new(StatusCode::UNAUTHORIZED, detail),
+        Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => ScimError::changed(),
+        Rejection::MembersNotSettled { .. } | Rejection::StagingFailed { .. } => {
+            ScimError::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+        }
+        // The feature level of the directory is too low for the requested change. An operator can raise the level.
+        Rejection::FeatureLevel { .. } => ScimError::new(StatusCode::NOT_IMPLEMENTED, detail),
+        Rejection::NoChange { .. }
+        | Rejection::NotReversible { .. }
+        | Rejection::AttributeExists { .. }
+        | Rejection::NotReserved { .. }
+        | Rejection::LevelTooLow { .. }
+        | Rejection::RequestExpired { .. }
+        | Rejection::TimedRequestExpired { .. }
+        | Rejection::TimedRequestFromFuture { .. }
+        | Rejection::RequestReused { .. }
+        | Rejection::RequestFromFuture { .. } => ScimError::new(StatusCode::BAD_REQUEST, detail),
+    }
+}

@@ -1,0 +1,517 @@
+//! SCIM 2.0 interface (RFC 7643, 7644, 9865), with which identity providers such as Entra ID and Okta provision people
+//! and groups.
+//!
+//! SCIM resources are computed from accounts and groups when they are read, and a SCIM change becomes the same edits as
+//! in all other interfaces. So the same rules and rights apply, and every server of the cluster answers.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod about;
+mod attribute_paths;
+mod body;
+mod change;
+mod condition;
+mod draft;
+mod entry;
+mod errors;
+mod filter;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+mod members;
+mod query;
+mod resource;
+mod search;
+mod wanted;
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    body::{Body, to_bytes},
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+    routing::any,
+};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use percent_encoding::percent_decode_str;
+use quorid_directory::{DirectoryObject, ObjectId};
+use quorid_frontend::{
+    SharedFrontendServices,
+    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    metrics,
+    route_table::{HttpRouteError, HttpRouteTable},
+};
+use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_runtime::traces;
+use quorid_service::{
+    AccessCheckedDirectoryReader, Fault, ReadConsistency, RequestingClient, ServiceError,
+};
+use serde::Serialize;
+use serde_json::{Map, Value as Json};
+
+use self::{
+    attribute_paths::ScimResourceType,
+    body::ScimBodyWriter,
+    change::{ScimPutOrPatchBody, find_resource},
+    errors::{ScimError, code},
+    query::ScimSearchParameters,
+    resource::{ScimResourceBuilder, names_etag},
+    search::search,
+};
+
+/// URL path of the SCIM service on the client port.
+pub const PATH: &str = "/scim/v2";
+/// Media type of SCIM requests and responses.
+const SCIM_JSON: &str = "application/scim+json";
+/// Maximum time for a response to a SCIM request.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+/// Maximum body size in bytes of a SCIM request from an unauthenticated client.
+const UNAUTHENTICATED_BYTES_MAX: usize = 64 * 1024;
+/// Maximum body size in bytes of a SCIM request. A group with about 10,000 members fits.
+const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// Creates the HTTP routes of the SCIM service.
+pub fn router(frontend: &Arc<SharedFrontendServices>) -> Router {
+    Router::new()
+        .route(PATH, any(answer))
+        .route(&format!("{PATH}/{{*rest}}"), any(answer))
+        .with_state(Arc::clone(frontend))
+}
+
+/// SCIM endpoint: the operation that the server runs for an HTTP method and path.
+#[derive(Debug, Clone, Copy)]
+enum ScimEndpoint {
+    /// Description of the SCIM service, which clients can read without a login.
+    About(ScimDiscoveryDocument),
+    Resource(ScimResourceType, ScimResourceOperation),
+}
+
+/// Operation on SCIM resources, such as users.
+#[derive(Debug, Clone, Copy)]
+enum ScimResourceOperation {
+    Search,
+    /// SCIM search whose parameters are in the request body.
+    SearchPosted,
+    Create,
+    Get,
+    Replace,
+    Patch,
+    Delete,
+}
+
+/// Document that describes the SCIM service (RFC 7644, section 4).
+#[derive(Debug, Clone, Copy)]
+enum ScimDiscoveryDocument {
+    Config,
+    Types,
+    Schemas,
+}
+
+/// SCIM endpoints by HTTP method and path. The paths are relative to `/scim/v2`.
+const ROUTES: HttpRouteTable<ScimEndpoint> = {
+    use ScimDiscoveryDocument::{Config, Schemas, Types};
+    use ScimEndpoint::{About, Resource};
+    use ScimResourceOperation::{Create, Delete, Get, Patch, Replace, Search, SearchPosted};
+    use ScimResourceType::{Group, User};
+
+    HttpRouteTable(&[
+        ("ServiceProviderConfig", &[("GET", About(Config))]),
+        ("ResourceTypes", &[("GET", About(Types))]),
+        ("ResourceTypes/{id}", &[("GET", About(Types))]),
+        ("Schemas", &[("GET", About(Schemas))]),
+        ("Schemas/{id}", &[("GET", About(Schemas))]),
+        (
+            "Users",
+            &[
+                ("GET", Resource(User, Search)),
+                ("POST", Resource(User, Create)),
+            ],
+        ),
+        ("Users/.search", &[("POST", Resource(User, SearchPosted))]),
+        (
+            "Users/{id}",
+            &[
+                ("GET", Resource(User, Get)),
+                ("PUT", Resource(User, Replace)),
+                ("PATCH", Resource(User, Patch)),
+                ("DELETE", Resource(User, Delete)),
+            ],
+        ),
+        (
+            "Groups",
+            &[
+                ("GET", Resource(Group, Search)),
+                ("POST", Resource(Group, Create)),
+            ],
+        ),
+        ("Groups/.search", &[("POST", Resource(Group, SearchPosted))]),
+        (
+            "Groups/{id}",
+            &[
+                ("GET", Resource(Group, Get)),
+                ("PUT", Resource(Group, Replace)),
+                ("PATCH", Resource(Group, Patch)),
+                ("DELETE", Resource(Group, Delete)),
+            ],
+        ),
+    ])
+};
+
+/// HTTP methods and paths of all SCIM endpoints.
+pub fn routes() -> Vec<(&'static str, String)> {
+    ROUTES.list(PATH)
+}
+
+/// SCIM request with information about its client.
+struct ScimRequest {
+    frontend: Arc<SharedFrontendServices>,
+    remote: RemotePartyInfoAndLimits,
+    caller: RequestingClient,
+    headers: HeaderMap,
+    parameters: ScimSearchParameters,
+    /// URL of the SCIM service as the client reaches it. The URLs of resources begin with this URL.
+    base: String,
+}
+
+/// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics and a trace.
+async fn answer(State(frontend): State<Arc<SharedFrontendServices>>, request: Request) -> Response {
+    let steps = steps(&request);
+    let remote = request
+        .extensions()
+        .get::<RemotePartyInfoAndLimits>()
+        .cloned();
+    let envelope = RequestEnvelope {
+        frontend: &frontend,
+        method: metrics::RequestMethodMetricLabel::named(named(request.method(), &steps)),
+        parent: traces::parent(request.headers()),
+        remote: remote.as_ref(),
+        deadline: ANSWERED_WITHIN,
+    };
+    let answer = async {
+        let served = served(&frontend, remote.as_ref(), &steps, request).await;
+        served.unwrap_or_else(ScimError::into_response)
+    };
+    let unanswered = |why| match why {
+        RequestRefusalOrTimeout::Refused => ScimError::crowded().into_response(),
+        RequestRefusalOrTimeout::TimedOut => ScimError::too_late(ANSWERED_WITHIN).into_response(),
+    };
+    let code = |response: &Response| code(response.status());
+    let (response, permit) = envelope.run(answer, unanswered, code).await;
+    response.map(|body| until_taken(body, permit))
+}
+
+/// Segments of a SCIM request's path after `/scim/v2`, percent-decoded.
+fn steps(request: &Request) -> Vec<String> {
+    let path = request.uri().path();
+    let path = path.strip_prefix(PATH).unwrap_or_default();
+    let steps = path.split('/').filter(|step| !step.is_empty());
+    steps
+        .map(|step| percent_decode_str(step).decode_utf8_lossy().into_owned())
+        .collect()
+}
+
+/// Name of a SCIM request's type in metrics and traces.
+fn named(method: &Method, steps: &[String]) -> &'static str {
+    let last = steps.last().map(String::as_str);
+    let is_resource = ScimResourceType::ALL.iter().any(|of| {
+        let first = steps.first();
+        first.is_some_and(|first| first == of.endpoint())
+    });
+    match (method, steps.len()) {
+        _ if !is_resource => "scim/about",
+        (&Method::GET | &Method::HEAD, 1) => "scim/search",
+        (&Method::POST, _) if last == Some(SEARCH) => "scim/search",
+        (&Method::GET | &Method::HEAD, _) => "scim/get",
+        (&Method::POST, _) => "scim/create",
+        (&Method::PUT, _) => "scim/replace",
+        (&Method::PATCH, _) => "scim/patch",
+        (&Method::DELETE, _) => "scim/delete",
+        _ => "scim/other",
+    }
+}
+
+/// Maximum length in bytes of a `Host` header that the server copies into SCIM responses.
+const HOST_BYTES_MAX: usize = 260;
+
+/// Last path segment of SCIM searches by POST.
+const SEARCH: &str = ".search";
+
+async fn served(
+    frontend: &Arc<SharedFrontendServices>,
+    remote: Option<&RemotePartyInfoAndLimits>,
+    steps: &[String],
+    request: Request,
+) -> Result<Response, ScimError> {
+    let steps: Vec<_> = steps.iter().map(String::as_str).collect();
+    let (parts, body) = request.into_parts();
+    let host = parts.headers.get(header::HOST);
+    let host = host.and_then(|host| host.to_str().ok());
+    let host = host.or(parts.uri.authority().map(|it| it.as_str()));
+    // The host from the request is part of the URL of every SCIM resource and member, so a long host would enlarge the
+    // response.
+    let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
+    let base = host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"));
+    let parameters = ScimSearchParameters::of_address(parts.uri.query().unwrap_or_default());
+    // The router removes the body from the response to HEAD.
+    let method = match parts.method {
+        Method::HEAD => "GET",
+        ref method => method.as_str(),
+    };
+    let (route, id) = ROUTES
+        .find(method, &steps)
+        .map_err(|why| no_route(why, &steps))?;
+    let (of, action) = match route {
+        // A client must not take the whole list for the result of its filter (RFC 7644, 4).
+        ScimEndpoint::About(_) if parameters.get("filter").is_some() => {
+            let why =
+                "schemas and resource types cannot be filtered: request all, or one by its id";
+            return Err(ScimError::new(StatusCode::FORBIDDEN, why));
+        }
+        ScimEndpoint::About(what) => return about(frontend, what, id, &base),
+        ScimEndpoint::Resource(of, action) => (of, action),
+    };
+    let remote = remote.ok_or_else(|| {
+        ServiceError::from(Fault::new(
+            "reading a request",
+            "it came without its connection",
+        ))
+    })?;
+    let asked = ScimRequest {
+        caller: quorid_frontend::caller_of(&parts.headers, &parts.extensions)?,
+        frontend: Arc::clone(frontend),
+        remote: remote.clone(),
+        headers: parts.headers,
+        parameters,
+        base,
+    };
+    // A path segment that is not a valid id belongs to no SCIM resource.
+    let missing = || ScimError::not_found(&format!("{} {id:?}", of.name().to_lowercase()));
+    let object = || id.parse::<ObjectId>().map_err(|_| missing());
+    match action {
+        ScimResourceOperation::Search => asked.search(of, &asked.parameters).await,
+        ScimResourceOperation::SearchPosted => {
+            let search = ScimSearchParameters::posted(&asked.body(body).await?);
+            asked.search(of, &search).await
+        }
+        ScimResourceOperation::Create => {
+            let resource = asked.body(body).await?;
+            asked.begin_change().await?.create(of, resource).await
+        }
+        ScimResourceOperation::Get => asked.get(of, object()?).await,
+        ScimResourceOperation::Delete => asked.begin_change().await?.delete(of, object()?).await,
+        ScimResourceOperation::Replace => {
+            let id = object()?;
+            let change = ScimPutOrPatchBody::Whole(asked.body(body).await?);
+            asked.begin_change().await?.change(of, id, &change).await
+        }
+        ScimResourceOperation::Patch => {
+            let id = object()?;
+            let change = ScimPutOrPatchBody::operations(asked.body(body).await?)?;
+            asked.begin_change().await?.change(of, id, &change).await
+        }
+    }
+}
+
+fn no_route(why: HttpRouteError, steps: &[&str]) -> ScimError {
+    match why {
+        HttpRouteError::Method(allowed) => ScimError::wrong_method(allowed),
+        HttpRouteError::Path if matches!(steps, [] | ["Bulk" | "Me" | SEARCH]) => {
+            let why = "this server has no Bulk, no Me and no searches of all types at once; use Users and Groups";
+            ScimError::new(StatusCode::NOT_IMPLEMENTED, why)
+        }
+        HttpRouteError::Path => ScimError::not_found("such address"),
+    }
+}
+
+/// Creates the SCIM responses that need no login: service provider configuration, resource types and schemas. With an
+/// id, the response has only the resource type or schema with that id.
+fn about(
+    frontend: &SharedFrontendServices,
+    what: ScimDiscoveryDocument,
+    id: &str,
+    base: &str,
+) -> Result<Response, ScimError> {
+    let all = match what {
+        ScimDiscoveryDocument::Config => return Ok(json(StatusCode::OK, &about::config(base))),
+        ScimDiscoveryDocument::Types => about::types(base),
+        ScimDiscoveryDocument::Schemas => about::schemas(&frontend.service.schema(), base),
+    };
+    if id.is_empty() {
+        return Ok(json(StatusCode::OK, &about::list(&all)));
+    }
+    let one = all.iter().find(|it| it["id"] == *id);
+    let one = one.ok_or_else(|| ScimError::not_found("such address"))?;
+    Ok(json(StatusCode::OK, one))
+}
+
+impl ScimRequest {
+    /// Authenticates the client of a SCIM write request once, for all steps of the request.
+    async fn begin_change(self) -> Result<Self, ScimError> {
+        let caller = self.frontend.service.begin_change(&self.caller).await?;
+        Ok(Self { caller, ..self })
+    }
+
+    async fn reading(
+        &self,
+        consistency: ReadConsistency,
+    ) -> Result<AccessCheckedDirectoryReader, ScimError> {
+        let service = &self.frontend.service;
+        Ok(service.reading(&self.caller, consistency).await?)
+    }
+
+    /// Name under which the external ids of this SCIM client are stored. Each client has its own external ids.
+    fn client(&self, reading: &AccessCheckedDirectoryReader) -> Result<String, ScimError> {
+        if let Some(operator) = &self.caller.operator {
+            return Ok(operator.as_str().to_owned());
+        }
+        Ok(reading.reader()?.unwrap_or_else(|| "scim".to_owned()))
+    }
+
+    async fn search(
+        &self,
+        of: ScimResourceType,
+        parameters: &ScimSearchParameters,
+    ) -> Result<Response, ScimError> {
+        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let shows = ScimResourceBuilder {
+            reading: &reading,
+            of,
+            base: &self.base,
+            client: &self.client(&reading)?,
+            wanted: &parameters.wanted(of),
+        };
+        // The SCIM search awaits this memory reservation only after it has checked its parameters,
+        // and only if it will hold many ids.
+        let room = self.remote.room(&self.frontend.long_answers);
+        let found = search(&shows, parameters, room).await?;
+        let page = async { Ok(with_body(StatusCode::OK, found.shown(&shows).await?)) };
+        Ok(self.long_response(page).await)
+    }
+
+    async fn get(&self, of: ScimResourceType, id: ObjectId) -> Result<Response, ScimError> {
+        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let object = find_resource(&reading, of, id)?;
+        let mut response = self.shown(StatusCode::OK, of, &reading, &object).await?;
+        let etag = response.headers().get(header::ETAG);
+        let known = self.headers.get(header::IF_NONE_MATCH);
+        let is_known = known.zip(etag).is_some_and(|(known, etag)| {
+            let text = |it: &HeaderValue| it.to_str().unwrap_or_default().to_owned();
+            names_etag(&text(known), &text(etag))
+        });
+        if is_known {
+            *response.status_mut() = StatusCode::NOT_MODIFIED;
+            *response.body_mut() = Body::empty();
+        }
+        Ok(response)
+    }
+
+    /// Creates the HTTP response with a SCIM resource.
+    async fn shown(
+        &self,
+        status: StatusCode,
+        of: ScimResourceType,
+        reading: &AccessCheckedDirectoryReader,
+        object: &DirectoryObject,
+    ) -> Result<Response, ScimError> {
+        let made = async {
+            let shows = ScimResourceBuilder {
+                reading,
+                of,
+                base: &self.base,
+                client: &self.client(reading)?,
+                wanted: &self.parameters.wanted(of),
+            };
+            let resource = shows.resource(object)?;
+            let mut body = ScimBodyWriter::new(reading, &self.base);
+            body.push_resource(&resource);
+            let mut response = with_body(status, body.finish().await?);
+            let headers = response.headers_mut();
+            let mut say = |name, text: &str| {
+                // The URL of the resource contains the client's `Host` header, which may have characters that are
+                // invalid in a response header.
+                if let Ok(value) = HeaderValue::from_str(text) {
+                    headers.insert(name, value);
+                }
+            };
+            say(header::ETAG, &resource.etag);
+            say(header::LOCATION, &resource.location);
+            Ok(response)
+        };
+        match of {
+            ScimResourceType::User => made.await,
+            // A SCIM response with a group first waits for a memory reservation, because its member
+            // list can be very long.
+            ScimResourceType::Group => Ok(self.long_response(made).await),
+        }
+    }
+
+    /// Runs a SCIM request whose response may be long. The request first waits for its share of memory.
+    async fn long_response(
+        &self,
+        made: impl Future<Output = Result<Response, ScimError>>,
+    ) -> Response {
+        let made = async { made.await.unwrap_or_else(ScimError::into_response) };
+        let all = &self.frontend.long_answers;
+        self.remote.answer_at_length(all, made).await
+    }
+
+    /// Reads the JSON object in the body of a SCIM request.
+    async fn body(&self, body: Body) -> Result<Map<String, Json>, ScimError> {
+        // This check of the media type prevents cross-site requests: another web page can make a browser send forms or
+        // text with an operator's certificate, but not JSON.
+        let kind = self.headers.get(header::CONTENT_TYPE);
+        let kind = kind.and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let kind = kind.split(';').next().unwrap_or_default().trim();
+        if ![SCIM_JSON, "application/json"]
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(kind))
+        {
+            let why = format!("the header Content-Type must be {SCIM_JSON}");
+            return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
+        }
+        let length = self.headers.get(header::CONTENT_LENGTH);
+        let length = length.and_then(|it| it.to_str().ok()?.parse().ok());
+        let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
+        let is_known = !is_short && {
+            // Clients without read access get an authentication error instead of an error about the size of the request
+            // body.
+            self.reading(ReadConsistency::Linearizable).await?;
+            let service = &self.frontend.service;
+            let login = service.log_in(&self.caller, ReadConsistency::Linearizable);
+            self.caller.operator.is_some() || login.await.is_ok()
+        };
+        let (max, _room) = match is_known {
+            true => {
+                let room = self.remote.room(&self.frontend.long_answers).await;
+                (BODY_BYTES_MAX, Some(room))
+            }
+            false => (UNAUTHENTICATED_BYTES_MAX, None),
+        };
+        let bytes = to_bytes(body, max).await.map_err(|_| {
+            let why =
+                format!("the body is incomplete, or longer than {max} bytes: split the request");
+            ScimError::new(StatusCode::PAYLOAD_TOO_LARGE, why)
+        })?;
+        serde_json::from_slice(&bytes).map_err(|error| {
+            let why = format!("the body is not a JSON object: {error}");
+            ScimError::invalid_syntax(why)
+        })
+    }
+}
+
+fn json(status: StatusCode, value: &impl Serialize) -> Response {
+    with_body(status, Body::from(body::to_json(value)))
+}
+
+fn with_body(status: StatusCode, json: Body) -> Response {
+    let mut response = Response::new(json);
+    *response.status_mut() = status;
+    let kind = HeaderValue::from_static(SCIM_JSON);
+    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    response
+}
+
+/// Creates the HTTP response to a successful SCIM request that returns no content.
+fn empty() -> Response {
+    StatusCode::NO_CONTENT.into_response()
+}

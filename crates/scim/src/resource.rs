@@ -1,0 +1,184 @@
+//! Conversion of accounts and groups to SCIM resources.
+
+use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, Revision};
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use serde::Serialize;
+use serde_json::{Map, Value as Json, json};
+
+use super::{
+    attribute_paths::{ScimAttributePath, ScimResourceType, VALUE},
+    entry::{ScimMultiValuedAttributeItem, shown},
+    wanted::ScimAttributeSelection,
+};
+
+/// User or group in a SCIM response.
+#[derive(Debug, Serialize)]
+pub(super) struct ScimResource {
+    #[serde(flatten)]
+    attributes: Map<String, Json>,
+    /// The group whose members belong to the resource. They are read while the response is sent, because a group can have
+    /// as many members as there are accounts.
+    #[serde(skip)]
+    pub(super) members_of: Option<ObjectId>,
+    /// Value of the `ETag` header for the SCIM resource.
+    #[serde(skip)]
+    pub(super) etag: String,
+    #[serde(skip)]
+    pub(super) location: String,
+}
+
+/// Data for converting accounts and groups to SCIM resources.
+pub(super) struct ScimResourceBuilder<'a> {
+    pub(super) reading: &'a AccessCheckedDirectoryReader,
+    pub(super) of: ScimResourceType,
+    /// URL of the SCIM service, with which the URLs of all resources begin.
+    pub(super) base: &'a str,
+    /// Name under which the external ids of this SCIM client are stored. The client does not see the external ids of
+    /// other clients.
+    pub(super) client: &'a str,
+    pub(super) wanted: &'a ScimAttributeSelection,
+}
+
+impl ScimResourceBuilder<'_> {
+    pub(super) fn resource(&self, object: &DirectoryObject) -> Result<ScimResource, ServiceError> {
+        let mut attributes = Map::new();
+        self.own(object, &mut attributes);
+        let groups = match self.of {
+            ScimResourceType::User => self.groups(object)?,
+            ScimResourceType::Group => Vec::new(),
+        };
+        let etag = etag(object.version, &groups);
+        let location = self.of.location(self.base, &object.id);
+        let id = object.id.to_string();
+        attributes.insert("id".to_owned(), id.into());
+        attributes.insert(
+            "meta".to_owned(),
+            json!({
+                "resourceType": self.of.name(),
+                "created": object.created.time.to_string(),
+                "lastModified": object.changed.time.to_string(),
+                "location": location,
+                "version": etag,
+            }),
+        );
+        if self.of == ScimResourceType::User {
+            attributes.insert("groups".to_owned(), groups.into());
+        }
+        self.wanted.trim(&mut attributes);
+        let has = |schema: &&str| *schema == self.of.core() || attributes.contains_key(*schema);
+        let schemas: Vec<_> = self.of.schemas().filter(has).collect();
+        attributes.insert("schemas".to_owned(), schemas.into());
+        let has_members = self.of == ScimResourceType::Group && self.wanted.has("members");
+        Ok(ScimResource {
+            attributes,
+            members_of: has_members.then_some(object.id),
+            etag,
+            location,
+        })
+    }
+
+    /// Adds the stored attributes of an account or group to its SCIM resource.
+    fn own(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
+        for row in self.of.rows(self.reading.schema()) {
+            let values = object.values(row.number);
+            let place = ScimAttributePath::of(row, self.of);
+            let value = match row.scim {
+                "active" => self
+                    .reading
+                    .shows(object, row.number)
+                    .then(|| Json::from(object.text(row.number) != "true")),
+                "externalId" => {
+                    let own = |value: &quorid_directory::AttributeValue| {
+                        let id = value.to_string();
+                        let id = id.strip_prefix(self.client)?.strip_prefix(':')?;
+                        Some(Json::from(id))
+                    };
+                    values.iter().find_map(own)
+                }
+                _ if values.is_empty() => None,
+                _ if place.is_typed(row) => {
+                    let entries = values.iter().enumerate().filter_map(|(index, value)| {
+                        let entry = ScimMultiValuedAttributeItem {
+                            value: value.as_text()?,
+                            is_first: index == 0,
+                        };
+                        Some(entry.shown())
+                    });
+                    Some(entries.collect())
+                }
+                _ if row.values_max > 1 => {
+                    Some(values.iter().map(|it| shown(row, it, self.base)).collect())
+                }
+                _ => values.first().map(|value| shown(row, value, self.base)),
+            };
+            let Some(value) = value else {
+                continue;
+            };
+            let parts = match (place.schema == self.of.core(), place.sub) {
+                (true, None) => &mut *attributes,
+                (true, Some(_)) => object_at(attributes, place.attribute),
+                (false, _) => object_at(attributes, place.schema),
+            };
+            parts.insert(place.sub.unwrap_or(place.attribute).to_owned(), value);
+        }
+    }
+
+    /// Groups of a user for a SCIM response, including groups to which the user belongs through nested groups.
+    fn groups(&self, user: &DirectoryObject) -> Result<Vec<Json>, ServiceError> {
+        let groups = self.reading.memberships(&user.id)?.into_iter();
+        let shown = groups.map(|group| {
+            json!({
+                VALUE: group.id.to_string(),
+                "$ref": ScimResourceType::Group.location(self.base, &group.id),
+                "display": group.name,
+                "type": if group.is_direct { "direct" } else { "indirect" },
+            })
+        });
+        Ok(shown.collect())
+    }
+}
+
+/// SCIM resource type for a kind of object. `None` for service accounts, which are not SCIM resources.
+pub(super) fn type_of(kind: ObjectKind) -> Option<ScimResourceType> {
+    match kind {
+        ObjectKind::Person => Some(ScimResourceType::User),
+        ObjectKind::Group => Some(ScimResourceType::Group),
+        ObjectKind::Service => None,
+    }
+}
+
+fn object_at<'m>(attributes: &'m mut Map<String, Json>, name: &str) -> &'m mut Map<String, Json> {
+    let entry = attributes.entry(name).or_insert_with(|| json!({}));
+    entry.as_object_mut().expect("only objects stand there")
+}
+
+/// Computes the ETag of a SCIM resource from the version of the object and a checksum of a user's groups, because these
+/// groups can change without a new version of the account.
+fn etag(version: Revision, groups: &[Json]) -> String {
+    if groups.is_empty() {
+        return format!("W/\"{}\"", version.etag());
+    }
+    let shown: String = groups.iter().map(Json::to_string).collect();
+    let sum = crc32fast::hash(shown.as_bytes());
+    format!("W/\"{}.{sum:08x}\"", version.etag())
+}
+
+/// Whether an `If-Match` header contains the version of an object. The checksum of the user's groups in the ETag is
+/// ignored.
+pub(super) fn names_version(condition: &str, version: Revision) -> bool {
+    tags(condition).any(|tag| {
+        let own = tag.split('.').next().unwrap_or_default();
+        tag == "*" || own == version.etag()
+    })
+}
+
+/// Whether an `If-None-Match` header contains the ETag `etag`.
+pub(super) fn names_etag(condition: &str, etag: &str) -> bool {
+    let own = tags(etag).next();
+    tags(condition).any(|tag| tag == "*" || Some(tag) == own)
+}
+
+fn tags(condition: &str) -> impl Iterator<Item = &str> {
+    let tags = condition.split(',').map(str::trim);
+    tags.map(|tag| tag.trim_start_matches("W/").trim_matches('"'))
+}

@@ -1,0 +1,180 @@
+//! Routes of the client port: those of the interfaces, health checks, and metrics for Prometheus.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::{
+    Router,
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+    routing::{MethodRouter, get},
+};
+use http::{StatusCode, header};
+use quorid_frontend::SharedFrontendServices;
+use quorid_grpc::errors;
+use quorid_net::ports::{RemotePartyInfoAndLimits, ShutdownPhase, until_taken};
+use quorid_service::{ServerStatus, ServiceError};
+use quorid_web::Web;
+use tonic::Status;
+use tower::ServiceExt as _;
+
+const PATHS: &str =
+    "there is nothing at this path; try: /healthz, /readyz, /leader, /metrics, /scim/v2/Users\n";
+
+/// Creates the routes of the client port. The path of a request decides which interface answers.
+pub(crate) fn router(frontend: &Arc<SharedFrontendServices>, web: &Arc<Web>) -> Router {
+    let probes = probes().into_iter();
+    let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
+    quorid_grpc::router(frontend)
+        .fallback(elsewhere)
+        .merge(probes.with_state(Arc::clone(web)))
+        .merge(quorid_scim::router(frontend))
+        .merge(web.router())
+}
+
+/// HTTP methods and paths of all endpoints except gRPC, such as `GET /console/accounts/{id}`.
+pub fn all() -> impl Iterator<Item = (&'static str, String)> {
+    let probes = probes()
+        .into_iter()
+        .map(|(path, _)| ("GET", path.to_owned()));
+    probes
+        .chain(quorid_scim::routes())
+        .chain(quorid_web::routes())
+}
+
+/// HTTP router of the client port, which opens before the server is ready. Until then, requests get a response that
+/// says why the server is not ready.
+#[derive(Debug, Clone, Default)]
+pub struct LateInitializedHttpRouter(Arc<OnceLock<Router>>);
+
+impl LateInitializedHttpRouter {
+    /// Passes all further HTTP requests on the client port to `router`. Panics if called twice.
+    pub fn open(&self, router: Router) {
+        assert!(self.0.set(router).is_ok(), "a server starts once");
+    }
+
+    /// Returns an HTTP router that answers "starting" until `open` was called.
+    pub fn router(&self) -> Router {
+        let door = self.clone();
+        Router::new().fallback(async move |request: Request| match door.0.get() {
+            Some(router) => {
+                let Ok(response) = router.clone().oneshot(request).await;
+                response
+            }
+            None => starting(&request),
+        })
+    }
+}
+
+fn starting(request: &Request) -> Response {
+    if is_grpc(request) {
+        return errors::starting().into_http();
+    }
+    match request.uri().path() {
+        "/healthz" => "alive\n".into_response(),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, errors::STARTING).into_response(),
+    }
+}
+
+fn is_grpc(request: &Request) -> bool {
+    let kind = request.headers().get(header::CONTENT_TYPE);
+    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// HTTP paths of the health checks and of `/metrics`, all for the method `GET`.
+fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
+    [
+        ("/healthz", get(async || "alive\n")),
+        ("/readyz", get(ready)),
+        ("/leader", get(leads)),
+        ("/metrics", get(metrics)),
+    ]
+}
+
+/// Handles `/readyz`, which succeeds if this server can process requests.
+async fn ready(State(web): State<Arc<Web>>) -> Response {
+    let status = match web.service.status() {
+        Ok(status) => status,
+        Err(error) => return fault(&error),
+    };
+    let reason = if web.phase() != ShutdownPhase::Serving {
+        "not ready: the server is shutting down\n"
+    } else if status.leader.is_none() {
+        "not ready: no leader is known; are a majority of the servers up and connected?\n"
+    } else if status.applied == 0 {
+        "not ready: the server has not applied any log entries yet\n"
+    } else {
+        return serves(&status).into_response();
+    };
+    (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
+}
+
+/// Handles `/leader`, which succeeds if this server is the Raft leader. Load balancers use it to send requests to the
+/// leader only.
+async fn leads(State(web): State<Arc<Web>>) -> Response {
+    let leads = web.phase() == ShutdownPhase::Serving && web.service.cluster().borrow().leads();
+    match leads {
+        true => "leads\n".into_response(),
+        false => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "another server leads, or none\n",
+        )
+            .into_response(),
+    }
+}
+
+/// Body of a successful response to `/readyz`, with a warning if disk space is low. The server stays ready then,
+/// because load balancers must still send it the requests that free space.
+fn serves(status: &ServerStatus) -> String {
+    let mut text = "ready\n".to_owned();
+    if let Some(shortage) = &status.shortage {
+        text += &format!(
+            "new accounts, groups and members are refused: too little free disk space on {}\n",
+            shortage.servers()
+        );
+    } else if status.disk.is_low {
+        text += "the disk of this server has too little free space\n";
+    }
+    text
+}
+
+async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
+    let under_way = request
+        .extensions()
+        .get::<RemotePartyInfoAndLimits>()
+        .map(RemotePartyInfoAndLimits::begin);
+    if let Some(None) = under_way {
+        let text = "too many requests from your address are still being processed; try again in a moment\n";
+        return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
+    }
+    let service = &web.service;
+    let status = match service.status() {
+        Ok(status) => status,
+        Err(error) => return fault(&error),
+    };
+    let text = web.metrics.text(
+        &status,
+        web.expiry.now(),
+        service.passwords_in_flight(),
+        service.failed_logins(),
+        service.watchers() + web.live_pages(),
+    );
+    let kind = [(
+        header::CONTENT_TYPE,
+        "text/plain; version=0.0.4; charset=utf-8",
+    )];
+    let response = (kind, text).into_response();
+    response.map(|body| until_taken(body, under_way))
+}
+
+fn fault(error: &ServiceError) -> Response {
+    (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response()
+}
+
+/// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP status 404.
+async fn elsewhere(request: Request) -> Response {
+    if is_grpc(&request) {
+        let path = request.uri().path();
+        return Status::unimplemented(format!("there is no method {path} here")).into_http();
+    }
+    (StatusCode::NOT_FOUND, PATHS).into_response()
+}

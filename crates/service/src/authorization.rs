@@ -1,0 +1,129 @@
+//! Determines the principal of a requesting client, and checks its rights. No other module does this.
+
+use quorid_directory::{
+    AuthorizationAction, DirectoryObjectReader as _, ObjectId, Principal, Role, authorize, roles_of,
+};
+use quorid_runtime::access::AccessDenied;
+use quorid_state::DirectoryReadView;
+
+use super::{
+    DirectoryService, RequestingClient, ServiceError,
+    audit::refused,
+    bare_password::{self, usable_roles},
+    visibility::Visibility,
+};
+
+impl DirectoryService {
+    /// Makes sure that this server knows the current rights of the client's account, if the client
+    /// has one.
+    pub(super) async fn update_rights(
+        &self,
+        caller: &RequestingClient,
+    ) -> Result<(), ServiceError> {
+        match caller.has_login() {
+            true => self.read_barrier(caller).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Checks that the client is an operator, using the newest state of the directory.
+    pub(super) async fn operator(
+        &self,
+        caller: &RequestingClient,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        self.update_rights(caller).await?;
+        self.authorize(caller, AuthorizationAction::Operate, what)
+            .await
+    }
+
+    /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
+    /// stale. `what` describes the action in errors, as in `creating an account`.
+    pub(super) async fn authorize(
+        &self,
+        caller: &RequestingClient,
+        action: AuthorizationAction<'_>,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        self.authorize_or_anonymous(caller, action, what, false)
+            .await
+    }
+
+    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the action too, and an
+    /// account without the right is treated like one of them.
+    pub(super) async fn authorize_or_anonymous(
+        &self,
+        caller: &RequestingClient,
+        action: AuthorizationAction<'_>,
+        what: &'static str,
+        is_open: bool,
+    ) -> Result<Principal, ServiceError> {
+        let principal = match (&caller.operator, &caller.login) {
+            (Some(name), _) => Ok(Principal::Operator(name.clone())),
+            (None, None) if is_open => Ok(Principal::Unauthenticated),
+            (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
+            (None, Some(_)) => self.authenticate(caller).await.and_then(|principal| {
+                match self.check_right(caller, &self.node.read()?, &principal, action) {
+                    Ok(()) => Ok(principal),
+                    Err(refused) if refused.is_out_of_scope() => Err(refused),
+                    Err(ServiceError::Rejected { .. }) if is_open => Ok(Principal::Unauthenticated),
+                    Err(refused) => Err(refused),
+                }
+            }),
+        };
+        self.audit_refusal(caller, || refused(action, what), principal)
+    }
+
+    /// Returns an error if the principal may not execute the action in this state of the directory.
+    /// The state machine checks the right again when it applies the command, and only that check is
+    /// decisive.
+    pub(super) fn check_right(
+        &self,
+        caller: &RequestingClient,
+        view: &DirectoryReadView,
+        principal: &Principal,
+        action: AuthorizationAction<'_>,
+    ) -> Result<(), ServiceError> {
+        let revision = view.revision()?;
+        authorize(view, self.clock.now(), principal, action)?
+            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        bare_password::check_action(caller, view, principal, action)
+    }
+
+    /// Whether an account may change its own login name. Accounts with the operator role always
+    /// may. For accounts without a role, the configuration decides. Accounts with only other roles
+    /// never may.
+    pub(super) fn renames_itself(
+        &self,
+        view: &DirectoryReadView,
+        id: &ObjectId,
+    ) -> Result<bool, ServiceError> {
+        let roles = roles_of(view, id)?;
+        Ok(match roles.is_empty() {
+            true => self.self_rename || self.access.owners_rename(),
+            false => roles.contains(&Role::Operator),
+        })
+    }
+
+    /// Whether the principal may see every attribute, whatever roles it has.
+    pub(super) fn sees_all(&self, principal: &Principal) -> bool {
+        self.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
+    }
+
+    /// Returns the attributes and groups that the principal may see.
+    pub(super) fn sight(
+        &self,
+        caller: &RequestingClient,
+        view: &DirectoryReadView,
+        principal: &Principal,
+    ) -> Result<Visibility, ServiceError> {
+        Ok(match self.sees_all(principal) {
+            true => Visibility::all(view.schema()),
+            false => Visibility::of_account(
+                view,
+                principal.account(),
+                &usable_roles(caller, view, principal)?,
+            )?,
+        })
+    }
+}

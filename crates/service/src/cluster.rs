@@ -1,0 +1,411 @@
+//! Operations on the Raft cluster: members, leadership, replicated settings, certificate
+//! revocations and backups.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use quorid_directory::{
+    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, DirectorySetting,
+    FeatureLevel, Operation, Principal, RequestId, Revision, SettingChange, Time,
+};
+use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_node::{
+    ClusterMembershipChangeError, ObservedLeaderAndMembers, ServerStatus, ServerStatusCallback,
+    ServerStatusForPeers, StateBackupReader,
+};
+use quorid_runtime::audit::AuditLine;
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+use tokio::sync::watch;
+use tracing::info;
+
+use super::{
+    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+};
+
+/// Maximum time by which the time of a certificate revocation may be ahead of this server's clock,
+/// in ms.
+const AHEAD_MAX_MS: u64 = 3_600_000;
+
+/// Certificate revocations: for each owner, certificates that were issued until the given time are
+/// refused.
+pub type RevocationTimesByHolder = BTreeMap<CertificateHolderName, Time>;
+
+/// Channel with the leader and the members of the Raft cluster, updated at each change.
+pub type LeaderAndMembersReceiver = watch::Receiver<Arc<ObservedLeaderAndMembers>>;
+
+/// Status of a server, with optional checksums of the server's state.
+#[derive(Debug)]
+pub struct ServerStatusWithChecksums {
+    /// Raft and storage status of the server, as reported by its node.
+    pub status: ServerStatus,
+    /// Checksums of the server's state, if the client requested them.
+    pub digest: Option<ServerStateChecksums>,
+}
+
+/// Checksums of a server's state, in hexadecimal, for comparing servers.
+#[derive(Debug)]
+pub struct ServerStateChecksums {
+    /// SHA-256 of the server's whole state at `revision`.
+    pub digest: String,
+    /// Revision of the directory at which the digest of the server's state was computed.
+    pub revision: Revision,
+    /// Checksum over all rows of the server's state at the requested revision. None if the server
+    /// no longer remembers the checksum.
+    pub row_sum: Option<String>,
+}
+
+/// Request to replace a lost server by a new one. Fields that are `None` are copied from the lost
+/// server.
+#[derive(Debug)]
+pub struct ServerReplacementRequest {
+    /// Name of the lost server.
+    pub lost: String,
+    /// Name of the new server. If missing, the new server has the name of the lost one.
+    pub name: Option<String>,
+    /// Address of the new server for clients, as `host:port`.
+    pub client_address: Option<String>,
+    /// Address of the new server for other servers, as `host:port`.
+    pub peer_address: Option<String>,
+}
+
+impl DirectoryService {
+    /// Returns a channel with the leader and the members of the Raft cluster, which is updated at
+    /// each change.
+    #[must_use]
+    pub fn cluster(&self) -> LeaderAndMembersReceiver {
+        self.node.cluster()
+    }
+
+    /// Sets the function that answers status requests from other servers.
+    pub fn described_by(&self, describe: ServerStatusCallback) {
+        self.node.set_status_provider(describe);
+    }
+
+    /// Asks all other servers of the cluster for their status. Returns the status or an error for
+    /// each server id.
+    pub async fn ask_others(&self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
+        self.node.ask_others().await
+    }
+
+    /// Returns the status of this server, without contacting other servers.
+    pub fn status(&self) -> Result<ServerStatus, ServiceError> {
+        Ok(self.node.status()?)
+    }
+
+    /// Returns the last revision of the directory that this server has applied. Returns 0 if the
+    /// server's state cannot be read.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        let revision = self.node.read().and_then(|view| view.revision());
+        revision.unwrap_or_default()
+    }
+
+    /// Returns the status of this server after it has applied the revision `min_revision`. With
+    /// `digest`, also returns checksums of the server's state.
+    pub async fn report(
+        &self,
+        caller: &RequestingClient,
+        digest: bool,
+        min_revision: Revision,
+    ) -> Result<ServerStatusWithChecksums, ServiceError> {
+        if digest {
+            // The client is authorized by this server's own state, because clients also request
+            // digests from followers.
+            let what = "computing the digest of the directory";
+            self.authorize(caller, AuthorizationAction::Operate, what)
+                .await?;
+        }
+        self.node.wait_applied(min_revision).await?;
+        let digest = if digest {
+            // The checksum over all rows must be read before the digest is computed, because the
+            // server remembers these checksums only for a short time.
+            let row_sum = self.node.row_sum(min_revision);
+            let (digest, revision) = self.node.digest().await?;
+            Some(ServerStateChecksums {
+                digest,
+                revision,
+                row_sum,
+            })
+        } else {
+            None
+        };
+        Ok(ServerStatusWithChecksums {
+            status: self.node.status()?,
+            digest,
+        })
+    }
+
+    /// Starts a backup of this server's state after the server has applied the revision
+    /// `min_revision`. The client must encrypt a backup that contains the cluster secret.
+    pub async fn backup(
+        &self,
+        caller: &RequestingClient,
+        min_revision: Revision,
+        with_secret: bool,
+    ) -> Result<StateBackupReader, ServiceError> {
+        // The client is authorized by this server's own state, because any server can make a
+        // backup.
+        let what = "making a backup of the directory";
+        let principal = self
+            .authorize(caller, AuthorizationAction::Operate, what)
+            .await?;
+        self.node.wait_applied(min_revision).await?;
+        let begin = async { Ok(self.node.backup(self.clock.now(), with_secret).await?) };
+        let line = self.cluster_line(caller, &principal, "backup", "");
+        let tell = |backup: &StateBackupReader, line: &mut AuditLine| {
+            line.revision = backup.about.revision.0
+        };
+        let backup = self.execute_audited(line, begin, tell).await?;
+        let revision = backup.about.revision;
+        info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
+        Ok(backup)
+    }
+
+    /// Adds a server to the Raft cluster. The server becomes a voter unless `stays_learner` is set.
+    /// Returns the cluster with the new server.
+    pub async fn add_server(
+        &self,
+        caller: &RequestingClient,
+        server: ServerNameAndAddresses,
+        stays_learner: bool,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let name = server.name.clone();
+        let add = self.node.add_server(server, stays_learner);
+        self.change_members(caller, "add_server", &name, add).await
+    }
+
+    /// Removes a server from the Raft cluster permanently. Its server id is never used again.
+    pub async fn remove_server(
+        &self,
+        caller: &RequestingClient,
+        name: &str,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let remove = self.node.remove_server(name);
+        self.change_members(caller, "remove_server", name, remove)
+            .await
+    }
+
+    /// Replaces a lost server of the Raft cluster by a new one. The new server is a voter if the
+    /// lost one was.
+    pub async fn replace_server(
+        &self,
+        caller: &RequestingClient,
+        replacement: ServerReplacementRequest,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let lost = replacement.lost.clone();
+        let replace = async {
+            let old = self.node.member(&lost)?.server;
+            let new = ServerNameAndAddresses {
+                name: replacement.name.unwrap_or(old.name),
+                peer_address: replacement.peer_address.unwrap_or(old.peer_address),
+                client_address: replacement.client_address.unwrap_or(old.client_address),
+            };
+            self.node.replace_server(&lost, new).await
+        };
+        self.change_members(caller, "replace_server", &lost, replace)
+            .await
+    }
+
+    /// Changes the addresses of a server in the cluster. Missing addresses stay as they are.
+    pub async fn move_server(
+        &self,
+        caller: &RequestingClient,
+        name: &str,
+        client_address: Option<String>,
+        peer_address: Option<String>,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let change = async {
+            let old = self.node.member(name)?.server;
+            let moved = ServerNameAndAddresses {
+                name: old.name,
+                client_address: client_address.unwrap_or(old.client_address),
+                peer_address: peer_address.unwrap_or(old.peer_address),
+            };
+            self.node.move_server(moved).await
+        };
+        self.change_members(caller, "move_server", name, change)
+            .await
+    }
+
+    /// Transfers Raft leadership to the server with the name `to`. Without `to`, the server with
+    /// the most complete log becomes the leader.
+    pub async fn transfer_leadership(
+        &self,
+        caller: &RequestingClient,
+        to: Option<&str>,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let transfer = self.node.transfer_leadership(to);
+        let name = to.unwrap_or_default();
+        self.change_members(caller, "transfer_leadership", name, transfer)
+            .await
+    }
+
+    /// Returns the replicated settings of the directory with their values.
+    pub async fn settings(
+        &self,
+        caller: &RequestingClient,
+    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+        let (view, _) = self
+            .authorize_reader(caller, ReadConsistency::Linearizable)
+            .await?;
+        settings_in(&view)
+    }
+
+    /// Changes replicated settings of the directory. Returns all settings.
+    pub async fn change_settings(
+        &self,
+        caller: &RequestingClient,
+        changes: Vec<SettingChange>,
+        request: Option<RequestId>,
+    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+        let what = "changing settings of the directory";
+        let principal = self.operator(caller, what).await?;
+        let by = principal.actor();
+        let operation = Operation::Configure(changes.clone());
+        self.propose_any(caller, principal, request, operation)
+            .await?;
+        for change in &changes {
+            let (setting, value) = (change.setting(), change.value());
+            let to = value.map_or("its default".to_owned(), |value| value.to_string());
+            info!(event = "setting", %setting, value, %by, "{by} changed the setting {setting} to {to}");
+        }
+        // The settings are read without a read barrier, because the change is already applied at
+        // this server. A read barrier would ask a majority of servers. If that failed, the client
+        // would get an error for a successful change.
+        settings_in(&self.node.read()?)
+    }
+
+    /// Returns all revocations of certificates.
+    pub async fn revocations(
+        &self,
+        caller: &RequestingClient,
+    ) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
+        let what = "listing revoked certificates";
+        self.operator(caller, what).await?;
+        self.read_barrier(caller).await?;
+        revoked_in(&self.node.read()?)
+    }
+
+    /// Revokes certificates on all servers and closes connections that use them. Returns all
+    /// revocations.
+    pub async fn revoke(
+        &self,
+        caller: &RequestingClient,
+        holder: CertificateHolderName,
+        issued_until: Option<Time>,
+        request: Option<RequestId>,
+    ) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
+        let what = "revoking certificates";
+        let principal = self.operator(caller, what).await?;
+        let by = principal.actor();
+        let now = self.clock.now();
+        // A revocation time far in the future would also revoke every certificate that is issued
+        // until then.
+        let most = Time(now.0 + AHEAD_MAX_MS);
+        let revocation = CertificateRevocationByHolder {
+            holder,
+            issued_until: issued_until.unwrap_or(now).min(most),
+        };
+        let holder = revocation.holder.clone();
+        let operation = Operation::Revoke(revocation);
+        self.propose_any(caller, principal, request, operation)
+            .await?;
+        info!(event = "revoked", %holder, %by, "certificates of {holder} revoked");
+        // This server has already applied the new revocation, so it returns the revocations from
+        // its own state without asking the Raft leader.
+        revoked_in(&self.node.read()?)
+    }
+
+    /// Raises the feature level of the directory, so that newer commands are allowed. Without `to`,
+    /// raises it to the highest level that all servers support. Returns the new level.
+    pub async fn raise_level(
+        &self,
+        caller: &RequestingClient,
+        to: Option<FeatureLevel>,
+    ) -> Result<ResultWithRevision<FeatureLevel>, ServiceError> {
+        let principal = self.operate(caller).await?;
+        let line = self.cluster_line(caller, &principal, "raise_level", "");
+        let command = |to| {
+            self.command(
+                &caller.address,
+                principal,
+                None,
+                Operation::RaiseLevel { to },
+            )
+        };
+        let raise = async {
+            let (value, outcome) = self.node.raise_level(to, command).await?;
+            let revision = outcome.revision;
+            match outcome.result {
+                Ok(_) => Ok(ResultWithRevision { value, revision }),
+                Err(rejection) => Err(ServiceError::rejected(rejection, revision)),
+            }
+        };
+        let tell = |raised: &ResultWithRevision<FeatureLevel>, line: &mut AuditLine| {
+            line.revision = raised.revision.0;
+            line.display_name = format!("level {}", raised.value.0);
+        };
+        self.execute_audited(line, raise, tell).await
+    }
+
+    /// Changes the members or the leader of the Raft cluster, after checking that the client is an
+    /// operator.
+    async fn change_members(
+        &self,
+        caller: &RequestingClient,
+        action: &'static str,
+        server: &str,
+        change: impl Future<Output = Result<(), ClusterMembershipChangeError>>,
+    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+        let principal = self.operate(caller).await?;
+        let line = self.cluster_line(caller, &principal, action, server);
+        // The future of a membership change is boxed, because it is large and would be copied.
+        let change = Box::pin(async { Ok(change.await?) });
+        self.execute_audited(line, change, |(), _| {}).await?;
+        Ok(self.now())
+    }
+
+    pub(super) async fn operate(
+        &self,
+        caller: &RequestingClient,
+    ) -> Result<Principal, ServiceError> {
+        let principal = self.operator(caller, "changing the cluster").await?;
+        self.node.check_leader()?;
+        Ok(principal)
+    }
+
+    fn now(&self) -> Arc<ObservedLeaderAndMembers> {
+        Arc::clone(&self.node.cluster().borrow())
+    }
+}
+
+fn revoked_in(
+    view: &DirectoryReadView,
+) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
+    ResultWithRevision::read_from(view, view.revoked()?)
+}
+
+/// A setting of the directory, as it applies at the directory's feature level.
+#[derive(Debug, Clone, Copy)]
+pub struct SettingValue {
+    /// The setting.
+    pub setting: DirectorySetting,
+    /// The value in effect.
+    pub value: u64,
+    /// The value after a reset.
+    pub default: u64,
+}
+
+fn settings_in(
+    view: &DirectoryReadView,
+) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+    let level = view.level()?;
+    let values = DirectorySetting::ALL.map(|setting| {
+        Ok(SettingValue {
+            setting,
+            value: view.setting_in_effect(setting)?,
+            default: setting.default_at(level),
+        })
+    });
+    ResultWithRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
+}

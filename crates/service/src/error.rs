@@ -1,0 +1,124 @@
+//! Errors of all operations that the service offers to the front ends.
+
+use std::{sync::Arc, time::Duration};
+
+use quorid_directory::{Rejection, Revision};
+use quorid_node::{
+    BackupError, ClusterMembershipChangeError, ServerUnavailable, VotersShortOfDiskSpace,
+};
+use quorid_passwords::PasswordHashingError;
+use quorid_runtime::access::AccessDenied;
+use quorid_storage::Fault;
+
+/// Reason why a request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ServiceError {
+    /// A rule of the directory forbids the request. Every server would give the same answer.
+    #[error("{rejection}")]
+    Rejected {
+        /// Rule that forbids the request.
+        rejection: Rejection,
+        /// Revision of the directory against which the server checked the request.
+        revision: Revision,
+    },
+    /// The client is not authenticated or lacks the right for the request.
+    #[error(transparent)]
+    Denied(#[from] AccessDenied),
+    /// The password was not checked, because there were too many wrong passwords before.
+    #[error(
+        "too many wrong passwords for this account or from this address; try again in {} s",
+        wait.as_secs() + 1
+    )]
+    TooManyFailures {
+        /// Time until the server checks a password again, after too many wrong ones.
+        wait: Duration,
+    },
+    /// The password could not be checked or hashed. If the queue for hashing is full, the client
+    /// may retry.
+    #[error(transparent)]
+    Password(#[from] PasswordHashingError),
+    /// The server cannot execute the request now, or only another server can.
+    #[error(transparent)]
+    Unavailable(#[from] ServerUnavailable),
+    /// The requested change of the cluster's members is not possible.
+    #[error(transparent)]
+    Membership(#[from] ClusterMembershipChangeError),
+    /// The requested changes have been deleted from the change history.
+    #[error(
+        "changes up to revision {floor} are not kept any more, and those after {since} were asked for; \
+         read the directory as it is now, then its changes from there on"
+    )]
+    ChangesGone {
+        /// Revision after which the client wants to read changes.
+        since: Revision,
+        /// Last revision whose change has been deleted from the history.
+        floor: Revision,
+    },
+    /// Too many clients already subscribe to changes of the directory at this server.
+    #[error(
+        "{most} clients follow the changes at this server already; ask another server, or try again later"
+    )]
+    TooManyWatchers {
+        /// Maximum number of clients that may subscribe to changes of the directory at one server.
+        most: usize,
+    },
+    /// Too few servers have free disk space for more data.
+    #[error("the disks of the servers have no room for new accounts, groups and members{}", match in_detail {
+        true => format!(": {shortage}"),
+        false => String::new(),
+    })]
+    InsufficientStorage {
+        /// Whether the client may see which servers lack disk space, with paths and sizes.
+        in_detail: bool,
+        /// Servers without enough free disk space.
+        shortage: Arc<VotersShortOfDiskSpace>,
+    },
+    /// No change was made at the requested revision.
+    #[error("nothing was changed at revision {revision}")]
+    NoChange {
+        /// Revision whose change the client requested.
+        revision: Revision,
+    },
+    /// A backup must have the cluster secret, and no server that answers has it.
+    #[error("{}", BackupError::SecretMissing)]
+    SecretMissing,
+    /// A disk failed, or the server has a bug.
+    #[error("this server has a fault: {0}; its log says more")]
+    Fault(#[from] Fault),
+}
+
+impl From<BackupError> for ServiceError {
+    fn from(error: BackupError) -> Self {
+        match error {
+            BackupError::SecretMissing => Self::SecretMissing,
+            BackupError::Fault(fault) => Self::Fault(fault),
+        }
+    }
+}
+
+impl ServiceError {
+    /// Whether the request failed because the scope of the client's token does not allow the
+    /// action. Then the request fails even if unauthenticated clients could execute the action.
+    pub(super) fn is_out_of_scope(&self) -> bool {
+        let of_scope = |it: &Rejection| matches!(it, Rejection::OutOfScope { .. });
+        matches!(self, Self::Rejected { rejection, .. } if of_scope(rejection))
+    }
+
+    /// Creates the error for a request that a rule rejected. `revision` is the revision of the
+    /// state that the rule checked.
+    #[must_use]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "others need no conversion")]
+    pub fn rejected(rejection: Rejection, revision: Revision) -> Self {
+        // The client gets the same errors about passwords and tokens whether the service layer or
+        // the state machine detects them.
+        match rejection {
+            Rejection::PasswordNeeded { .. } => Self::Denied(AccessDenied::PasswordNeeded),
+            Rejection::PasswordChanged { .. } => Self::Denied(AccessDenied::PasswordChanged),
+            Rejection::TokenEnded { .. } => Self::Denied(AccessDenied::WrongToken),
+            _ => Self::Rejected {
+                rejection,
+                revision,
+            },
+        }
+    }
+}

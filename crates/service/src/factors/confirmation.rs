@@ -1,0 +1,59 @@
+//! Confirmed second factors: those that a thief of the password cannot have added.
+//!
+//! A password link reaches a person by their mailbox or an administrator. The browser that uses it gets a *receipt*.
+//! Adding a factor, or logging in with one, together with the receipt confirms the account's factors.
+
+use quorid_directory::{
+    DirectoryObjectReader as _, DirectoryStateReader as _, LoginRequirement, ObjectId, Revision,
+    has_confirmed_factor,
+};
+use zeroize::Zeroizing;
+
+use super::sealed::{SecondFactorStep, SecondFactorStepState};
+use crate::{DirectoryService, PasswordResetLinkAccount, ServiceError, SsoApp};
+
+impl DirectoryService {
+    /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor for
+    /// the app has chosen to let people add it with their password, so unconfirmed ones count there. The requirement of
+    /// a group must not weaken the step-ups of all apps.
+    pub fn factors_count(&self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.node.read()?;
+        let Some(app) = view.object(&app.id)? else {
+            return Ok(false);
+        };
+        Ok(LoginRequirement::SecondFactor.is_set_by(&app)
+            || has_confirmed_factor(&view.tokens_of(person)?))
+    }
+
+    /// Returns the receipt for a link that has set the password at `revision`. There is none for a link that the account
+    /// made itself, or without single sign-on.
+    #[must_use]
+    pub fn link_receipt(
+        &self,
+        link: &PasswordResetLinkAccount,
+        revision: Revision,
+    ) -> Option<String> {
+        if link.is_self_made {
+            return None;
+        }
+        let state = SecondFactorStepState {
+            account: Some(link.account.id),
+            revision,
+            data: Zeroizing::default(),
+        };
+        self.seal_step(SecondFactorStep::LinkUsed, &state).ok()
+    }
+
+    /// Whether a receipt is recent, and for the current password of this person.
+    pub fn is_receipt_of(&self, receipt: &str, person: &ObjectId) -> Result<bool, ServiceError> {
+        let Ok(state) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
+            return Ok(false);
+        };
+        let password = self
+            .node
+            .read()?
+            .object(person)?
+            .and_then(|it| it.password_version);
+        Ok(state.account == Some(*person) && password == Some(state.revision))
+    }
+}

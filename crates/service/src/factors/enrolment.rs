@@ -1,0 +1,217 @@
+//! Adding second factors to the account of the person who is logged in.
+
+use quorid_directory::{
+    DirectoryStateReader as _, FeatureLevel, NewSecondFactor, ObjectOrDirectoryChangeSummary,
+    Operation, REAL_NAME, SecondFactorCredential, SecondFactorKind, TokenId, TokenLabel,
+    TokenSecretDigest, check_factor_change, has_second_factor,
+};
+use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
+use zeroize::Zeroizing;
+
+use super::{
+    PasskeyPrompt, SecondFactorError,
+    login::passkey_verifiers,
+    sealed::{SecondFactorStep, SecondFactorStepState},
+};
+use crate::{DirectoryService, RequestingClient, WebConsoleUser};
+
+/// Purpose under which the seeds of authenticator apps are encrypted with the cluster secret.
+pub(super) const TOTP_SEED: &str = "totp seed";
+const RECOVERY_CODES: usize = 10;
+/// Time that a person may need to add a second factor, for instance to install an app, in ms.
+const ENROLMENT_MS: u64 = 15 * 60 * 1_000;
+
+/// New recovery codes as the person must write them down. The servers keep only their digests.
+pub type RecoveryCodeTexts = Vec<Zeroizing<String>>;
+
+/// Seed for an authenticator app that is not a second factor yet: the person must first enter one of its codes.
+pub struct TotpEnrolment {
+    /// The seed as a URI, for the QR code.
+    pub uri: Zeroizing<String>,
+    /// The seed as text, for typing.
+    pub text: Zeroizing<String>,
+    /// The seed encrypted, which the browser returns with the first code.
+    pub sealed: String,
+}
+
+impl DirectoryService {
+    /// Whether the person's login is recent and strong enough to begin a change of their second factors.
+    #[must_use]
+    pub fn may_begin_factor_change(&self, user: &WebConsoleUser) -> bool {
+        let ends = self.clock.now().after(ENROLMENT_MS);
+        check_factor_change(&user.account, (user.logged_in, user.login), ends).is_ok()
+    }
+
+    /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that seed again, because the
+    /// person's app may have it already.
+    pub fn begin_totp_enrolment(
+        &self,
+        user: &WebConsoleUser,
+        sealed: Option<&str>,
+    ) -> Result<TotpEnrolment, SecondFactorError> {
+        let earlier = sealed.and_then(|sealed| self.open_seed(user, sealed).ok());
+        let seed = earlier.unwrap_or_else(|| TotpSeed::new(self.random_bytes()));
+        let state = SecondFactorStepState {
+            account: Some(user.account.id),
+            revision: self.node.applied(),
+            data: Zeroizing::new(seed.expose().to_vec()),
+        };
+        let sso = self.issuer_for_factors()?;
+        Ok(TotpEnrolment {
+            uri: seed.uri(sso.organisation(), user.account.login_name()),
+            text: seed.text(),
+            sealed: self.seal_step(SecondFactorStep::TotpEnrolment, &state)?,
+        })
+    }
+
+    fn open_seed(
+        &self,
+        user: &WebConsoleUser,
+        sealed: &str,
+    ) -> Result<TotpSeed, SecondFactorError> {
+        let seed = self.open_enrolment(SecondFactorStep::TotpEnrolment, user, sealed)?;
+        let seed = seed.as_slice().try_into();
+        Ok(TotpSeed::new(seed.or(Err(SecondFactorError::Expired))?))
+    }
+
+    fn open_enrolment(
+        &self,
+        step: SecondFactorStep,
+        user: &WebConsoleUser,
+        sealed: &str,
+    ) -> Result<Zeroizing<Vec<u8>>, SecondFactorError> {
+        let state = self.open_step(step, sealed)?;
+        match state.account == Some(user.account.id) {
+            true => Ok(state.data),
+            false => Err(SecondFactorError::Expired),
+        }
+    }
+
+    /// Adds an authenticator app if `code` is its current code. Returns recovery codes if it is the first second factor.
+    pub async fn add_totp(
+        &self,
+        caller: &RequestingClient,
+        user: &WebConsoleUser,
+        sealed: &str,
+        code: &str,
+        receipt: &str,
+    ) -> Result<RecoveryCodeTexts, SecondFactorError> {
+        let seed = self.open_seed(user, sealed)?;
+        let step = seed.matching_step(code, self.clock.now().0);
+        let step = step.ok_or(SecondFactorError::WrongCode)?;
+        let secret = &self.issuer_for_factors()?.secret;
+        let factor = NewSecondFactor {
+            id: TokenId::from_bytes(self.random_bytes()),
+            kind: SecondFactorKind::Totp,
+            label: TokenLabel::default(),
+            digest: TokenSecretDigest::from_bytes(*secret.derive(TOTP_SEED, seed.expose())),
+            credential: SecondFactorCredential {
+                verifier: secret.wrap(TOTP_SEED, self.random_bytes(), seed.expose()),
+                next_step: step + 1,
+                is_unconfirmed: self.lacks_receipt(user, receipt)?,
+                ..SecondFactorCredential::default()
+            },
+        };
+        self.add_factor(caller, user, Some(factor)).await
+    }
+
+    /// Creates the request to a browser to make a passkey for the person. Also returns the address at which it works.
+    pub fn begin_passkey_enrolment(
+        &self,
+        user: &WebConsoleUser,
+    ) -> Result<(PasskeyPrompt, String), SecondFactorError> {
+        let account = &user.account;
+        let owner = PasskeyOwner {
+            id: *account.id.as_bytes(),
+            login_name: account.login_name(),
+            display_name: account.text(REAL_NAME),
+        };
+        let tokens = self.node.read()?.tokens_of(&account.id)?;
+        let sso = self.issuer_for_factors()?;
+        let existing = passkey_verifiers(&tokens);
+        let challenge =
+            sso.relying_party()?
+                .begin_registration(&owner, &existing, self.random_bytes())?;
+        let step = SecondFactorStep::PasskeyEnrolment;
+        let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
+        Ok((prompt, sso.issuer.to_string()))
+    }
+
+    /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second factor.
+    pub async fn add_passkey(
+        &self,
+        caller: &RequestingClient,
+        user: &WebConsoleUser,
+        label: TokenLabel,
+        (challenge, response): (&str, &str),
+        receipt: &str,
+    ) -> Result<RecoveryCodeTexts, SecondFactorError> {
+        let state = self.open_enrolment(SecondFactorStep::PasskeyEnrolment, user, challenge)?;
+        let sso = self.issuer_for_factors()?;
+        let passkey = sso.relying_party()?.finish_registration(&state, response)?;
+        let factor = NewSecondFactor {
+            id: TokenId::from_bytes(self.random_bytes()),
+            kind: SecondFactorKind::Passkey,
+            label,
+            digest: TokenSecretDigest::from_bytes(passkey.id_digest),
+            credential: SecondFactorCredential {
+                verifier: passkey.stored,
+                sign_count: passkey.sign_count,
+                is_synced: passkey.is_synced,
+                is_unconfirmed: self.lacks_receipt(user, receipt)?,
+                ..SecondFactorCredential::default()
+            },
+        };
+        self.add_factor(caller, user, Some(factor)).await
+    }
+
+    /// Whether a new factor must be marked as added without a password link.
+    fn lacks_receipt(
+        &self,
+        user: &WebConsoleUser,
+        receipt: &str,
+    ) -> Result<bool, SecondFactorError> {
+        let level = self.node.read()?.level()?;
+        Ok(level >= FeatureLevel::CONFIRMED_FACTORS
+            && !self.is_receipt_of(receipt, &user.account.id)?)
+    }
+
+    /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.
+    pub async fn renew_recovery_codes(
+        &self,
+        caller: &RequestingClient,
+        user: &WebConsoleUser,
+    ) -> Result<RecoveryCodeTexts, SecondFactorError> {
+        self.add_factor(caller, user, None).await
+    }
+
+    /// Adds a second factor. New recovery codes come with the first factor, or alone if `factor` is `None`.
+    async fn add_factor(
+        &self,
+        caller: &RequestingClient,
+        user: &WebConsoleUser,
+        factor: Option<NewSecondFactor>,
+    ) -> Result<RecoveryCodeTexts, SecondFactorError> {
+        let count = match factor.is_some() && has_second_factor(&user.account) {
+            true => 0,
+            false => RECOVERY_CODES,
+        };
+        let codes: Vec<_> = (0..count)
+            .map(|_| RecoveryCode::new(self.random_bytes()))
+            .collect();
+        let stored = codes.iter().map(|code| NewSecondFactor {
+            id: TokenId::from_bytes(self.random_bytes()),
+            kind: SecondFactorKind::RecoveryCode,
+            label: TokenLabel::default(),
+            digest: TokenSecretDigest::from_bytes(code.digest(user.account.id.as_bytes())),
+            credential: SecondFactorCredential::default(),
+        });
+        let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
+        let principal = self.authenticate(caller).await?;
+        let added = self.propose_any(caller, principal, None, operation).await?;
+        // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
+        let is_stored = matches!(added.effect, ObjectOrDirectoryChangeSummary::Object(change) if change.version == added.revision);
+        let codes = codes.iter().filter(|_| is_stored);
+        Ok(codes.map(RecoveryCode::text).collect())
+    }
+}

@@ -1,0 +1,473 @@
+//! Logins in a browser: by password, by password and second factor, or by a passkey alone.
+
+use quorid_directory::{
+    AccountToken, DirectoryObject, DirectoryObjectReader as _, DirectorySetting,
+    DirectoryStateReader as _, FeatureLevel, LoginRequirement, NewTokenSpec, ObjectId,
+    ObjectSelector, Operation, PresentedToken, Principal, Rejection, SecondFactorKind,
+    SecondFactorLogin, SecondFactorProof, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    has_second_factor,
+};
+use quorid_factors::{PasskeyAssertion, PasskeyChallenge, RecoveryCode, TotpSeed, is_totp_code};
+use subtle::ConstantTimeEq as _;
+use zeroize::Zeroizing;
+
+use super::{
+    SecondFactorError,
+    enrolment::TOTP_SEED,
+    sealed::{SecondFactorStep, SecondFactorStepState},
+};
+use crate::{DirectoryService, ReadConsistency, RequestingClient, ServiceError};
+
+/// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
+const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Properties of the browser in which a person logs in.
+#[derive(Debug, Default)]
+pub struct BrowserStateAtLogin {
+    /// Name of the browser and its operating system, for the lists of sessions and remembered devices.
+    pub label: TokenLabel,
+    /// Session that the browser has already. A login of the same account continues it.
+    pub session: Option<PresentedToken>,
+    /// Tokens in the browser's cookies that may replace the second factor.
+    pub devices: Vec<PresentedToken>,
+    /// Whether the browser gets a token that replaces the second factor at later logins.
+    pub remembers_device: bool,
+    /// Whether the person wants to keep the session when the browser is closed.
+    pub stays: bool,
+    /// Proof that the browser has used a password link; empty if it has none.
+    pub receipt: String,
+}
+
+/// Result of a correct password at a login in a browser.
+#[derive(Debug)]
+pub enum PasswordLoginOutcome {
+    /// The login is complete.
+    LoggedIn(NewBrowserSession),
+    /// The account has a second factor. The text proves the correct password at the next step, for ten minutes.
+    SecondFactorNeeded(String),
+}
+
+/// Tokens that a browser gets at a login.
+#[derive(Debug)]
+pub struct NewBrowserSession {
+    /// Id of the account that has logged in.
+    pub account: ObjectId,
+    /// Text of the session's token.
+    pub token: Zeroizing<String>,
+    /// Lifetime of the session's cookie in ms; `None` if it ends with the browser.
+    pub stay_ms: Option<u64>,
+    /// Text of the token of a remembered device, and its lifetime in ms.
+    pub device: Option<(Zeroizing<String>, u64)>,
+}
+
+/// Request to a browser to use or create a passkey.
+#[derive(Debug)]
+pub struct PasskeyPrompt {
+    /// Options for the browser's WebAuthn call, as JSON.
+    pub options: String,
+    /// Encrypted challenge, which the browser returns with its response.
+    pub challenge: String,
+}
+
+/// Second factors that the login page offers to a person whose password was right.
+#[derive(Debug)]
+pub struct SecondFactorPrompt {
+    /// Whether the person has an authenticator app.
+    pub has_totp: bool,
+    /// Request for one of the person's passkeys; `None` if the person has none.
+    pub passkey: Option<PasskeyPrompt>,
+    /// Time for which the browser can be remembered, in ms; 0 if it cannot.
+    pub remembered_ms: u64,
+}
+
+/// Second factor that a person gives at a login. It is not verified yet.
+pub enum SecondFactorAnswer<'a> {
+    /// A one-time code of an authenticator app, or a recovery code.
+    Code(&'a str),
+    /// The response of a passkey.
+    Passkey {
+        /// Encrypted challenge from the [`PasskeyPrompt`].
+        challenge: &'a str,
+        /// Result of the browser's WebAuthn call, as JSON.
+        response: &'a str,
+    },
+}
+
+impl DirectoryService {
+    /// Checks the password of a person in a browser. Begins a session, unless the account has a second factor and the
+    /// browser is not remembered.
+    pub async fn begin_session(
+        &self,
+        caller: &RequestingClient,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<PasswordLoginOutcome, SecondFactorError> {
+        let caller = &RequestingClient {
+            checks_second_factor: true,
+            ..caller.clone()
+        };
+        let (account, principal) = self
+            .verify_login(caller, ReadConsistency::Linearizable)
+            .await?;
+        let found = self.node.read()?.object(&account)?;
+        let has_factor = found.as_ref().is_some_and(has_second_factor);
+        if let (true, Principal::Account { password, .. }) = (has_factor, &principal) {
+            let Some(proof) = self.remembered_device(&account, &browser.devices)? else {
+                let verified = SecondFactorStepState {
+                    account: Some(account),
+                    revision: *password,
+                    data: Zeroizing::default(),
+                };
+                let sealed = self.seal_step(SecondFactorStep::PasswordVerified, &verified)?;
+                return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
+            };
+            let session = self.log_in_with(caller, principal, account, proof, browser);
+            return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
+        }
+        let (session, token) = self.new_session_token(&account, browser)?;
+        let operation = Operation::CreateToken {
+            account: ObjectSelector::AccountId(account),
+            token: session,
+        };
+        self.propose_any(caller, principal, None, operation).await?;
+        Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
+            account,
+            token,
+            stay_ms: self.stay_ms().filter(|_| browser.stays),
+            device: None,
+        }))
+    }
+
+    /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
+    #[must_use]
+    pub fn stay_ms(&self) -> Option<u64> {
+        let limits = self.session_time_limits().ok()?;
+        (limits.idle_ms.min(limits.lifetime_ms) >= STAY_MIN_MS).then_some(limits.lifetime_ms)
+    }
+
+    /// Finds a valid remembered device of the account among the tokens in a browser's cookies.
+    fn remembered_device(
+        &self,
+        account: &ObjectId,
+        presented: &[PresentedToken],
+    ) -> Result<Option<SecondFactorProof>, ServiceError> {
+        let view = self.node.read()?;
+        if LoginRequirement::FreshLogin.applies_to(&view, account)? {
+            return Ok(None);
+        }
+        let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
+        for given in presented {
+            let found = self.good_token(&view, None, given, TokenPurpose::RememberedDevice)?;
+            if let Some((token, owner)) = found
+                && owner.id == *account
+                && self.is_remembered(&token, remembered_ms)
+            {
+                return Ok(Some(proof(&token, 0)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Creates the request for a login with a passkey alone. Returns none if this server cannot use passkeys.
+    #[must_use]
+    pub fn passkey_login_prompt(&self) -> Option<PasskeyPrompt> {
+        self.passkey_prompt(None, &[]).ok()
+    }
+
+    fn passkey_prompt(
+        &self,
+        account: Option<ObjectId>,
+        allowed: &[&[u8]],
+    ) -> Result<PasskeyPrompt, SecondFactorError> {
+        let challenge = self
+            .issuer_for_factors()?
+            .relying_party()?
+            .begin_login(allowed, self.random_bytes())?;
+        self.sealed_prompt(SecondFactorStep::PasskeyLogin, account, challenge)
+    }
+
+    pub(super) fn sealed_prompt(
+        &self,
+        step: SecondFactorStep,
+        account: Option<ObjectId>,
+        PasskeyChallenge { options, state }: PasskeyChallenge,
+    ) -> Result<PasskeyPrompt, SecondFactorError> {
+        let state = SecondFactorStepState {
+            account,
+            revision: self.node.applied(),
+            data: Zeroizing::new(state),
+        };
+        let challenge = self.seal_step(step, &state)?;
+        Ok(PasskeyPrompt { options, challenge })
+    }
+
+    /// Returns the second factors to offer. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
+    pub fn second_factor_prompt(
+        &self,
+        verified: &str,
+    ) -> Result<SecondFactorPrompt, SecondFactorError> {
+        let (account, _) = self.verified_account(verified)?;
+        let view = self.node.read()?;
+        let tokens = view.tokens_of(&account.id)?;
+        let passkeys = passkey_verifiers(&tokens);
+        Ok(SecondFactorPrompt {
+            has_totp: of_kind(&tokens, SecondFactorKind::Totp).next().is_some(),
+            // Passkeys cannot work if the issuer has become an IP address. Codes still do.
+            passkey: match passkeys.is_empty() {
+                true => None,
+                false => self.passkey_prompt(Some(account.id), &passkeys).ok(),
+            },
+            remembered_ms: match LoginRequirement::FreshLogin.applies_to(&view, &account.id)? {
+                true => 0,
+                false => view.setting(DirectorySetting::RememberedDevices)?,
+            },
+        })
+    }
+
+    /// Returns the account whose password was right at the first step of a login, and its principal.
+    fn verified_account(
+        &self,
+        verified: &str,
+    ) -> Result<(DirectoryObject, Principal), SecondFactorError> {
+        let state = self.open_step(SecondFactorStep::PasswordVerified, verified)?;
+        let id = state.account.ok_or(SecondFactorError::Expired)?;
+        let password = state.revision;
+        let account = self.node.read()?.object(&id)?.filter(|it| {
+            it.password_version == Some(password) && self.may_log_in(it) && has_second_factor(it)
+        });
+        let account = account.ok_or(SecondFactorError::Expired)?;
+        Ok((account, Principal::Account { id, password }))
+    }
+
+    /// Completes a login by a second factor. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
+    pub async fn finish_login(
+        &self,
+        caller: &RequestingClient,
+        verified: &str,
+        answer: SecondFactorAnswer<'_>,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<NewBrowserSession, SecondFactorError> {
+        self.read_barrier(caller).await?;
+        let (account, principal) = self.verified_account(verified)?;
+        let tokens = self.node.read()?.tokens_of(&account.id)?;
+        let proof = match answer {
+            SecondFactorAnswer::Code(code) if is_totp_code(code) => {
+                self.verify_totp(caller, &principal, &tokens, code).await
+            }
+            SecondFactorAnswer::Code(code) => verify_recovery_code(&account.id, &tokens, code),
+            SecondFactorAnswer::Passkey {
+                challenge,
+                response,
+            } => PasskeyAssertion::parse(response)
+                .map_err(SecondFactorError::from)
+                .and_then(|it| self.verify_passkey(Some(account.id), &tokens, challenge, &it)),
+        };
+        if let Err(
+            error @ (SecondFactorError::WrongCode
+            | SecondFactorError::UnknownPasskey
+            | SecondFactorError::Passkey(_)),
+        ) = &proof
+        {
+            self.guard.report(caller, account.login_name(), None);
+            self.login_refused(caller, &account, &error.to_string());
+        }
+        let session = self.log_in_with(caller, principal, account.id, proof?, browser);
+        Ok(session.await?)
+    }
+
+    /// Logs a person in by a passkey alone, which must have verified the person.
+    pub async fn log_in_by_passkey(
+        &self,
+        caller: &RequestingClient,
+        challenge: &str,
+        response: &str,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<NewBrowserSession, SecondFactorError> {
+        let assertion = PasskeyAssertion::parse(response)?;
+        let account = assertion.user().map(ObjectId::from_bytes);
+        let account = account.ok_or(SecondFactorError::UnknownPasskey)?;
+        self.read_barrier(caller).await?;
+        let found = self
+            .node
+            .read()?
+            .object(&account)?
+            .filter(|it| self.may_log_in(it));
+        let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
+        let tokens = self.node.read()?.tokens_of(&account)?;
+        let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
+        // Anybody can name an account, so only failures of passkeys that the account has are logged.
+        if let Err(SecondFactorError::Passkey(error)) = &proof {
+            self.guard.report(caller, person.login_name(), None);
+            self.login_refused(caller, &person, &error.to_string());
+        }
+        let proof = proof?;
+        let id = proof.token;
+        let principal = Principal::Token { id, account };
+        let session = self.log_in_with(caller, principal, account, proof, browser);
+        Ok(session.await?)
+    }
+
+    /// Verifies the signature of a passkey. `after_password_of` is the account whose password was right, if there is
+    /// one: only a challenge that was made after a password accepts a passkey that has not verified its user.
+    fn verify_passkey(
+        &self,
+        after_password_of: Option<ObjectId>,
+        tokens: &[AccountToken],
+        challenge: &str,
+        assertion: &PasskeyAssertion,
+    ) -> Result<SecondFactorProof, SecondFactorError> {
+        let state = self.open_step(SecondFactorStep::PasskeyLogin, challenge)?;
+        if state.account != after_password_of {
+            return Err(SecondFactorError::Expired);
+        }
+        let (passkey, verifier) = of_kind(tokens, SecondFactorKind::Passkey)
+            .find(|(token, _)| *token.digest.as_bytes() == assertion.id_digest())
+            .ok_or(SecondFactorError::UnknownPasskey)?;
+        let sso = self.issuer_for_factors()?;
+        let verified = sso
+            .relying_party()?
+            .finish_login(&state.data, assertion, verifier)?;
+        Ok(SecondFactorProof {
+            sign_count: verified.sign_count,
+            ..proof(passkey, state.revision.0)
+        })
+    }
+
+    /// Verifies a code of an authenticator app. The client learns that a code is wrong only after the cluster has
+    /// counted it, so neither simultaneous guesses nor a new leader give an attacker more tries.
+    async fn verify_totp(
+        &self,
+        caller: &RequestingClient,
+        principal: &Principal,
+        tokens: &[AccountToken],
+        code: &str,
+    ) -> Result<SecondFactorProof, SecondFactorError> {
+        let found = of_kind(tokens, SecondFactorKind::Totp).next();
+        let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
+        let now = self.clock.now();
+        if let Some(until) = app.credential.as_ref().and_then(|it| it.active_lock(now)) {
+            self.guard.count_refusal();
+            let locked = Rejection::CodesLocked { until };
+            return Err(ServiceError::rejected(locked, self.node.applied()).into());
+        }
+        let seed = self.issuer_for_factors()?.decrypt(TOTP_SEED, encrypted);
+        let seed = seed.and_then(|seed| Some(TotpSeed::new(seed.as_slice().try_into().ok()?)));
+        let seed = seed.ok_or(SecondFactorError::SeedLost)?;
+        if let Some(step) = seed.matching_step(code, now.0) {
+            return Ok(proof(app, step));
+        }
+        let count = Operation::CountWrongCode { factor: app.id };
+        self.propose_any(caller, principal.clone(), None, count)
+            .await?;
+        Err(SecondFactorError::WrongCode)
+    }
+
+    /// Proposes the one command of a login with a verified second factor or remembered device.
+    async fn log_in_with(
+        &self,
+        caller: &RequestingClient,
+        principal: Principal,
+        account: ObjectId,
+        proof: SecondFactorProof,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<NewBrowserSession, ServiceError> {
+        let (session, token) = self.new_session_token(&account, browser)?;
+        let remembered_ms = self
+            .node
+            .read()?
+            .setting(DirectorySetting::RememberedDevices)?;
+        let device = (browser.remembers_device && remembered_ms > 0).then(|| {
+            self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
+        });
+        let (device, device_text) = device.unzip();
+        let level = self.node.read()?.level()?;
+        let operation = Operation::LogIn(Box::new(SecondFactorLogin {
+            account,
+            proof,
+            session,
+            device,
+            confirms: level >= FeatureLevel::CONFIRMED_FACTORS
+                && self.is_receipt_of(&browser.receipt, &account)?,
+        }));
+        self.propose_any(caller, principal, None, operation).await?;
+        Ok(NewBrowserSession {
+            account,
+            token,
+            stay_ms: self.stay_ms().filter(|_| browser.stays),
+            device: device_text.map(|text| (text, remembered_ms)),
+        })
+    }
+
+    fn new_session_token(
+        &self,
+        account: &ObjectId,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<(NewTokenSpec, Zeroizing<String>), ServiceError> {
+        let lifetime_ms = self.session_time_limits()?.lifetime_ms;
+        let id = match &browser.session {
+            Some(cookie) => self.continued_session(account, cookie)?,
+            None => None,
+        };
+        Ok(self.new_browser_token(id, TokenPurpose::Session, browser, lifetime_ms))
+    }
+
+    /// Creates a token for a cookie, with a random id unless one is given. Returns its description for the command, and
+    /// its text for the browser.
+    fn new_browser_token(
+        &self,
+        id: Option<TokenId>,
+        purpose: TokenPurpose,
+        browser: &BrowserStateAtLogin,
+        lifetime_ms: u64,
+    ) -> (NewTokenSpec, Zeroizing<String>) {
+        let (random_id, secret) = self.new_token();
+        let id = id.unwrap_or(random_id);
+        let token = NewTokenSpec {
+            id,
+            digest: secret.digest(),
+            purpose,
+            scope: TokenScope::Write,
+            label: browser.label.clone(),
+            lifetime_ms: Some(lifetime_ms),
+            grant: None,
+        };
+        (token, secret.text(id))
+    }
+}
+
+/// Verifies a recovery code. Nobody can guess its 80 bits, so wrong ones lock nothing, and a right one works while
+/// one-time codes are locked.
+fn verify_recovery_code(
+    account: &ObjectId,
+    tokens: &[AccountToken],
+    code: &str,
+) -> Result<SecondFactorProof, SecondFactorError> {
+    let code = RecoveryCode::parse(code).ok_or(SecondFactorError::WrongCode)?;
+    let digest = code.digest(account.as_bytes());
+    let mut codes = of_kind(tokens, SecondFactorKind::RecoveryCode);
+    let found = codes.find(|(token, _)| token.digest.as_bytes().ct_eq(&digest).into());
+    let (token, _) = found.ok_or(SecondFactorError::WrongCode)?;
+    Ok(proof(token, 0))
+}
+
+fn proof(token: &AccountToken, step: u64) -> SecondFactorProof {
+    SecondFactorProof {
+        token: token.id,
+        step,
+        sign_count: 0,
+    }
+}
+
+/// The second factors of one kind among an account's tokens, each with its public key or encrypted seed.
+fn of_kind(
+    tokens: &[AccountToken],
+    kind: SecondFactorKind,
+) -> impl Iterator<Item = (&AccountToken, &[u8])> {
+    let factors = tokens.iter();
+    let factors = factors.filter(move |token| token.second_factor() == Some(kind));
+    factors.filter_map(|token| Some((token, token.credential.as_ref()?.verifier.as_slice())))
+}
+
+pub(super) fn passkey_verifiers(tokens: &[AccountToken]) -> Vec<&[u8]> {
+    let passkeys = of_kind(tokens, SecondFactorKind::Passkey);
+    passkeys.map(|(_, verifier)| verifier).collect()
+}

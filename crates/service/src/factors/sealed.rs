@@ -1,0 +1,102 @@
+//! Encrypted state of a login or an enrolment, which the browser carries from one page to the next.
+
+use std::sync::Arc;
+
+use quorid_directory::{ObjectId, Revision, Time};
+use zeroize::Zeroizing;
+
+use super::SecondFactorError;
+use crate::{DirectoryService, SsoAvailability, SsoIssuerWithKeys};
+
+/// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own step only.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum SecondFactorStep {
+    /// The password was right, and the second factor is missing.
+    PasswordVerified,
+    PasskeyLogin,
+    PasskeyEnrolment,
+    TotpEnrolment,
+    /// The password was set by a link.
+    LinkUsed,
+}
+
+impl SecondFactorStep {
+    fn purpose(self) -> &'static str {
+        match self {
+            Self::PasswordVerified => "verified password",
+            Self::PasskeyLogin => "passkey login",
+            Self::PasskeyEnrolment => "passkey enrolment",
+            Self::TotpEnrolment => "totp enrolment",
+            Self::LinkUsed => "used password link",
+        }
+    }
+
+    fn lifetime_ms(self) -> u64 {
+        match self {
+            Self::PasswordVerified => 10 * 60 * 1_000,
+            Self::PasskeyLogin | Self::PasskeyEnrolment | Self::TotpEnrolment | Self::LinkUsed => {
+                60 * 60 * 1_000
+            }
+        }
+    }
+}
+
+/// State of a login with a second factor, or of the enrolment of one, between two requests of the browser.
+pub(super) struct SecondFactorStepState {
+    /// Id of the person; `None` at a login with a passkey alone, because the passkey will name the person.
+    pub(super) account: Option<ObjectId>,
+    /// Version of the verified or new password. For other steps, the revision at which the page was made.
+    pub(super) revision: Revision,
+    /// Challenge for a passkey, or the seed of a new authenticator app.
+    pub(super) data: Zeroizing<Vec<u8>>,
+}
+
+impl DirectoryService {
+    /// Returns the issuer, whose cluster secret and host name second factors need.
+    pub(super) fn issuer_for_factors(&self) -> Result<Arc<SsoIssuerWithKeys>, SecondFactorError> {
+        match self.sso()? {
+            SsoAvailability::Ready(sso) => Ok(sso),
+            SsoAvailability::Off => Err(SecondFactorError::NotSetUp),
+            SsoAvailability::SecretMissing => Err(SecondFactorError::SecretMissing),
+        }
+    }
+
+    pub(super) fn seal_step(
+        &self,
+        step: SecondFactorStep,
+        state: &SecondFactorStepState,
+    ) -> Result<String, SecondFactorError> {
+        let expires = self.clock.now().after(step.lifetime_ms());
+        let account = state.account.map_or([0; 16], |id| *id.as_bytes());
+        let parts: [&[u8]; 4] = [
+            &expires.0.to_be_bytes(),
+            &state.revision.0.to_be_bytes(),
+            &account,
+            &state.data,
+        ];
+        let content = Zeroizing::new(parts.concat());
+        let secret = &self.issuer_for_factors()?.secret;
+        Ok(secret.seal(step.purpose(), self.random_bytes(), &content))
+    }
+
+    pub(super) fn open_step(
+        &self,
+        step: SecondFactorStep,
+        sealed: &str,
+    ) -> Result<SecondFactorStepState, SecondFactorError> {
+        let sso = self.issuer_for_factors()?;
+        let open = || {
+            let content = sso.secret.open(step.purpose(), sealed)?;
+            let (expires, rest) = content.split_first_chunk()?;
+            let (revision, rest) = rest.split_first_chunk()?;
+            let (account, data) = rest.split_first_chunk()?;
+            let is_valid = self.clock.now() < Time(u64::from_be_bytes(*expires));
+            is_valid.then(|| SecondFactorStepState {
+                account: (*account != [0; 16]).then(|| ObjectId::from_bytes(*account)),
+                revision: Revision(u64::from_be_bytes(*revision)),
+                data: Zeroizing::new(data.to_vec()),
+            })
+        };
+        open().ok_or(SecondFactorError::Expired)
+    }
+}

@@ -1,0 +1,250 @@
+//! Groups: clients read those that are visible to them; operators and user managers change them.
+
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, AuthorizationAction, DirectoryObject,
+    DirectoryObjectReader as _, FeatureLevel, GROUP_NAME, GroupMemberEdits, GroupMembership,
+    ObjectId, ObjectKind, ObjectSelector, Operation, PasswordChangeToAuthorize, PasswordHashChange,
+    Principal, RequestId, UniqueValueKey,
+};
+use quorid_runtime::turns::{SEARCHES, turn};
+
+use super::{
+    ClientViewOfObject, DirectoryService, ListPage, ObjectChangeRequest, ObjectDeletionRequest,
+    PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+    audit::refused, existing,
+};
+
+/// Member of a group.
+#[derive(Debug)]
+pub struct GroupMember {
+    /// Kind of the group's member: person, service or group.
+    pub kind: ObjectKind,
+    /// Object id of the group's member.
+    pub id: ObjectId,
+    /// Login name of the member if it is an account, or group name if it is a group.
+    pub name: String,
+}
+
+impl DirectoryService {
+    /// Changes the attributes and members of a group.
+    pub(super) async fn modify_group(
+        &self,
+        caller: &RequestingClient,
+        change: ObjectChangeRequest,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        let target = change.target.clone();
+        let operation = Operation::Change {
+            target: change.target,
+            expected_version: change.expected_version,
+            edits: change.edits,
+            verifier: PasswordHashChange::Keep,
+            members: change.members,
+        };
+        let authorized = self.authorize_group_change(caller, &target, &operation);
+        let principal = authorized.await?;
+        self.check_growth(caller, change.request, &operation)
+            .await?;
+        self.propose_with_members(caller, principal, change.request, operation)
+            .await
+    }
+
+    /// Deletes a group. Returns its last version.
+    pub(super) async fn delete_group(
+        &self,
+        caller: &RequestingClient,
+        removal: ObjectDeletionRequest,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        let operation = Operation::Delete {
+            target: removal.target.clone(),
+            expected_version: removal.expected_version,
+        };
+        let authorized = self.authorize_group_change(caller, &removal.target, &operation);
+        let principal = authorized.await?;
+        self.propose_when_settled(caller, principal, removal.request, operation)
+            .await
+    }
+
+    /// Authorizes a client to change or delete a group.
+    ///
+    /// If the group does not exist, the command is still proposed, so that the error comes from the
+    /// Raft log. But only clients that may create such a group can propose the command.
+    async fn authorize_group_change(
+        &self,
+        caller: &RequestingClient,
+        target: &ObjectSelector,
+        operation: &Operation,
+    ) -> Result<Principal, ServiceError> {
+        const WHAT: &str = "changing a group";
+        if !caller.has_login() {
+            return self.operator(caller, WHAT).await;
+        }
+        self.read_barrier(caller).await?;
+        let principal = self.authenticate(caller).await?;
+        let view = self.node.read()?;
+        let found = self.sight(caller, &view, &principal)?.find(&view, target)?;
+        let actions = match &found {
+            Ok(group) => group_actions(group, operation),
+            Err(_) => vec![AuthorizationAction::Create(ObjectKind::Group, &[])],
+        };
+        for action in actions {
+            let may = self.check_right(caller, &view, &principal, action);
+            self.audit_refusal(caller, || refused(action, WHAT), may)?;
+        }
+        Ok(principal)
+    }
+
+    /// Proposes to create or change a group, together with its members.
+    ///
+    /// Below feature level 7, the members are set by a second command. If that command is refused,
+    /// a new group is deleted again, but changed attributes of an existing group stay. A dry run
+    /// for a new group then only checks that the members exist, because the group itself does not.
+    pub(super) async fn propose_with_members(
+        &self,
+        caller: &RequestingClient,
+        principal: Principal,
+        request: Option<RequestId>,
+        mut operation: Operation,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        if self.needs_staging(request, &operation)? {
+            let members = take_members(&mut operation);
+            // The future is boxed, because it would enlarge that of every create.
+            return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
+        }
+        let needed = FeatureLevel::MEMBERS_WITH_GROUP;
+        if operation.level() < needed || self.node.read()?.level()? >= needed {
+            return self.propose(caller, principal, request, operation).await;
+        }
+        let members = take_members(&mut operation);
+        // Checks that all members exist before the group is changed. The later command that sets
+        // the members is rarely refused for another reason.
+        self.read_barrier(caller).await?;
+        let view = self.node.read()?;
+        let sight = self.sight(caller, &view, &principal)?;
+        for member in members.add.iter().chain(&members.remove) {
+            existing(&view, &sight, member)?;
+        }
+        drop(view);
+        let is_new = matches!(operation, Operation::Create { .. });
+        let first = self.propose(caller, principal.clone(), request, operation);
+        let first = first.await?;
+        if caller.dry_run && is_new {
+            return Ok(first);
+        }
+        let group = &first.value.object;
+        let (target, version) = (ObjectSelector::GroupId(group.id), group.version);
+        let change = Operation::Change {
+            target: target.clone(),
+            expected_version: None,
+            edits: Vec::new(),
+            verifier: PasswordHashChange::Keep,
+            members: Some(members),
+        };
+        match self.propose(caller, principal.clone(), None, change).await {
+            Err(refused @ ServiceError::Rejected { .. }) if is_new => {
+                let removal = Operation::Delete {
+                    target,
+                    expected_version: Some(version),
+                };
+                // An error from deleting the new group is ignored: the client needs the reason why
+                // the members were refused.
+                drop(self.propose(caller, principal, None, removal).await);
+                Err(refused)
+            }
+            // A dry run stores nothing, so only the result of the first of the two commands has the
+            // group's new attributes.
+            Ok(_) if caller.dry_run => Ok(first),
+            answer => answer,
+        }
+    }
+
+    /// Returns up to `limit` groups that follow the group `after`. Groups are sorted by name.
+    pub async fn groups(
+        &self,
+        caller: &RequestingClient,
+        after: Option<UniqueValueKey>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<ResultWithRevision<ListPage<ClientViewOfObject, UniqueValueKey>>, ServiceError>
+    {
+        let (view, sight) = self.authorize_reader(caller, consistency).await?;
+        turn(&SEARCHES, caller.source()).await;
+        let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX, |id| {
+            sight.shows_object(ObjectKind::Group, id)
+        })?;
+        let groups = groups.into_iter();
+        let groups = groups.map(|group| sight.show(group).named(&view));
+        let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
+        let page = ListPage::new(groups, more, |last| {
+            let name = AttributeValue::Text(last.object.group_name().to_owned());
+            UniqueValueKey {
+                attribute: GROUP_NAME,
+                key: AttributeSyntax::GroupName.key(&name),
+            }
+        });
+        ResultWithRevision::read_from(&view, page)
+    }
+
+    /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by kind and id.
+    pub async fn members(
+        &self,
+        caller: &RequestingClient,
+        group: &ObjectSelector,
+        after: Option<(ObjectKind, ObjectId)>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<ResultWithRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError>
+    {
+        let reading = self.reading(caller, consistency).await?;
+        let view = &reading.view;
+        let group = existing(view, &reading.sight, group)?;
+        let after = after.map(|(kind, member)| GroupMembership {
+            group: group.id,
+            kind,
+            member,
+        });
+        let (memberships, more) = reading.members_page(&group.id, after, limit).await?;
+        let mut members = Vec::with_capacity(memberships.len());
+        for membership in memberships {
+            let object = view.object(&membership.member)?;
+            members.extend(object.map(|object| GroupMember {
+                kind: object.kind,
+                id: object.id,
+                name: object.name().to_owned(),
+            }));
+        }
+        let page = ListPage::new(members, more, |last| (last.kind, last.id));
+        ResultWithRevision::read_from(view, page)
+    }
+}
+
+/// Removes the members from an operation that creates or changes a group, and returns them.
+fn take_members(operation: &mut Operation) -> GroupMemberEdits {
+    if let Operation::Create { members, .. } = operation {
+        return GroupMemberEdits {
+            add: std::mem::take(members),
+            remove: Vec::new(),
+        };
+    }
+    if let Operation::Change { members, .. } = operation {
+        return members.take().unwrap_or_default();
+    }
+    GroupMemberEdits::default()
+}
+
+/// Returns the actions for which a client must be authorized to execute this operation on an
+/// existing group.
+fn group_actions<'a>(
+    group: &'a DirectoryObject,
+    operation: &'a Operation,
+) -> Vec<AuthorizationAction<'a>> {
+    let Operation::Change { edits, members, .. } = operation else {
+        return vec![AuthorizationAction::Delete(group)];
+    };
+    let is_members_only = operation.as_members_only().is_some();
+    let change = AuthorizationAction::Change(group, edits, PasswordChangeToAuthorize::Keep);
+    let change = (!is_members_only).then_some(change);
+    let members = members
+        .as_ref()
+        .map(|_| AuthorizationAction::ChangeMembers(group));
+    change.into_iter().chain(members).collect()
+}

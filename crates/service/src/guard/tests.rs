@@ -1,0 +1,330 @@
+//! Simulations of password guessing and normal logins at one server, with a paused clock.
+
+use std::{cell::RefCell, collections::HashMap, time::Duration};
+
+use futures_util::future::join_all;
+use quorid_directory::LoginName;
+use quorid_node::ForwardOrRefusePolicy;
+use quorid_passwords::{PasswordHashAndLengthSettings, PasswordHashingError, Scope};
+use quorid_runtime::seams::{ServerWorkExecutor, SystemRandomByteSource};
+use tokio::{
+    runtime::Handle,
+    time::{sleep, timeout},
+};
+
+use super::*;
+
+/// Duration of one password hash with the parameters that OWASP recommends.
+const HASH: Duration = Duration::from_millis(20);
+/// Pause before a simulated user whose login was refused tries again.
+const RETRY: Duration = Duration::from_millis(200);
+const GUESSERS_RETRY: Duration = Duration::from_secs(1);
+const ATTACK: Duration = Duration::from_secs(60);
+const GUESSERS: u16 = 1_000;
+const ANA: Scope<'_> = Scope {
+    source: None,
+    account: b"ana",
+};
+/// Time limit for one try of a client that does not wait for a whole hash.
+const TRY: Duration = Duration::from_millis(7);
+
+/// Simulated thread pool in which every job takes as long as a password hash.
+struct SimulatedHashThreadPool;
+
+impl ServerWorkExecutor for SimulatedHashThreadPool {
+    fn run(&self, work: Box<dyn FnOnce() + Send>) {
+        tokio::spawn(async {
+            sleep(HASH).await;
+            work();
+        });
+    }
+
+    fn connection_runtime(&self) -> Handle {
+        Handle::current()
+    }
+}
+
+/// Number of password guesses that the server has checked, for each login name.
+type TestPasswordGuessCounts = RefCell<HashMap<String, u32>>;
+
+async fn guard() -> (PasswordGuessThrottle, StoredPasswordHash) {
+    let settings = PasswordHashAndLengthSettings {
+        memory_kib: 8,
+        iterations: 1,
+        threads: 1,
+        ..PasswordHashAndLengthSettings::for_cores(1)
+    };
+    let passwords = PasswordHashThreadPool::new(
+        settings,
+        Arc::new(SystemRandomByteSource),
+        Arc::new(SimulatedHashThreadPool),
+    );
+    let passwords = Arc::new(passwords.expect("valid settings"));
+    let verifier = passwords
+        .hash(password("secret"), PasswordHashPriority::Known, ANA)
+        .await;
+    (
+        PasswordGuessThrottle::new(passwords),
+        verifier.expect("hashed"),
+    )
+}
+
+fn limits() -> WrongPasswordLimits {
+    WrongPasswordLimits::of(|setting| Ok(setting.default_value())).expect("there are defaults")
+}
+
+fn password(typed: &str) -> ClearTextPassword {
+    ClearTextPassword::parse(typed).expect("valid")
+}
+
+/// Simulated client with its own network address.
+struct SimulatedLoginClient<'a> {
+    guard: &'a PasswordGuessThrottle,
+    caller: RequestingClient,
+}
+
+impl<'a> SimulatedLoginClient<'a> {
+    fn new(guard: &'a PasswordGuessThrottle, network: u8, number: u16) -> Self {
+        let [high, low] = number.to_be_bytes();
+        let address = format!("10.{network}.{high}.{low}:50000");
+        Self {
+            guard,
+            caller: RequestingClient {
+                address: ClientAddress::parse(&address).expect("valid"),
+                operator: None,
+                certificate: None,
+                login: None,
+                if_not_leader: ForwardOrRefusePolicy::Refuse,
+                principal: None,
+                state_is_current: false,
+                dry_run: false,
+                checks_second_factor: false,
+                in_browser: false,
+            },
+        }
+    }
+
+    async fn log_in(
+        &self,
+        name: &str,
+        typed: &str,
+        is: &StoredPasswordHash,
+    ) -> Result<bool, ServiceError> {
+        let attempt = LoginAttempt {
+            caller: &self.caller,
+            named: &ObjectSelector::LoginName(LoginName::parse(name).expect("valid")),
+            account: None,
+            passwords: &[&password(typed)],
+            verifier: Some(is.clone()),
+            proven: false,
+        };
+        let checked = self.guard.check(attempt, false, limits(), None).await;
+        checked.map(|verdict| verdict == PasswordCheckResult::Right)
+    }
+
+    /// Repeats a login until it succeeds. Returns the time that this takes.
+    async fn gets_in(&self, name: &str, is: &StoredPasswordHash) -> Duration {
+        let start = Instant::now();
+        while !matches!(self.log_in(name, "secret", is).await, Ok(true)) {
+            sleep(RETRY).await;
+        }
+        start.elapsed()
+    }
+
+    /// Sends password guesses until the end of the simulated attack. `name` returns the login name
+    /// for each guess.
+    async fn guesses(
+        &self,
+        name: impl Fn(u32) -> String,
+        is: &StoredPasswordHash,
+        answered: &TestPasswordGuessCounts,
+    ) {
+        let (start, mut tried) = (Instant::now(), 0);
+        while start.elapsed() < ATTACK {
+            tried += 1;
+            let (name, typed) = (name(tried), format!("{tried} of {}", self.caller.address));
+            match self.log_in(&name, &typed, is).await {
+                Ok(fits) => {
+                    assert!(!fits);
+                    *answered.borrow_mut().entry(name).or_default() += 1;
+                }
+                Err(ServiceError::TooManyFailures { wait }) => {
+                    sleep(wait.min(GUESSERS_RETRY)).await
+                }
+                Err(ServiceError::Password(PasswordHashingError::Busy { .. })) => {
+                    sleep(GUESSERS_RETRY).await
+                }
+                Err(other) => panic!("{other}"),
+            }
+        }
+    }
+}
+
+/// Logins of normal users stay fast during an attack. Half of the attackers try many passwords for
+/// a few accounts. The others try one password for each of many accounts.
+#[tokio::test(start_paused = true)]
+async fn honest_logins_take_less_than_two_seconds_while_a_thousand_guess() {
+    let (guard, is) = &guard().await;
+    let (people, answered) = (
+        |number: u16| format!("user{}", number % 100),
+        &TestPasswordGuessCounts::default(),
+    );
+    let everyday: Vec<_> = (0..20)
+        .map(|it| SimulatedLoginClient::new(guard, 1, it))
+        .collect();
+    for (number, person) in (0..).zip(&everyday) {
+        person.gets_in(&people(number), is).await;
+    }
+    let attack = (0..GUESSERS).map(|number| async move {
+        let guesser = SimulatedLoginClient::new(guard, 2, number);
+        let name = |tried| match number % 2 {
+            0 => people(number),
+            _ => format!("name{tried}"),
+        };
+        guesser.guesses(name, is, answered).await;
+    });
+    let honest = (0..).zip(&everyday).map(|(number, person)| async move {
+        let (start, mut longest) = (Instant::now(), Duration::ZERO);
+        while start.elapsed() < ATTACK {
+            longest = longest.max(person.gets_in(&people(number), is).await);
+            sleep(Duration::from_secs(1)).await;
+        }
+        longest
+    });
+    let newcomer = async {
+        sleep(ATTACK / 2).await;
+        SimulatedLoginClient::new(guard, 3, 0)
+            .gets_in("new", is)
+            .await
+    };
+    let (_, honest, newcomer) = tokio::join!(join_all(attack), join_all(honest), newcomer);
+
+    let longest = honest.into_iter().max().expect("somebody logged in");
+    assert!(longest < Duration::from_secs(2), "{longest:?}");
+    assert!(newcomer < Duration::from_secs(2), "{newcomer:?}");
+    let answered = answered.borrow();
+    let most = answered.values().max().expect("there were guesses");
+    assert!(*most <= limits().failures_max, "{most}");
+    assert!(guard.failed().held_up > 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn simultaneous_guesses_do_not_exceed_the_limit() {
+    let (guard, is) = &guard().await;
+    let answered = &TestPasswordGuessCounts::default();
+    let at_once = (0..100).map(|number| async move {
+        let guesser = SimulatedLoginClient::new(guard, 2, number);
+        guesser.guesses(|_| "ana".to_owned(), is, answered).await;
+    });
+    join_all(at_once).await;
+    let answered = answered.borrow()["ana"];
+    assert!(answered <= limits().failures_max, "{answered}");
+}
+
+#[test]
+fn the_log_has_addresses_without_ports() {
+    for (address, expected) in [
+        ("192.0.2.7:50000", "192.0.2.7"),
+        ("[2001:db8::1]:50000", "2001:db8::1"),
+    ] {
+        let address = ClientAddress::parse(address).expect("valid");
+        assert_eq!(without_port(&address), expected);
+    }
+}
+
+/// Tests how the Raft leader counts login attempts that a follower reports.
+#[tokio::test(start_paused = true)]
+async fn typing_errors_before_a_login_at_a_follower_never_cause_a_delay() {
+    let (guard, _) = guard().await;
+    let tell = |tried| {
+        let guess = PasswordAttemptAtFollower {
+            target: [1; 16],
+            client: ClientAddress::parse("10.0.0.1:50000").expect("valid"),
+            familiar: true,
+            shared: false,
+            tried,
+        };
+        guard.count(&guess, limits(), None)
+    };
+    for day in 1..=20 {
+        for typed in [2 * day, 2 * day + 1] {
+            assert_eq!(
+                tell(ReportedPasswordAttemptOutcome::NotYet),
+                LoginDelayAndLockDecision::default(),
+                "day {day}"
+            );
+            assert_eq!(
+                tell(ReportedPasswordAttemptOutcome::Wrong(typed)),
+                LoginDelayAndLockDecision::default(),
+                "day {day}"
+            );
+        }
+        tell(ReportedPasswordAttemptOutcome::Right);
+    }
+}
+
+/// Repeats a request until a try gets its answer in time.
+async fn retried<T>(request: impl AsyncFn() -> T) -> T {
+    assert!(
+        timeout(TRY, request()).await.is_err(),
+        "a hash outlasts a try"
+    );
+    for _ in 0..10 {
+        if let Ok(answer) = timeout(TRY, request()).await {
+            return answer;
+        }
+    }
+    panic!("no try got an answer");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_is_changed_although_each_hash_outlasts_a_try() {
+    let (guard, old) = &guard().await;
+    let client = SimulatedLoginClient::new(guard, 1, 0);
+    let hash = || {
+        guard
+            .passwords
+            .hash(password("new"), PasswordHashPriority::Known, ANA)
+    };
+    let change = async || {
+        assert!(client.log_in("ana", "secret", old).await.expect("checked"));
+        hash().await.expect("hashed")
+    };
+    let new = retried(change).await;
+    assert_ne!(hash().await.expect("hashed"), new, "a salt is used once");
+    for (typed, is, expected) in [
+        ("new", &new, true),
+        ("secret", &new, false),
+        ("guess", old, false),
+    ] {
+        let checked = retried(async || client.log_in("ana", typed, is).await);
+        assert_eq!(checked.await.expect("checked"), expected, "{typed}");
+    }
+    assert_eq!(guard.failed().wrong, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_check_serves_no_other_account_or_address() {
+    let (guard, is) = &guard().await;
+    for (number, name) in [(0, "ana"), (0, "ben"), (1, "ana")] {
+        let client = SimulatedLoginClient::new(guard, 1, number);
+        let checked = retried(async || client.log_in(name, "guess", is).await);
+        assert!(!checked.await.expect("checked"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_check_does_not_confirm_a_password_after_cancelled_guesses() {
+    let (guard, is) = &guard().await;
+    let client = SimulatedLoginClient::new(guard, 1, 0);
+    let is_quick = async |typed| timeout(TRY, client.log_in("ana", typed, is)).await.is_ok();
+    assert!(
+        retried(async || client.log_in("ana", "secret", is).await)
+            .await
+            .expect("checked")
+    );
+    assert!(is_quick("secret").await);
+    for typed in ["first", "second", "third", "secret"] {
+        assert!(!is_quick(typed).await, "{typed}");
+    }
+}

@@ -1,0 +1,141 @@
+//! Finds the changes in the history about which the owner of an account is told.
+
+use quorid_directory::{
+    ChangeAuthor, DirectoryObjectReader as _, MAIL, ObjectChangeKind, ObjectChangeRecord,
+    ObjectKind, PasswordChangeInHistory, Revision, SecondFactorKind, Time, TokenPurpose,
+    object_at_version,
+};
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+
+use super::{DirectoryService, LOOKED_AT_MAX, ServerUnavailable};
+
+/// Change of something that opens an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum CredentialChange {
+    /// The account has a new password.
+    PasswordSet,
+    /// The account has no password any more.
+    PasswordRemoved,
+    /// A second factor was added.
+    FactorAdded,
+    /// A second factor was removed.
+    FactorRemoved,
+    /// New recovery codes were made.
+    RecoveryCodes,
+    /// The mail address has changed.
+    Address,
+}
+
+/// Notice of one change, for one mail address.
+#[derive(Debug)]
+pub struct OwnerNotice {
+    /// Login name of the account.
+    pub login_name: String,
+    /// Mail address that gets the notice.
+    pub address: String,
+    /// The change to report.
+    pub change: CredentialChange,
+    /// Time of the change.
+    pub time: Time,
+}
+
+impl DirectoryService {
+    /// Returns the notices for some changes after the revision `seen`, and the revision after which to continue.
+    /// Followers skip the changes, because the leader sends their notices.
+    pub fn owner_notices(&self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
+        let (mut notices, applied) = (Vec::new(), self.node.applied());
+        match self.node.check_leader() {
+            Ok(()) if applied > seen => {}
+            Err(ServerUnavailable::NotLeader {
+                leader: Some(_), ..
+            }) => return Ok((notices, applied.max(seen))),
+            // During an election, this server keeps its position, because it may win.
+            Ok(()) | Err(_) => return Ok((notices, seen)),
+        }
+        let view = self.node.read()?;
+        let (mut next, mut left) = (view.revision()?, LOOKED_AT_MAX);
+        view.changes(seen, |revision, record| {
+            if let Some(record) = record.object() {
+                notices.extend(notices_of(&view, revision, record)?);
+            }
+            left -= 1;
+            if left == 0 {
+                next = revision;
+            }
+            Ok(left > 0)
+        })?;
+        Ok((notices, next))
+    }
+}
+
+fn notices_of(
+    view: &DirectoryReadView,
+    revision: Revision,
+    record: &ObjectChangeRecord,
+) -> Result<Vec<OwnerNotice>, Fault> {
+    let change = login_change(record);
+    // The first address of an account replaces none, so there is nobody to warn.
+    let mail = record
+        .attributes
+        .get(&MAIL)
+        .filter(|it| !it.before.is_empty());
+    let is_told = (record.kind, record.done) == (ObjectKind::Person, ObjectChangeKind::Changed)
+        && (change.is_some() || mail.is_some());
+    if !is_told {
+        return Ok(Vec::new());
+    }
+    let Some(current) = view.object(&record.id)? else {
+        return Ok(Vec::new());
+    };
+    let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
+    let former = mail.map_or(&[][..], |it| &it.before);
+    let lost = former.iter().filter(|it| !account.has_address(it));
+    let mut addresses: Vec<_> = lost
+        .chain(former.first())
+        .chain(account.values(MAIL).first())
+        .map(ToString::to_string)
+        .collect();
+    addresses.sort_by_key(|it| it.to_ascii_lowercase());
+    addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+    let changes = change
+        .into_iter()
+        .chain(mail.map(|_| CredentialChange::Address));
+    let notices = changes.flat_map(|change| {
+        addresses.iter().map(move |address| OwnerNotice {
+            login_name: record.name.clone(),
+            address: address.clone(),
+            change,
+            time: record.stamp.time,
+        })
+    });
+    Ok(notices.collect())
+}
+
+/// The change of the password or of second factors in a record. No command changes both.
+fn login_change(record: &ObjectChangeRecord) -> Option<CredentialChange> {
+    match record.password {
+        PasswordChangeInHistory::Set { .. } => return Some(CredentialChange::PasswordSet),
+        PasswordChangeInHistory::Removed { .. } => return Some(CredentialChange::PasswordRemoved),
+        PasswordChangeInHistory::Kept => {}
+    }
+    // A reset by somebody else has its own mail, whose outcome is a part of the response.
+    if record.stamp.actor != ChangeAuthor::Account(record.id) {
+        return None;
+    }
+    let mut factors = record
+        .tokens
+        .iter()
+        .filter(|it| matches!(it.purpose, TokenPurpose::SecondFactor(_)));
+    let Some(added) = factors.clone().find(|it| it.created) else {
+        return factors.next().map(|_| CredentialChange::FactorRemoved);
+    };
+    // A record lists recovery codes after the factor with which they came.
+    Some(
+        if added.purpose == TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) {
+            CredentialChange::RecoveryCodes
+        } else {
+            CredentialChange::FactorAdded
+        },
+    )
+}

@@ -1,0 +1,135 @@
+//! Pages of search results that a client selects by their index, as SCIM's `startIndex` does.
+//!
+//! Finding such a page and the number of all results takes a search from the first object to the last. For a client that
+//! reads all accounts page by page, the total time would grow with the square of their number. So the server remembers
+//! where recent pages of unfiltered lists have ended, and corrects these positions by the history of changes.
+
+use std::collections::VecDeque;
+
+use parking_lot::Mutex;
+use quorid_directory::{ObjectChangeKind, ObjectId, ObjectKind, Revision, SearchFilter};
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+
+use super::{AccessCheckedDirectoryReader, RunningDirectorySearch};
+use crate::ServiceError;
+
+/// Number of page ends in lists of accounts or groups that a server remembers.
+const POSITIONS_MAX: usize = 64;
+/// Maximum size of the changes by which a position is corrected, in bytes as stored.
+const CHANGES_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The ends of the pages that clients have read last, the newest first.
+#[derive(Debug, Default)]
+pub(crate) struct RecentListPositions(Mutex<VecDeque<ListPosition>>);
+
+/// Position in the list of all objects of some kinds, in the order of their ids.
+#[derive(Debug, Clone, Copy)]
+struct ListPosition {
+    kinds: &'static [ObjectKind],
+    /// Id after which the list continues.
+    after: ObjectId,
+    /// Revision at which the two numbers were counted.
+    revision: Revision,
+    /// Number of objects whose id is `after` or lower.
+    passed: usize,
+    /// Number of all objects in the list.
+    total: usize,
+}
+
+impl AccessCheckedDirectoryReader {
+    /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the number of all results.
+    pub async fn page_by_index(
+        &self,
+        mut search: RunningDirectorySearch,
+        skip: usize,
+        limit: usize,
+    ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
+        let kinds = only_kinds(&search.filter);
+        let known = match kinds.and_then(|it| self.positions.nearest(it, skip, self.revision)) {
+            Some(known) => known.corrected(&self.view)?.filter(|it| it.passed <= skip),
+            None => None,
+        };
+        search.after = known.map(|it| it.after);
+        let (mut ids, mut passed) = (Vec::new(), known.map_or(0, |it| it.passed));
+        while !search.has_ended() && (known.is_none() || ids.len() < limit) {
+            for object in self.next(&mut search, usize::MAX).await? {
+                passed += 1;
+                if passed > skip && ids.len() < limit {
+                    ids.push(object.id);
+                }
+            }
+        }
+        let total = known.map_or(passed, |it| it.total);
+        if let (Some(kinds), Some(last)) = (kinds, ids.last()) {
+            self.positions.remember(ListPosition {
+                kinds,
+                after: *last,
+                revision: self.revision,
+                passed: skip + ids.len(),
+                total,
+            });
+        }
+        Ok((ids, total))
+    }
+}
+
+/// The kinds of objects that a filter selects, if it has no other condition.
+fn only_kinds(filter: &SearchFilter) -> Option<&'static [ObjectKind]> {
+    if let SearchFilter::And(all) = filter
+        && let [SearchFilter::Kinds(kinds)] = all.as_slice()
+    {
+        return Some(kinds);
+    }
+    None
+}
+
+impl RecentListPositions {
+    /// Returns the last position in a list that has passed at most `skip` objects, and is not newer than `revision`.
+    fn nearest(
+        &self,
+        kinds: &[ObjectKind],
+        skip: usize,
+        revision: Revision,
+    ) -> Option<ListPosition> {
+        let all = self.0.lock();
+        let usable = all
+            .iter()
+            .filter(|it| it.kinds == kinds && it.passed <= skip && it.revision <= revision);
+        usable.max_by_key(|it| (it.passed, it.revision)).copied()
+    }
+
+    fn remember(&self, position: ListPosition) {
+        let mut all = self.0.lock();
+        all.push_front(position);
+        all.truncate(POSITIONS_MAX);
+    }
+}
+
+impl ListPosition {
+    /// Returns this position with the numbers at the revision of `view`. `None` if there were too many changes since, or
+    /// the history no longer has all of them.
+    fn corrected(mut self, view: &DirectoryReadView) -> Result<Option<Self>, Fault> {
+        if view.changes_floor()? > self.revision {
+            return Ok(None);
+        }
+        let mut bytes = 0;
+        view.changes(self.revision, |_, record| {
+            if let Some(record) = record.object().filter(|it| self.kinds.contains(&it.kind)) {
+                let added = match record.done {
+                    ObjectChangeKind::Created | ObjectChangeKind::Restored => 1,
+                    ObjectChangeKind::Deleted => -1,
+                    ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
+                };
+                self.total = self.total.saturating_add_signed(added);
+                if record.id <= self.after {
+                    self.passed = self.passed.saturating_add_signed(added);
+                }
+            }
+            bytes += record.bytes();
+            Ok(bytes <= CHANGES_BYTES_MAX)
+        })?;
+        self.revision = view.revision()?;
+        Ok((bytes <= CHANGES_BYTES_MAX).then_some(self))
+    }
+}

@@ -1,0 +1,153 @@
+//! Lists of the members of a group, which are read in steps so that other requests need not wait.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    DirectoryObjectReader as _, DirectoryStateReader as _, GroupMembership, ObjectId, ObjectKind,
+    StagedChangePhase,
+};
+use quorid_state::GroupMembersStep;
+
+use super::{AccessCheckedDirectoryReader, ServiceError};
+
+/// Position in a list of group members. The list may contain all accounts of the directory.
+#[derive(Debug, Clone)]
+pub struct GroupMemberCursor {
+    /// Groups whose members are listed, one group after the other.
+    groups: Vec<ObjectId>,
+    /// Position in `groups` of each group, by which an account that is in several groups is listed
+    /// only once. `None` if the list has only the direct members of one group.
+    accounts: Option<BTreeMap<ObjectId, usize>>,
+    at: usize,
+    after: Option<GroupMembership>,
+}
+
+impl AccessCheckedDirectoryReader {
+    /// Reads at most `limit` visible direct members of a group that follow `after`. The position of the next step may
+    /// be that of a hidden member, so it must not be sent to a client.
+    pub fn members_step(
+        &self,
+        group: &ObjectId,
+        after: Option<&GroupMembership>,
+        limit: usize,
+    ) -> Result<GroupMembersStep, ServiceError> {
+        let mut step = self.view.members_step(group, after, limit)?;
+        step.members
+            .retain(|it| self.sight.shows_object(it.kind, &it.member));
+        Ok(step)
+    }
+
+    /// Returns the `limit` visible direct members of a group that follow `after`, and whether there are more. Only the
+    /// last page has fewer.
+    pub async fn members_page(
+        &self,
+        group: &ObjectId,
+        mut after: Option<GroupMembership>,
+        limit: usize,
+    ) -> Result<(Vec<GroupMembership>, bool), ServiceError> {
+        let mut members = Vec::new();
+        loop {
+            // One member more than the limit is read, so that hidden or removed members do not decide whether a page follows.
+            let step = self.members_step(group, after.as_ref(), limit.saturating_add(1))?;
+            members.extend(step.members);
+            after = step.next;
+            let has_more = members.len() > limit;
+            if has_more || after.is_none() {
+                members.truncate(limit);
+                return Ok((members, has_more));
+            }
+            self.turn().await;
+        }
+    }
+
+    /// Starts listing the direct members of a group.
+    #[must_use]
+    pub fn members(&self, group: &ObjectId) -> GroupMemberCursor {
+        GroupMemberCursor {
+            groups: vec![*group],
+            accounts: None,
+            at: 0,
+            after: None,
+        }
+    }
+
+    /// Starts listing all accounts in a group, including those in nested groups.
+    pub fn accounts_in(&self, group: &ObjectId) -> Result<GroupMemberCursor, ServiceError> {
+        let mut members = self.members(group);
+        let mut places = BTreeMap::from([(*group, 0)]);
+        let mut at = 0;
+        while let Some(group) = members.groups.get(at) {
+            for within in self.view.nested_groups(group)? {
+                let place = members.groups.len();
+                places.entry(within).or_insert_with(|| {
+                    members.groups.push(within);
+                    place
+                });
+            }
+            at += 1;
+        }
+        members.accounts = Some(places);
+        Ok(members)
+    }
+
+    /// Returns the kinds and names of the next group members, at most `limit`. The returned list
+    /// may be empty although more members follow, until the list [has
+    /// ended](GroupMemberCursor::have_ended).
+    pub fn next_members(
+        &self,
+        members: &mut GroupMemberCursor,
+        limit: usize,
+    ) -> Result<Vec<(ObjectKind, String)>, ServiceError> {
+        let Some(group) = members.groups.get(members.at) else {
+            return Ok(Vec::new());
+        };
+        let GroupMembersStep {
+            members: found,
+            next,
+        } = self.members_step(group, members.after.as_ref(), limit)?;
+        let mut named = Vec::with_capacity(found.len());
+        for GroupMembership { kind, member, .. } in &found {
+            if members.accounts.is_some() && !kind.is_account()
+                || self.was_there(members, member)?
+            {
+                continue;
+            }
+            let name = self.name_of(*kind, member)?;
+            named.extend(name.map(|name| (*kind, name)));
+        }
+        members.after = next;
+        members.at += usize::from(next.is_none());
+        Ok(named)
+    }
+
+    /// Whether a large change of members is not settled yet in one of the listed groups. The list may then take many
+    /// steps, because it skips the rows of removed members.
+    pub fn has_unsettled_members(&self, members: &GroupMemberCursor) -> Result<bool, ServiceError> {
+        let mut changes = self.view.staged_changes()?.into_iter();
+        Ok(changes.any(|it| {
+            it.phase == StagedChangePhase::Committed && members.groups.contains(&it.group)
+        }))
+    }
+
+    /// Whether the account is also in a group whose members were already listed.
+    fn was_there(
+        &self,
+        members: &GroupMemberCursor,
+        account: &ObjectId,
+    ) -> Result<bool, ServiceError> {
+        let (Some(places), 1..) = (&members.accounts, members.at) else {
+            return Ok(false);
+        };
+        let groups = self.view.groups_of(account)?;
+        let mut places = groups.iter().filter_map(|group| places.get(group));
+        Ok(places.any(|place| *place < members.at))
+    }
+}
+
+impl GroupMemberCursor {
+    /// Whether all members of the group were returned.
+    #[must_use]
+    pub fn have_ended(&self) -> bool {
+        self.at == self.groups.len()
+    }
+}

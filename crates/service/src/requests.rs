@@ -1,0 +1,416 @@
+//! Parameters and results of the service's operations.
+
+use quorid_directory::{
+    AttributeEditAction, AttributeNumber, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
+    ClearTextPassword, ClientAddress, CommonName, DirectoryObject, DirectoryObjectReader as _,
+    GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector,
+    PasswordChangeToAuthorize, PresentedToken, Principal, RequestId, Revision, Schema,
+    StoredPasswordHash, Time, TokenPurpose, WeakPasswordReason,
+};
+use quorid_node::ForwardOrRefusePolicy;
+use quorid_passwords::Scope;
+use quorid_runtime::{revoked::CertificateHolderAndIssueTime, source::RateLimitedClientAddress};
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+
+use super::ServiceError;
+
+/// Client that sends a request, as identified by the front end.
+#[derive(Debug, Clone)]
+pub struct RequestingClient {
+    /// Network address of the client.
+    pub address: ClientAddress,
+    /// Name in the client's verified operator certificate, if the client has one.
+    pub operator: Option<CommonName>,
+    /// Certificate of the client, to detect that it was revoked. None if the certificate cannot be
+    /// revoked.
+    pub certificate: Option<CertificateHolderAndIssueTime>,
+    /// Login that the client sent. The server has verified it if `principal` is set.
+    pub login: Option<LoginCredentials>,
+    /// Principal of the client, if an earlier step of the same request has authenticated it.
+    pub principal: Option<Principal>,
+    /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
+    pub if_not_leader: ForwardOrRefusePolicy,
+    /// Whether this server's state is known to include all changes that were acknowledged before the
+    /// request. If so, the request needs no other read barrier.
+    pub state_is_current: bool,
+    /// Whether the client's changes are only validated: they get the result that they would have
+    /// now, and nothing is changed.
+    pub dry_run: bool,
+    /// Whether the interface asks for a second factor where one is needed, as pages in a browser do. Other interfaces
+    /// refuse the password of a person who needs one.
+    pub checks_second_factor: bool,
+    /// Whether the request is for a web page. Stricter rules for new passwords apply there.
+    pub in_browser: bool,
+}
+
+impl RequestingClient {
+    /// Whether the client authenticates as an account, with a password or token, and has no
+    /// operator's certificate.
+    pub(super) fn has_login(&self) -> bool {
+        self.operator.is_none() && self.login.is_some()
+    }
+
+    /// Returns the client's identity for work that continues long after its request. The server
+    /// then authenticates the client again, against the current state.
+    #[must_use]
+    pub fn after_request(self) -> Self {
+        Self {
+            principal: None,
+            state_is_current: false,
+            ..self
+        }
+    }
+
+    /// Returns the scope in which this client's tries share the hashing of a password for an account.
+    pub(super) fn scope<'a>(&self, account: &'a [u8]) -> Scope<'a> {
+        let source = self.source();
+        Scope { source, account }
+    }
+
+    /// Returns the client address to which limits apply: an IPv4 address, or the network of an IPv6
+    /// address.
+    pub(super) fn source(&self) -> Option<RateLimitedClientAddress> {
+        RateLimitedClientAddress::parse(self.address.as_str())
+    }
+}
+
+/// Credentials for an account that a client sent. They are not verified yet.
+#[derive(Debug, Clone)]
+pub enum LoginCredentials {
+    /// Login with a login name and a password.
+    Password {
+        /// Login name that the client claims.
+        login_name: LoginName,
+        /// Password that the client sent. The server has not verified it yet.
+        password: ClearTextPassword,
+    },
+    /// Login with an access token instead of a password.
+    Token {
+        /// Login name of the account to which the token must belong. None if it may belong to any
+        /// account.
+        login_name: Option<LoginName>,
+        /// Access token with its secret.
+        token: PresentedToken,
+        /// Purpose that the token must have. It prevents that a browser's session token is accepted
+        /// by other interfaces.
+        purpose: TokenPurpose,
+    },
+    /// Login whose password was verified earlier, on the same connection or in the same request. It
+    /// is valid while the account has that password and may log in.
+    Verified {
+        /// Id of the account whose password was verified.
+        account: ObjectId,
+        /// Revision of the directory at which the verified password was set.
+        password_version: Revision,
+    },
+}
+
+impl LoginCredentials {
+    /// Creates a login from a login name and a password. An access token may take the place of the
+    /// password.
+    #[must_use]
+    pub fn new(login_name: LoginName, password: ClearTextPassword) -> Self {
+        match PresentedToken::parse(password.expose()) {
+            Some(token) => Self::Token {
+                login_name: Some(login_name),
+                token,
+                purpose: TokenPurpose::Program,
+            },
+            None => Self::Password {
+                login_name,
+                password,
+            },
+        }
+    }
+
+    /// Returns the login name that the client claims, if there is one.
+    #[must_use]
+    pub fn login_name(&self) -> Option<&LoginName> {
+        match self {
+            Self::Password { login_name, .. } => Some(login_name),
+            Self::Token { login_name, .. } => login_name.as_ref(),
+            Self::Verified { .. } => None,
+        }
+    }
+}
+
+/// Required freshness of the data that a client reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadConsistency {
+    /// The read includes all changes that were acknowledged before it. The Raft leader answers, or
+    /// tells a follower which revision the follower must have applied.
+    Linearizable,
+    /// The read includes this revision. Any server answers once it has applied the revision.
+    AtLeast(Revision),
+    /// The read uses the current state of the server that answers, which may be old.
+    Stale,
+}
+
+/// Result of an operation, with the revision at which the directory was read or changed.
+#[derive(Debug, Clone)]
+pub struct ResultWithRevision<T> {
+    /// Value that the operation returns.
+    pub value: T,
+    /// Revision of the directory that was read, or at which the change was made.
+    pub revision: Revision,
+}
+
+impl<T> ResultWithRevision<T> {
+    /// Pairs a value with the revision of the view from which it was read.
+    pub(super) fn read_from(view: &DirectoryReadView, value: T) -> Result<Self, ServiceError> {
+        let revision = view.revision()?;
+        Ok(Self { value, revision })
+    }
+
+    /// Converts the value of an operation's result and keeps the revision.
+    pub fn map<U>(self, say: impl FnOnce(T) -> U) -> ResultWithRevision<U> {
+        ResultWithRevision {
+            value: say(self.value),
+            revision: self.revision,
+        }
+    }
+}
+
+/// Request to create an account or a group.
+#[derive(Debug, Clone)]
+pub struct ObjectCreationRequest {
+    /// Kind of the new object: person, service or group.
+    pub kind: ObjectKind,
+    /// Attributes of the new object.
+    pub edits: Vec<AttributeValuesEdit>,
+    /// Members of a new group. Accounts have none.
+    pub members: Vec<ObjectSelector>,
+    /// Clear-text password of the new account. None for a group, for an account without a password,
+    /// and if `verifier` has a password hash instead.
+    pub password: Option<ClearTextPassword>,
+    /// Password hash that another program computed, instead of a clear-text password.
+    pub verifier: Option<StoredPasswordHash>,
+    /// Request id from the client. Without one, the server creates an id, and a retry counts as a
+    /// new request.
+    pub request: Option<RequestId>,
+}
+
+impl ObjectCreationRequest {
+    /// Creates a request for an object that has neither members nor a password.
+    #[must_use]
+    pub fn new(kind: ObjectKind, edits: Vec<AttributeValuesEdit>) -> Self {
+        Self {
+            kind,
+            edits,
+            members: Vec::new(),
+            password: None,
+            verifier: None,
+            request: None,
+        }
+    }
+
+    /// Returns the login name of the new account, if the request has one.
+    #[must_use]
+    pub fn login_name(&self) -> Option<String> {
+        let named = self
+            .edits
+            .iter()
+            .find(|edit| edit.attribute == LOGIN_NAME)?;
+        match &named.action {
+            AttributeEditAction::Replace(values) | AttributeEditAction::Add(values) => {
+                Some(values.first()?.to_string())
+            }
+            AttributeEditAction::Remove(_)
+            | AttributeEditAction::Clear
+            | AttributeEditAction::Assign => None,
+        }
+    }
+}
+
+/// Requested change of an account's password.
+#[derive(Debug, Clone)]
+pub enum RequestedPasswordChange {
+    /// The account keeps its password.
+    Keep,
+    /// The account gets this new password.
+    Set(ClearTextPassword),
+    /// The account gets this password hash, which another program computed.
+    SetVerifier(StoredPasswordHash),
+    /// The account loses its password.
+    Remove,
+}
+
+impl From<&RequestedPasswordChange> for PasswordChangeToAuthorize {
+    fn from(change: &RequestedPasswordChange) -> Self {
+        match change {
+            RequestedPasswordChange::Keep => Self::Keep,
+            RequestedPasswordChange::Set(_) | RequestedPasswordChange::SetVerifier(_) => Self::Set,
+            RequestedPasswordChange::Remove => Self::Remove,
+        }
+    }
+}
+
+/// Request to change an account or a group. It is executed completely or not at all. Attributes that it does not
+/// contain stay as they are.
+#[derive(Debug, Clone)]
+pub struct ObjectChangeRequest {
+    /// Account or group to change, by id or name.
+    pub target: ObjectSelector,
+    /// If set, the change is refused unless the object still has this version.
+    pub expected_version: Option<Revision>,
+    /// Requested changes of the object's attributes.
+    pub edits: Vec<AttributeValuesEdit>,
+    /// Change of a group's members; none to keep them.
+    pub members: Option<GroupMemberEdits>,
+    /// Requested change of the account's password.
+    pub password: RequestedPasswordChange,
+    /// Current password of the account, by which the client proves its identity.
+    pub current_password: Option<ClearTextPassword>,
+    /// Request id from the client. Without one, the server creates an id, and a retry counts as a
+    /// new request.
+    pub request: Option<RequestId>,
+}
+
+impl ObjectChangeRequest {
+    /// Creates a request that adds an account to a group.
+    #[must_use]
+    pub fn adding_member(group: ObjectSelector, account: ObjectSelector) -> Self {
+        let members = GroupMemberEdits {
+            add: vec![account],
+            remove: Vec::new(),
+        };
+        Self {
+            members: Some(members),
+            ..Self::new(group, Vec::new())
+        }
+    }
+
+    /// Creates a request that changes attributes only.
+    #[must_use]
+    pub fn new(target: ObjectSelector, edits: Vec<AttributeValuesEdit>) -> Self {
+        Self {
+            target,
+            expected_version: None,
+            edits,
+            members: None,
+            password: RequestedPasswordChange::Keep,
+            current_password: None,
+            request: None,
+        }
+    }
+}
+
+/// Request to delete an account or a group.
+#[derive(Debug)]
+pub struct ObjectDeletionRequest {
+    /// Account or group to delete, by id or name.
+    pub target: ObjectSelector,
+    /// If set, the object is deleted only if it still has this version.
+    pub expected_version: Option<Revision>,
+    /// Current password of the account, by which the client proves its identity.
+    pub current_password: Option<ClearTextPassword>,
+    /// Request id from the client. Without one, the server creates an id, and a retry counts as a
+    /// new request.
+    pub request: Option<RequestId>,
+}
+
+/// Account or group, reduced to the data that the client may see.
+#[derive(Debug)]
+pub struct ClientViewOfObject {
+    /// Account or group without the attributes that the client may not see.
+    pub object: DirectoryObject,
+    /// Whether the client may see the network addresses from which the object was changed.
+    pub addresses: bool,
+    /// Attribute definitions, to convert attribute numbers to names.
+    pub schema: Schema,
+    /// Accounts to which attributes of the object refer, at most 16. Deleted accounts are missing.
+    pub referenced: Vec<AccountReferencedByAttribute>,
+    /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
+    /// accounts.
+    pub actors: [Option<String>; 2],
+    /// Weakness of the password that this request has set. The front end passes it on as a warning.
+    pub weakness: Option<WeakPasswordReason>,
+}
+
+/// Account to which an attribute of an object refers, for example the manager of a person.
+#[derive(Debug)]
+pub struct AccountReferencedByAttribute {
+    /// Attribute that contains the reference to the account.
+    pub attribute: AttributeNumber,
+    /// Id of the account to which the attribute refers.
+    pub id: ObjectId,
+    /// Login name of the account to which the attribute refers.
+    pub login_name: String,
+}
+
+/// Maximum number of login names that the server looks up for the references of one object. Each
+/// look-up is a read, and a page may have a thousand objects.
+const REFERENCED_MAX: usize = 16;
+
+impl ClientViewOfObject {
+    /// Whether the object refers to accounts, by its attributes or as its authors.
+    pub(super) fn has_references(&self) -> bool {
+        let is_account = |stamp: &ChangeMetadata| matches!(stamp.actor, ChangeAuthor::Account(_));
+        is_account(&self.object.created)
+            || is_account(&self.object.changed)
+            || self.object.references(&self.schema).next().is_some()
+    }
+
+    /// Login name of the account that made a change of this object, if it exists.
+    pub(super) fn actor_name(
+        &self,
+        view: &DirectoryReadView,
+        stamp: &ChangeMetadata,
+    ) -> Result<Option<String>, Fault> {
+        match stamp.actor {
+            ChangeAuthor::Account(id) if id == self.object.id => {
+                Ok(Some(self.object.login_name().to_owned()))
+            }
+            ChangeAuthor::Account(id) => view.text_of(&id, LOGIN_NAME),
+            ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => Ok(None),
+        }
+    }
+
+    /// Adds the login names of the accounts to which the object refers.
+    pub(super) fn named(mut self, view: &DirectoryReadView) -> Result<Self, Fault> {
+        self.actors = [
+            self.actor_name(view, &self.object.created)?,
+            self.actor_name(view, &self.object.changed)?,
+        ];
+        let references = self.object.references(&self.schema);
+        for (attribute, id) in references.take(REFERENCED_MAX) {
+            if let Some(account) = view.object(&id)? {
+                self.referenced.push(AccountReferencedByAttribute {
+                    attribute,
+                    id,
+                    login_name: account.login_name().to_owned(),
+                });
+            }
+        }
+        Ok(self)
+    }
+}
+
+/// Account or group that a client requested, with the groups that contain it.
+#[derive(Debug)]
+pub struct ObjectWithParentGroups {
+    /// Account or group, reduced to the data that the client may see.
+    pub shown: ClientViewOfObject,
+    /// Names of the groups that contain the object, if the client requested them.
+    pub groups: Vec<String>,
+    /// Day of the account's last login, if the client requested the groups and may see it.
+    pub last_login: Option<Time>,
+}
+
+/// Page of a list. `Cursor` is a position in the list.
+#[derive(Debug)]
+pub struct ListPage<Item, Cursor> {
+    /// Entries on this page, in the order of the list.
+    pub items: Vec<Item>,
+    /// Position after which the next page starts. It need not be that of an entry. None on the last page.
+    pub next: Option<Cursor>,
+}
+
+impl<Item, Cursor> ListPage<Item, Cursor> {
+    /// Creates a page. If `more` entries follow, the next page starts after the position of the last one.
+    pub(super) fn new(items: Vec<Item>, more: bool, cursor: impl FnOnce(&Item) -> Cursor) -> Self {
+        let next = items.last().filter(|_| more).map(cursor);
+        Self { items, next }
+    }
+}

@@ -1,0 +1,345 @@
+//! Set-up of single sign-on, and the rotation of its signing keys.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use quorid_directory::{
+    DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel, LoginPageAppearance,
+    Operation, Revision, SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
+};
+use quorid_oidc::{ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, generate_key};
+use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_storage::{Fault, IntoStorageFault as _};
+use tokio::time::sleep;
+use tracing::{info, warn};
+use zeroize::Zeroizing;
+
+use super::{
+    super::{DirectoryService, RequestingClient, ResultWithRevision, ServiceError},
+    EARLIER_SECRET, LoginPageAppearanceChange, PRIVATE_KEY, SsoAvailability,
+};
+
+/// Interval at which the leader checks whether the signing keys must change.
+const ROTATION_INTERVAL: Duration = Duration::from_secs(600);
+/// Maximum number of attempts to store the configuration of single sign-on, if concurrent changes
+/// conflict.
+const TRIES: usize = 5;
+
+/// Requested change of the configuration of single sign-on. Fields that are `None` keep their value.
+#[derive(Debug, Default)]
+pub struct SsoConfigurationChangeRequest {
+    /// New issuer URL: the common address at which browsers and apps reach the cluster.
+    pub issuer: Option<OidcIssuerUrl>,
+    /// Whether the request may replace an existing issuer URL. All apps must then be reconfigured.
+    pub replaces_issuer: bool,
+    /// Change of the login page's appearance.
+    pub appearance: LoginPageAppearanceChange,
+    /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
+    /// was stolen. All codes and tokens of apps become invalid.
+    pub renews_keys: bool,
+}
+
+/// Reason why the configuration of single sign-on was not changed.
+#[derive(Debug, thiserror::Error)]
+pub enum SsoConfigurationChangeError {
+    /// Single sign-on is not set up yet, and the request has no issuer URL.
+    #[error(
+        "single sign-on is not set up; give the address under which browsers reach all servers, such as https://id.example.org"
+    )]
+    NoIssuer,
+    /// The request has another issuer URL but does not confirm the replacement, after which all
+    /// apps must be reconfigured.
+    #[error(
+        "the issuer is {issuer}, and all apps must be configured anew if it changes; if you want that, replace it explicitly"
+    )]
+    IssuerIsSet {
+        /// Issuer URL that is configured now.
+        issuer: String,
+    },
+    /// Every attempt to store the configuration conflicted with a concurrent change.
+    #[error("others changed the configuration at the same time; try again")]
+    ChangedMeanwhile,
+    /// The request failed for a reason that is not specific to single sign-on.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for SsoConfigurationChangeError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// Configuration of single sign-on, without its private keys.
+#[derive(Debug)]
+pub struct SsoConfigurationOverview {
+    /// Stored configuration; `None` if single sign-on was never set up.
+    pub configuration: Option<SsoConfiguration>,
+    /// Whether this server has the cluster secret, which it needs to log people in to apps.
+    pub has_secret: bool,
+}
+
+impl DirectoryService {
+    /// Returns the configuration of single sign-on.
+    pub async fn sso_overview(
+        &self,
+        caller: &RequestingClient,
+    ) -> Result<ResultWithRevision<SsoConfigurationOverview>, ServiceError> {
+        self.operate(caller).await?;
+        self.read_barrier(caller).await?;
+        self.overview()
+    }
+
+    /// Sets up single sign-on or changes its configuration. Returns the new one.
+    pub async fn change_sso(
+        &self,
+        caller: &RequestingClient,
+        change: SsoConfigurationChangeRequest,
+        threads: &Arc<dyn ServerWorkExecutor>,
+    ) -> Result<ResultWithRevision<SsoConfigurationOverview>, SsoConfigurationChangeError> {
+        // Only the leader can share a new cluster secret. The appearance needs none.
+        let principal = match change.issuer.is_some() || change.renews_keys {
+            true => self.operate(caller).await?,
+            false => self.operator(caller, "changing the cluster").await?,
+        };
+        for _ in 0..TRIES {
+            self.read_barrier(caller).await?;
+            let stored = self.node.read()?.sso_configuration()?;
+            let new = self.changed(stored.clone(), &change, threads).await?;
+            if stored.as_ref() == Some(&new) {
+                return Ok(self.overview()?);
+            }
+            let operation = Operation::ConfigureSso(new.clone());
+            self.propose_any(caller, principal.clone(), None, operation)
+                .await?;
+            let now = self.node.read()?.sso_configuration()?;
+            let expected = (&new.issuer, &new.keys, &new.appearance);
+            if now.is_some_and(|now| (&now.issuer, &now.keys, &now.appearance) == expected) {
+                info!(
+                    event = "sso_configured",
+                    issuer = new.issuer,
+                    "single sign-on: {}",
+                    new.issuer
+                );
+                return Ok(self.overview()?);
+            }
+        }
+        Err(SsoConfigurationChangeError::ChangedMeanwhile)
+    }
+
+    /// Computes the configuration that a change leads to. A new issuer gets signing keys at once, because no app knows
+    /// earlier ones.
+    async fn changed(
+        &self,
+        stored: Option<SsoConfiguration>,
+        change: &SsoConfigurationChangeRequest,
+        threads: &Arc<dyn ServerWorkExecutor>,
+    ) -> Result<SsoConfiguration, SsoConfigurationChangeError> {
+        let (issuer, version, mut appearance) = match (&stored, &change.issuer) {
+            (None, None) => return Err(SsoConfigurationChangeError::NoIssuer),
+            (None, Some(issuer)) => (
+                issuer.to_string(),
+                Revision(0),
+                LoginPageAppearance::default(),
+            ),
+            (Some(stored), wanted) => {
+                let wanted = wanted
+                    .as_ref()
+                    .map_or(stored.issuer.as_str(), OidcIssuerUrl::as_str);
+                if wanted != stored.issuer && !change.replaces_issuer {
+                    let issuer = stored.issuer.clone();
+                    return Err(SsoConfigurationChangeError::IssuerIsSet { issuer });
+                }
+                (wanted.to_owned(), stored.version, stored.appearance.clone())
+            }
+        };
+        change.appearance.apply(&mut appearance);
+        if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
+            // Without the present secret, the seeds of authenticator apps are lost.
+            self.node.obtain_secret(stored.secret).await?;
+        }
+        let kept = stored.filter(|_| !change.renews_keys);
+        if let Some(kept) = kept {
+            return Ok(SsoConfiguration {
+                issuer,
+                appearance,
+                ..kept
+            });
+        }
+        let mut random = Zeroizing::new([0; 32]);
+        self.entropy.fill(random.as_mut_slice());
+        let secret = ClusterSecret::new(*random);
+        let mut new = SsoConfiguration {
+            issuer,
+            secret: secret.fingerprint(),
+            earlier_secrets: self.earlier_secrets(&secret)?,
+            keys: Vec::new(),
+            appearance,
+            version,
+        };
+        for algorithm in self.signing_algorithms()? {
+            new.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
+        }
+        self.node
+            .share_secret(secret)
+            .await
+            .map_err(ServiceError::from)?;
+        Ok(new)
+    }
+
+    /// Returns the algorithms for which the feature level of the directory allows keys.
+    fn signing_algorithms(&self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
+        let level = self.node.read()?.level()?;
+        let is_allowed =
+            |it: &JwtSigningAlgorithm| FeatureLevel::of_signing_algorithm(it.as_str()) <= level;
+        Ok(JwtSigningAlgorithm::ALL
+            .into_iter()
+            .filter(is_allowed)
+            .collect())
+    }
+
+    /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
+    fn earlier_secrets(&self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
+        let SsoAvailability::Ready(sso) = self.sso()? else {
+            return Ok(Vec::new());
+        };
+        if self.node.read()?.level()? < FeatureLevel::SECOND_FACTORS {
+            return Ok(Vec::new());
+        }
+        let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
+        let surplus =
+            (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
+        let encrypt =
+            |it: &ClusterSecret| new.wrap(EARLIER_SECRET, self.random_bytes(), it.expose());
+        Ok(all.skip(surplus).map(encrypt).collect())
+    }
+
+    /// Generates a key for signing tokens. This needs up to a second of processor time, so it runs
+    /// in the thread pool.
+    async fn new_signing_key(
+        &self,
+        algorithm: JwtSigningAlgorithm,
+        secret: &ClusterSecret,
+        threads: &Arc<dyn ServerWorkExecutor>,
+    ) -> Result<SsoSigningKey, Fault> {
+        const GENERATING: &str = "generating a signing key";
+        let entropy = Arc::clone(&self.entropy);
+        let generate = move || generate_key(algorithm, &mut |bytes| entropy.fill(bytes));
+        let private = threads.run_in_pool(generate).await?;
+        let key = JwtSigningKey::from_pkcs8(algorithm, &private).or_fault(GENERATING)?;
+        let salt = self.random_bytes();
+        Ok(SsoSigningKey {
+            algorithm: algorithm.as_str().to_owned(),
+            public: key.public().to_bytes(),
+            private: secret.wrap(PRIVATE_KEY, salt, &private),
+            published: self.clock.now(),
+            signs_from: None,
+            replaced: None,
+        })
+    }
+
+    fn overview(&self) -> Result<ResultWithRevision<SsoConfigurationOverview>, ServiceError> {
+        let view = self.node.read()?;
+        let configuration = view.sso_configuration()?;
+        let secret = configuration
+            .as_ref()
+            .and_then(|it| self.node.secret(it.secret));
+        Ok(ResultWithRevision {
+            value: SsoConfigurationOverview {
+                has_secret: secret.is_some(),
+                configuration,
+            },
+            revision: view.revision()?,
+        })
+    }
+
+    /// Whether an operator has replaced the keys within this time, in ms.
+    pub fn has_keys_younger_than(&self, age_ms: u64) -> bool {
+        let replaced = || {
+            let view = self.node.read().ok()?;
+            view.login_epoch().ok().filter(|it| *it > Revision(0))?;
+            Some(view.sso_configuration().ok()??.keys.first()?.published)
+        };
+        replaced().is_some_and(|time| self.clock.now() < time.after(age_ms))
+    }
+
+    /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.
+    pub async fn rotate_signing_keys(
+        &self,
+        threads: &Arc<dyn ServerWorkExecutor>,
+    ) -> Result<(), ServiceError> {
+        if self.node.check_leader().is_err() {
+            return Ok(());
+        }
+        for algorithm in self.signing_algorithms()? {
+            self.rotate_keys_of(algorithm, threads).await?;
+        }
+        Ok(())
+    }
+
+    /// Does the changes of the signing keys that are due, and logs a failure. The leader tries again later.
+    pub async fn rotate_signing_keys_or_warn(&self, threads: &Arc<dyn ServerWorkExecutor>) {
+        if let Err(error) = self.rotate_signing_keys(threads).await {
+            warn!(
+                event = "signing_keys_failed",
+                "cannot rotate the signing keys: {error}"
+            );
+        }
+    }
+
+    async fn rotate_keys_of(
+        &self,
+        algorithm: JwtSigningAlgorithm,
+        threads: &Arc<dyn ServerWorkExecutor>,
+    ) -> Result<(), ServiceError> {
+        let (name, now) = (algorithm.as_str(), self.clock.now());
+        let Some(mut sso) = self.node.read()?.sso_configuration()? else {
+            return Ok(());
+        };
+        let (Some(step), Some(secret)) = (
+            sso.next_rotation_step(name, now),
+            self.node.secret(sso.secret),
+        ) else {
+            return Ok(());
+        };
+        let what = match step {
+            SigningKeyRotationStep::Publish => {
+                sso.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
+                "published the next one"
+            }
+            SigningKeyRotationStep::Activate => {
+                sso.activate_newest_key(name, now);
+                "the next one signs from now on"
+            }
+            SigningKeyRotationStep::Remove => {
+                sso.remove_oldest_key(name);
+                "removed the previous one"
+            }
+        };
+        self.propose_own(Operation::ConfigureSso(sso)).await?;
+        info!(
+            event = "signing_keys",
+            "signing keys of single sign-on for {name}: {what}"
+        );
+        Ok(())
+    }
+
+    /// Starts a task that rotates the signing keys whenever this server is the Raft leader. The
+    /// task ends when the server stops.
+    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn ServerWorkExecutor>) {
+        // The key rotation task holds only a weak reference to the service, so that it does not
+        // keep a stopped server alive.
+        let service: Weak<Self> = Arc::downgrade(self);
+        tokio::spawn(async move {
+            loop {
+                sleep(ROTATION_INTERVAL).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                service.rotate_signing_keys_or_warn(&threads).await;
+            }
+        });
+    }
+}

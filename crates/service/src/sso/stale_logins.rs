@@ -1,0 +1,118 @@
+//! The leader's search for logins that became invalid without a command for their account.
+//!
+//! Time, a change of groups or new keys can end any number of logins, which one command must not touch. Servers refuse
+//! them at once anyway. The search ends them for good, account by account, so that their apps are told.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::future::try_join_all;
+use quorid_directory::{
+    DirectoryStateReader as _, ObjectId, Operation, Revision, Time, TokenId, has_stale_logins,
+};
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+use tokio::time::sleep;
+use tracing::{debug, info};
+
+use crate::{DirectoryService, ServiceError};
+
+/// Interval at which the leader looks for changes.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
+/// Pause between two steps of a pass over all tokens.
+const STEP_PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of tokens, of changes and of removed members in one step.
+const STEP_ROWS: usize = 256;
+/// Interval between passes while the directory does not change, in ms.
+const PASS_INTERVAL_MS: u64 = 10_000;
+
+impl DirectoryService {
+    /// Ends stale logins whenever this server is the leader. Returns when the server stops.
+    pub fn sweep_stale_logins(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
+        let service = Arc::downgrade(self);
+        async move {
+            let mut sweep = Sweep::default();
+            loop {
+                sleep(sweep.cursor.map_or(IDLE_PAUSE, |_| STEP_PAUSE)).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                if service.node.check_leader().is_err() {
+                    sweep = Sweep::default();
+                } else if let Err(error) = service.sweep_step(&mut sweep).await {
+                    debug!("stale logins are ended by the next pass: {error}");
+                }
+            }
+        }
+    }
+
+    async fn sweep_step(&self, sweep: &mut Sweep) -> Result<(), ServiceError> {
+        if !self.has_grant_states()? {
+            return Ok(());
+        }
+        let stale = sweep.step(&self.node.read()?, self.clock.now())?;
+        let end = |account| async move {
+            self.propose_own(Operation::EndStaleLogins { account })
+                .await?;
+            info!(event = "logins_ended", %account, "ended logins of account {account} that have timed out or lost their access");
+            Ok(())
+        };
+        try_join_all(stale.into_iter().map(end)).await.map(drop)
+    }
+}
+
+/// Progress of the search.
+#[derive(Default)]
+struct Sweep {
+    /// Last token of the running pass; `None` between passes.
+    cursor: Option<(ObjectId, TokenId)>,
+    /// Start of the last pass; `None` if the directory has changed since.
+    began: Option<Time>,
+    /// Revision up to which the history was read.
+    seen: Option<Revision>,
+}
+
+impl Sweep {
+    /// Returns the next accounts with stale logins.
+    fn step(&mut self, view: &DirectoryReadView, now: Time) -> Result<Vec<ObjectId>, Fault> {
+        let mut stale = Vec::new();
+        if view.sso_configuration()?.is_none() {
+            return Ok(stale);
+        }
+        let mut accounts = self.removed_members(view)?;
+        let is_old = |began: Time| began.0.abs_diff(now.0) >= PASS_INTERVAL_MS;
+        let begins = self.cursor.is_none() && self.began.is_none_or(is_old);
+        if begins {
+            self.began = Some(now);
+        }
+        if begins || self.cursor.is_some() {
+            let (grants, next) =
+                view.tokens(self.cursor, STEP_ROWS, STEP_ROWS, |it| it.grant.is_some())?;
+            accounts.extend(grants.iter().map(|it| it.account));
+            self.cursor = next;
+        }
+        for account in accounts {
+            if has_stale_logins(view, now, &account)? {
+                stale.push(account);
+            }
+        }
+        Ok(stale)
+    }
+
+    /// Returns members that have left a group since the last step, so that they need not wait for a long pass. The pass
+    /// finds those of larger changes.
+    fn removed_members(&mut self, view: &DirectoryReadView) -> Result<BTreeSet<ObjectId>, Fault> {
+        let (mut members, mut changes) = (BTreeSet::new(), 0);
+        let Some(seen) = self.seen.replace(view.revision()?) else {
+            return Ok(members);
+        };
+        view.changes(seen, |_, record| {
+            self.began = None;
+            changes += 1;
+            let changed = record.into_object().into_iter().flat_map(|it| it.members);
+            let removed = changed.filter(|it| !it.added).map(|it| it.member);
+            members.extend(removed.take(STEP_ROWS - members.len()));
+            Ok(changes < STEP_ROWS && members.len() < STEP_ROWS)
+        })?;
+        Ok(members)
+    }
+}

@@ -1,0 +1,243 @@
+//! Changes of more members than one command should write. They are staged by several commands, and committed at once.
+//!
+//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would stop heartbeats, and would
+//! crash a server with little memory at every start.
+
+use quorid_directory::{
+    DirectoryLimit, DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel,
+    GroupMemberEdits, ObjectSelector, Operation, Principal, Rejection, RequestId, StagedChange,
+    StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
+};
+use quorid_node::ForwardOrRefusePolicy;
+use quorid_runtime::turns::{SEARCHES, turn};
+use tracing::{debug, info};
+
+use super::{
+    ClientViewOfObject, DirectoryService, RequestingClient, ResultWithRevision, ServiceError,
+};
+
+/// Maximum number of members that are added and removed without staging. Groups are never staged, so this is their
+/// limit too.
+const UNSTAGED_MEMBERS_MAX: usize = DirectoryLimit::SubgroupsChangedAtOnce.max();
+/// Number of members that one command stages.
+const STEP_MEMBERS: usize = 1_000;
+/// Time without a step after which the leader treats an open change as interrupted, in ms.
+const OPEN_IDLE_MAX_MS: u64 = 60_000;
+
+impl DirectoryService {
+    /// Whether the members of an operation are staged. Those of a request with an id never are, because the id
+    /// identifies one command. Only gRPC has request ids, and its messages are limited to 64 KiB.
+    pub(super) fn needs_staging(
+        &self,
+        request: Option<RequestId>,
+        operation: &Operation,
+    ) -> Result<bool, ServiceError> {
+        Ok(request.is_none()
+            && member_count(operation) > UNSTAGED_MEMBERS_MAX
+            && self.node.read()?.level()? >= FeatureLevel::STAGED_CHANGES)
+    }
+
+    /// Stages `members`, commits them with the creation or change of their group, and settles them.
+    pub(super) async fn propose_staged(
+        &self,
+        caller: &RequestingClient,
+        principal: Principal,
+        without_members: Operation,
+        members: GroupMemberEdits,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        let (accounts, subgroups) = split_by_kind(members);
+        if subgroups.add.len() + subgroups.remove.len() > UNSTAGED_MEMBERS_MAX {
+            let limit = DirectoryLimit::SubgroupsChangedAtOnce;
+            return Err(ServiceError::rejected(
+                Rejection::LimitExceeded { limit },
+                self.node.applied(),
+            ));
+        }
+        // A dry run finds the group, and refuses most invalid requests before anything is staged.
+        let dry_run = RequestingClient {
+            dry_run: true,
+            ..caller.clone()
+        };
+        let checked = self.propose(&dry_run, principal.clone(), None, without_members.clone());
+        let step = StagedChangeStep {
+            change: StagedChangeId(u64::from_be_bytes(self.random_bytes())),
+            group: checked.await?.value.object.id,
+            earlier_steps: 0,
+        };
+        let commit = commit_of(step, without_members, subgroups);
+        let committed = self
+            .stage_and_commit(caller, &principal, steps_of(accounts), commit)
+            .await;
+        if caller.dry_run || matches!(committed, Err(ServiceError::Unavailable(_))) {
+            return committed;
+        }
+        if let Err(error) = self.finish_staged(caller.if_not_leader, step.change).await {
+            debug!("the leader finishes a staged change later: {error}");
+        }
+        // Settling has given the group a later version, which the client needs for its next change.
+        let (committed, view) = (committed?, self.node.read()?);
+        match view.object(&step.group)? {
+            Some(group) => {
+                ResultWithRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
+            }
+            None => Ok(committed),
+        }
+    }
+
+    async fn stage_and_commit(
+        &self,
+        caller: &RequestingClient,
+        principal: &Principal,
+        steps: Vec<GroupMemberEdits>,
+        mut commit: StagedChangeCommit,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        for members in steps {
+            turn(&SEARCHES, caller.source()).await;
+            let step = commit.step;
+            let stage = Operation::StageMembers { step, members };
+            self.execute(caller, principal.clone(), None, stage).await?;
+            // A dry run stores nothing, so each of its steps is the first.
+            commit.step.earlier_steps += u32::from(!caller.dry_run);
+        }
+        let operation = match caller.dry_run {
+            true => commit.operation(),
+            false => Operation::CommitStaged(commit),
+        };
+        self.propose_when_settled(caller, principal.clone(), None, operation)
+            .await
+    }
+
+    /// Proposes an operation that is refused while its group has members to settle. Settles them first if there are any.
+    pub(super) async fn propose_when_settled(
+        &self,
+        caller: &RequestingClient,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        loop {
+            match self
+                .propose(caller, principal.clone(), request, operation.clone())
+                .await
+            {
+                Err(ServiceError::Rejected {
+                    rejection: Rejection::MembersNotSettled { change, .. },
+                    ..
+                }) if !caller.dry_run => self.finish_staged(caller.if_not_leader, change).await?,
+                result => return result,
+            }
+        }
+    }
+
+    /// Settles all members of a committed change, or discards those of an open one.
+    async fn finish_staged(
+        &self,
+        if_not_leader: ForwardOrRefusePolicy,
+        change: StagedChangeId,
+    ) -> Result<(), ServiceError> {
+        while self
+            .node
+            .read()?
+            .staged_changes()?
+            .iter()
+            .any(|it| it.id == change)
+        {
+            let command = self.own_command(Operation::FinishStaged { change })?;
+            self.propose_command(if_not_leader, command).await?;
+        }
+        Ok(())
+    }
+
+    /// Finishes the staged changes that a lost connection or a lost server may have left. Fails unless this server is
+    /// the Raft leader.
+    pub(super) async fn finish_interrupted_changes(&self) -> Result<(), ServiceError> {
+        let changes = self.node.read()?.staged_changes()?;
+        for StagedChange {
+            id,
+            group,
+            stamp,
+            phase,
+        } in changes
+        {
+            if matches!(phase, StagedChangePhase::Open { .. }) {
+                if self.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
+                    continue;
+                }
+                info!(event = "staged_change_abandoned", %group, "discarding an interrupted change of the members of group {group}");
+            }
+            self.finish_staged(ForwardOrRefusePolicy::Refuse, id)
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// Number of members that an operation adds and removes.
+fn member_count(operation: &Operation) -> usize {
+    if let Operation::Create { members, .. } = operation {
+        return members.len();
+    }
+    if let Operation::Change {
+        members: Some(members),
+        ..
+    } = operation
+    {
+        return members.add.len() + members.remove.len();
+    }
+    0
+}
+
+/// Divides members into accounts and groups.
+fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdits) {
+    let [(add, add_groups), (remove, remove_groups)] = [members.add, members.remove].map(|all| {
+        all.into_iter()
+            .partition(|it: &ObjectSelector| it.kind().is_account())
+    });
+    let groups = GroupMemberEdits {
+        add: add_groups,
+        remove: remove_groups,
+    };
+    (GroupMemberEdits { add, remove }, groups)
+}
+
+/// Divides accounts into one list for each command. Removals are last, so that they override additions.
+fn steps_of(accounts: GroupMemberEdits) -> Vec<GroupMemberEdits> {
+    let step = |add, remove| GroupMemberEdits { add, remove };
+    let additions = accounts
+        .add
+        .chunks(STEP_MEMBERS)
+        .map(|it| step(it.to_vec(), Vec::new()));
+    let removals = accounts
+        .remove
+        .chunks(STEP_MEMBERS)
+        .map(|it| step(Vec::new(), it.to_vec()));
+    additions.chain(removals).collect()
+}
+
+/// The commit that creates or changes a group as `operation` does.
+fn commit_of(
+    step: StagedChangeStep,
+    operation: Operation,
+    subgroups: GroupMemberEdits,
+) -> StagedChangeCommit {
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "only creations and changes have members"
+    )]
+    let (creates_group, expected_version, edits) = match operation {
+        Operation::Create { edits, .. } => (true, None, edits),
+        Operation::Change {
+            expected_version,
+            edits,
+            ..
+        } => (false, expected_version, edits),
+        other => unreachable!("{other:?} has no members"),
+    };
+    StagedChangeCommit {
+        step,
+        creates_group,
+        expected_version,
+        edits,
+        subgroups,
+    }
+}

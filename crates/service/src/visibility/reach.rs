@@ -1,0 +1,106 @@
+//! Recognizes searches that can find no other person because of the setting `visible_attributes`.
+
+use quorid_directory::{
+    AttributeReadAccessLevel, LOGIN_NAME, ObjectKind, SchemaAttribute, SearchFilter,
+    VisibleAttributes,
+};
+use quorid_runtime::access::AccessDenied;
+use quorid_state::DirectoryReadView;
+use quorid_storage::Fault;
+
+use super::Visibility;
+
+/// The persons besides the client that a condition can match.
+enum Reach<'s> {
+    /// None, whatever the setting is.
+    Nobody,
+    /// None while these attributes are hidden.
+    Hidden(Vec<&'s SchemaAttribute>),
+    Anybody,
+}
+
+impl Visibility {
+    /// The error that replaces an empty result of this search, if any. Reads nothing of other accounts.
+    pub(crate) fn denial(
+        &self,
+        view: &DirectoryReadView,
+        filter: &SearchFilter,
+    ) -> Result<Option<AccessDenied>, Fault> {
+        let Some(own) = self
+            .own
+            .filter(|_| self.of_persons != VisibleAttributes::ALL)
+        else {
+            return Ok(None);
+        };
+        let own_name = view.text_of(&own, LOGIN_NAME)?.unwrap_or_default();
+        let Reach::Hidden(rows) = self.reach(filter, false, &own_name) else {
+            return Ok(None);
+        };
+        Ok(rows.first().map(|first| AccessDenied::HiddenAttribute {
+            attribute: first.name.to_string(),
+            needed: rows.iter().fold(self.of_persons, |all, row| all.with(row)),
+        }))
+    }
+
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "other conditions name no attribute"
+    )]
+    fn reach(&self, filter: &SearchFilter, negated: bool, own_name: &str) -> Reach<'_> {
+        let no_match = if negated {
+            Reach::Anybody
+        } else {
+            Reach::Nobody
+        };
+        match filter {
+            SearchFilter::Not(inner) => self.reach(inner, !negated, own_name),
+            SearchFilter::And(parts) | SearchFilter::Or(parts) => {
+                let parts = parts.iter().map(|it| self.reach(it, negated, own_name));
+                if matches!(filter, SearchFilter::And(_)) == negated {
+                    parts.fold(Reach::Nobody, Reach::or)
+                } else {
+                    parts.fold(Reach::Anybody, Reach::and)
+                }
+            }
+            SearchFilter::Kinds(kinds) if !kinds.contains(&ObjectKind::Person) => no_match,
+            SearchFilter::Equal {
+                attribute: LOGIN_NAME,
+                value,
+                ..
+            } if value.as_text() == Some(own_name) => no_match,
+            SearchFilter::Equal { attribute, .. }
+            | SearchFilter::Like { attribute, .. }
+            | SearchFilter::Between { attribute, .. }
+            | SearchFilter::Present { attribute } => {
+                let row = self.schema.by_number(*attribute).filter(|row| {
+                    row.kinds.contains(&ObjectKind::Person)
+                        && row.read_by == AttributeReadAccessLevel::Everyone
+                });
+                match row {
+                    Some(row) if self.of_persons.includes(row) => Reach::Anybody,
+                    Some(row) => Reach::Hidden(vec![row]),
+                    None => no_match,
+                }
+            }
+            _ => Reach::Anybody,
+        }
+    }
+}
+
+impl Reach<'_> {
+    fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Nobody, _) | (_, Self::Nobody) => Self::Nobody,
+            (Self::Anybody, reach) | (reach, Self::Anybody) => reach,
+            (Self::Hidden(one), Self::Hidden(other)) => Self::Hidden([one, other].concat()),
+        }
+    }
+
+    fn or(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Anybody, _) | (_, Self::Anybody) => Self::Anybody,
+            (Self::Nobody, reach) | (reach, Self::Nobody) => reach,
+            (Self::Hidden(one), Self::Hidden(other)) => Self::Hidden([one, other].concat()),
+        }
+    }
+}

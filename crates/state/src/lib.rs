@@ -1,0 +1,295 @@
+//! The directory's state on disk: accounts, groups and other replicated records. Each kind of
+//! record has a file of its own. The tables are in `quorid_storage`, which knows only ordered keys
+//! and bytes.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod change;
+mod codec;
+mod command;
+mod difference;
+mod dry_run;
+mod expirations;
+mod factor;
+mod field;
+mod index;
+mod last_login;
+mod level;
+mod lookups;
+mod member;
+mod membership;
+mod object;
+mod outcome;
+mod read_view;
+mod redaction;
+mod rejection;
+mod revocation;
+mod scan;
+mod schema;
+mod search_source;
+mod settle;
+mod single_values;
+mod sso;
+mod staged;
+#[cfg(test)]
+mod tests;
+mod token;
+mod tombstone;
+mod unique;
+mod verifier;
+mod write_batch;
+
+use std::{
+    ops::Deref,
+    sync::{Arc, OnceLock},
+};
+
+use parking_lot::RwLock;
+use quorid_directory::{FeatureLevel, Revision, Schema};
+use quorid_runtime::revoked::CertificateRevocationList;
+use quorid_storage::{
+    AppliedPositionAndMembership, Fault, ServerStorageBackend, SnapshotReader,
+    SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier, StateStore,
+    StateStoreOptions, StateTable, StateTableDefinitions, StateTableReader, TableDigestCoverage,
+    TableKeyValueTypes,
+};
+use tokio::sync::watch;
+
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
+
+pub use command::{PartlyDecodedLogCommand, decode_command, encode_command};
+pub use level::first_level;
+pub use level::level_of_membership;
+pub use member::GroupMembersStep;
+pub use membership::MembershipServerIds;
+pub use object::SearchPageLimits;
+pub use outcome::{decode_reply, encode_reply};
+pub use read_view::{ApiTokenCursor, DirectoryReadView, ObjectHistoryCursor, ObjectHistoryPage};
+pub use search_source::SearchCandidateSource;
+pub use settle::settle_committed_changes;
+pub use write_batch::StateWriteBatch;
+
+/// All tables of the directory's state on disk, in the order in which a snapshot sends them. The
+/// check of a row may use only the tables before its own.
+const TABLES: StateTableDefinitions = &[
+    &single_values::TABLE,
+    &schema::TABLE,
+    &object::TABLE,
+    &unique::TABLE,
+    &index::TABLE,
+    &verifier::TABLE,
+    &member::TABLE,
+    &member::GROUPS_OF,
+    &tombstone::TABLE,
+    &tombstone::FORMER,
+    &expirations::RESERVED,
+    &expirations::TABLE,
+    &change::TABLE,
+    &change::MENTIONS,
+    &outcome::TABLE,
+    &revocation::TABLE,
+    &token::TABLE,
+    &token::OF_ACCOUNT,
+    &sso::TABLE,
+    &sso::NOTICES,
+    &member::SUSPENDED,
+    &redaction::TABLE,
+    &last_login::TABLE,
+    &staged::TABLE,
+    &staged::MEMBERS,
+];
+
+/// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if
+/// `check_row` accepts each row.
+const fn table(number: u32, name: &'static str, check_row: SnapshotRowValidatorFn) -> StateTable {
+    StateTable {
+        number,
+        name,
+        shape: TableKeyValueTypes::BytesToBytes,
+        digested: TableDigestCoverage::Rows,
+        check_row,
+        check_whole: |_| Ok(()),
+    }
+}
+
+/// Code that is generated from `proto/state.proto`.
+#[allow(
+    missing_docs,
+    unused_qualifications,
+    clippy::all,
+    clippy::allow_attributes_without_reason,
+    clippy::wildcard_enum_match_arm,
+    reason = "generated from proto/, where the documentation is"
+)]
+pub mod proto {
+    include!(concat!(env!("OUT_DIR"), "/quorid.state.v1.rs"));
+}
+
+/// The directory's state on disk. The methods for checkpoints and snapshots are on `StateStore`.
+#[derive(Debug)]
+pub struct DirectoryStateStore {
+    store: StateStore,
+    /// The schema (all attribute definitions) after the last change, cached for read transactions
+    /// and write batches.
+    schema: RwLock<Schema>,
+    /// The list of revoked certificates that the TLS listeners use, if one was registered.
+    revoked: OnceLock<CertificateRevocationList>,
+    /// Fingerprint of the cluster secret that single sign-on uses, after the last change.
+    current_secret: watch::Sender<Option<[u8; 16]>>,
+}
+
+impl DirectoryStateStore {
+    /// Opens the directory's state on disk, or creates an empty one. After a crash, the opened state is that of the
+    /// last checkpoint.
+    pub fn open(
+        disk: Arc<dyn ServerStorageBackend>,
+        options: StateStoreOptions,
+    ) -> Result<Self, Fault> {
+        let store = StateStore::open(disk, TABLES, options)?;
+        let view = store.view()?;
+        let schema = RwLock::new(schema::read(&*view)?);
+        let current_secret = current_secret(&*view)?;
+        drop(view);
+        Ok(Self {
+            store,
+            schema,
+            revoked: OnceLock::new(),
+            current_secret: watch::Sender::new(current_secret),
+        })
+    }
+
+    /// Opens a read transaction on the current state of the directory. The caller should drop it
+    /// soon: the database cannot reuse old pages while a reader may need them.
+    pub fn read(&self) -> Result<DirectoryReadView, Fault> {
+        let view = self.store.view()?;
+        let schema = schema::as_of(&*view, self.schema())?;
+        Ok(DirectoryReadView::of(view, schema))
+    }
+
+    /// The current schema: built-in attributes and the attributes that operators have added.
+    pub fn schema(&self) -> Schema {
+        let schema = self.schema.read();
+        schema.clone()
+    }
+
+    /// Registers a list of revoked certificates for the TLS listeners. Each later revocation
+    /// updates the list.
+    pub fn register_revocations(&self, to: &CertificateRevocationList) -> Result<(), Fault> {
+        let told = self.revoked.get_or_init(|| to.clone());
+        told.set(revocation::all(&*self.store.view()?)?);
+        Ok(())
+    }
+
+    /// Fingerprint of the cluster secret that single sign-on uses. The receiver is notified of every change.
+    #[must_use]
+    pub fn current_secret(&self) -> watch::Receiver<Option<[u8; 16]>> {
+        self.current_secret.subscribe()
+    }
+
+    fn keep_current_secret(&self, fingerprint: Option<[u8; 16]>) {
+        self.current_secret.send_if_modified(|known| {
+            let is_new = *known != fingerprint;
+            *known = fingerprint;
+            is_new
+        });
+    }
+
+    fn keep_schema(&self, schema: Schema) {
+        *self.schema.write() = schema;
+    }
+
+    /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read the old state.
+    pub fn install(
+        &self,
+        loaded: SnapshotReadyToInstall,
+    ) -> Result<AppliedPositionAndMembership, Fault> {
+        let position = self.store.install(loaded)?;
+        let view = self.store.view()?;
+        self.keep_schema(schema::read(&*view)?);
+        self.keep_current_secret(current_secret(&*view)?);
+        if let Some(revoked) = self.revoked.get() {
+            revoked.set(revocation::all(&*view)?);
+        }
+        Ok(position)
+    }
+
+    /// The revision of this state's last change, if a loaded snapshot should have that change in its history and does
+    /// not.
+    pub fn last_change_missing_in(
+        &self,
+        loaded: &SnapshotReadyToInstall,
+    ) -> Result<Option<Revision>, Fault> {
+        change::last_missing_in(&*self.store.view()?, &self.store.view_of(loaded)?)
+    }
+
+    /// The current feature level of the directory.
+    pub fn level(&self) -> Result<FeatureLevel, Fault> {
+        self.read()?.level()
+    }
+
+    /// The feature level of the directory that is in a snapshot.
+    pub fn level_of(snapshot: &SnapshotReader) -> Result<FeatureLevel, Fault> {
+        single_values::level(snapshot.rows())
+    }
+
+    /// The number of accounts and the number of groups in a snapshot.
+    pub fn counts_of(snapshot: &SnapshotReader) -> Result<(u64, u64), Fault> {
+        read_view::count_accounts_and_groups(snapshot.rows())
+    }
+
+    /// Fingerprint of the cluster secret that single sign-on uses according to a snapshot.
+    pub fn current_secret_of(snapshot: &SnapshotReader) -> Result<Option<[u8; 16]>, Fault> {
+        current_secret(snapshot.rows())
+    }
+
+    /// Whether the rows of the table with this number name a cluster secret.
+    #[must_use]
+    pub fn names_secret(table: u32) -> bool {
+        table == sso::TABLE.number
+    }
+
+    /// Starts a check of a snapshot. The check reads all rows of the snapshot and stores nothing.
+    #[must_use]
+    pub fn check_snapshot() -> SnapshotVerifier {
+        SnapshotVerifier::of(TABLES)
+    }
+
+    /// Runs the function `work` in one write transaction on the directory's state. If `work` fails,
+    /// nothing is stored. `work` must record the position in the Raft log with
+    /// [`StateWriteBatch::applied`].
+    pub fn write<T>(
+        &self,
+        work: impl FnOnce(&mut StateWriteBatch<'_, '_>) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let (result, renewed) = self.store.write(|batch| {
+            let schema = schema::as_of(batch, self.schema())?;
+            let mut changes = StateWriteBatch::begin(batch, schema)?;
+            let result = work(&mut changes)?;
+            Ok((result, changes.finish()?))
+        })?;
+        if let Some(schema) = renewed.schema {
+            self.keep_schema(schema);
+        }
+        if renewed.current_secret.is_some() {
+            self.keep_current_secret(renewed.current_secret);
+        }
+        if let (Some(all), Some(revoked)) = (renewed.revoked, self.revoked.get()) {
+            revoked.set(all);
+        }
+        Ok(result)
+    }
+}
+
+fn current_secret(rows: &impl StateTableReader) -> Result<Option<[u8; 16]>, Fault> {
+    let sso = sso::configuration(rows)?;
+    Ok(sso.map(|sso| sso.secret))
+}
+
+impl Deref for DirectoryStateStore {
+    type Target = StateStore;
+
+    fn deref(&self) -> &StateStore {
+        &self.store
+    }
+}

@@ -1,0 +1,193 @@
+//! Lookups of objects and of their history, which are the same in a read view and in a write batch.
+
+use quorid_directory::{
+    AccountToken, AttributeSearchIndexKey, DirectoryHistoryReader, DirectoryObject,
+    DirectoryObjectReader, DirectorySetting, GroupMembership, HistoryRecord, ObjectId, ObjectKind,
+    Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
+};
+use quorid_storage::{Fault, StateTableReader as _};
+
+use super::{
+    DirectoryReadView, StateWriteBatch, change, index, last_login, member, object, single_values,
+    token, tombstone, unique,
+};
+
+/// Implements the readers for a type that has a field `schema` and a method `rows`.
+macro_rules! implement_readers {
+    ($Type:ty) => {
+        impl DirectoryObjectReader for $Type {
+            type Error = Fault;
+
+            fn schema(&self) -> &Schema {
+                &self.schema
+            }
+
+            fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, Fault> {
+                object::find(self.rows(), id)
+            }
+
+            fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Fault> {
+                unique::find(self.rows(), key)
+            }
+
+            fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+                member::groups_of(self.rows(), member)
+            }
+
+            fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Fault> {
+                tombstone::find(self.rows(), id)
+            }
+
+            fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Fault> {
+                tombstone::former(self.rows(), gone)
+            }
+
+            fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+                member::of_kind(self.rows(), group, ObjectKind::Group, usize::MAX)
+            }
+
+            fn indexed(&self, key: &AttributeSearchIndexKey) -> Result<Vec<ObjectId>, Fault> {
+                index::all(self.rows(), key)
+            }
+
+            fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Fault> {
+                single_values::setting(self.rows(), setting)
+            }
+
+            fn login_epoch(&self) -> Result<Revision, Fault> {
+                Ok(Revision(self.rows().number(single_values::LOGIN_EPOCH)?))
+            }
+
+            fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Fault> {
+                last_login::find(self.rows(), account)
+            }
+
+            fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Fault> {
+                token::find(self.rows(), id)
+            }
+        }
+
+        impl DirectoryHistoryReader for $Type {
+            fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
+                let stored = change::find(self.rows(), revision)?;
+                let shown = stored.map(|it| $crate::redaction::shown(self.rows(), it));
+                shown.transpose()
+            }
+
+            fn mentions(
+                &self,
+                id: &ObjectId,
+                before: Option<Revision>,
+                limit: usize,
+            ) -> Result<Vec<Revision>, Fault> {
+                change::mentions(self.rows(), id, before, limit)
+            }
+        }
+    };
+}
+
+implement_readers!(DirectoryReadView);
+implement_readers!(StateWriteBatch<'_, '_>);
+
+/// The methods of `DirectoryStateReader` that only read tables, for a type with a method `rows`. The other methods
+/// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
+macro_rules! uncached_lookups {
+    () => {
+        fn suspended_groups(&self) -> Result<Vec<ObjectId>, Fault> {
+            member::suspended_groups(self.rows())
+        }
+
+        fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Fault> {
+            $crate::redaction::first(self.rows())
+        }
+
+        fn stored_change(
+            &self,
+            revision: Revision,
+        ) -> Result<Option<quorid_directory::ObjectChangeRecord>, Fault> {
+            Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
+        }
+
+        fn staged_changes(&self) -> Result<Vec<StagedChange>, Fault> {
+            staged::all(self.rows())
+        }
+
+        fn staged_member(
+            &self,
+            change: StagedChangeId,
+            kind: ObjectKind,
+            member: &ObjectId,
+        ) -> Result<Option<GroupMemberChange>, Fault> {
+            staged::member(self.rows(), change, kind, member)
+        }
+
+        fn staged_members(
+            &self,
+            change: StagedChangeId,
+            limit: usize,
+        ) -> Result<Vec<GroupMemberChange>, Fault> {
+            staged::members(self.rows(), change, None, limit)
+        }
+
+        fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
+            member::is_member(self.rows(), membership)
+        }
+
+        fn members(
+            &self,
+            group: &ObjectId,
+            kind: ObjectKind,
+            limit: usize,
+        ) -> Result<Vec<ObjectId>, Fault> {
+            member::of_kind(self.rows(), group, kind, limit)
+        }
+
+        fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
+            verifier::find(self.rows(), id)
+        }
+
+        fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
+            token::of_account(self.rows(), account)
+        }
+
+        fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Fault> {
+            Ok(!$crate::unique::holders_with_prefix(self.rows(), prefix, 1)?.is_empty())
+        }
+
+        fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
+            expirations::reserved_until(self.rows(), reserved)
+        }
+
+        fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
+            expirations::reserved_of(self.rows(), owner)
+        }
+
+        fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Fault> {
+            revocation::until(self.rows(), holder)
+        }
+
+        fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
+            sso::configuration(self.rows())
+        }
+
+        fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Fault> {
+            let found = self
+                .rows()
+                .get(&sso::NOTICES, &sso::notice_key(session, app), |_| Ok(()))?;
+            Ok(found.is_some())
+        }
+
+        fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
+            outcome::find(self.rows(), request)
+        }
+
+        fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
+            outcome::oldest_timed(self.rows(), limit)
+        }
+
+        fn timed_requests_floor(&self) -> Result<Time, Fault> {
+            Ok(Time(self.rows().number(TIMED_REQUESTS_FLOOR)?))
+        }
+    };
+}
+pub(super) use uncached_lookups;

@@ -1,0 +1,560 @@
+//! Web console: HTML pages on the client port of every server.
+//!
+//! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
+//! themselves decide no rights. All of them work without scripts; `script.js` only adds convenience.
+
+mod appearance;
+mod apps;
+mod changes;
+mod chart;
+mod cluster;
+mod deleted;
+mod factor_reset;
+pub(super) mod factors;
+mod fields;
+mod file_forms;
+mod importing;
+mod links;
+mod lists;
+mod live;
+mod local_time;
+pub(super) mod login;
+mod members;
+mod memberships;
+mod new_password;
+mod objects;
+mod own;
+mod own_apps;
+pub(super) mod page;
+mod password_reset;
+mod prefix;
+pub(super) mod problem;
+mod routes;
+mod suggestions;
+mod tokens;
+mod upload;
+pub(super) mod visit;
+
+use std::{sync::Arc, time::Duration};
+
+#[cfg(feature = "fuzzing")]
+pub use self::upload::fuzzing;
+use axum::{
+    Router,
+    body::{Body, to_bytes},
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+    routing::{any, get},
+};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
+use quorid_directory::{ObjectSelector, Role};
+use quorid_frontend::{
+    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    metrics,
+};
+use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_runtime::traces;
+use quorid_service::{Fault, RequestingClient, ServiceError};
+use tonic::Code;
+
+pub use self::prefix::is_plain_path;
+pub(crate) use self::{importing::WebConsoleImportsByAccount, live::OpenLivePageCountsByAccount};
+use self::{
+    login::LoginForms,
+    page::WebConsolePage,
+    prefix::ProxyPathPrefix,
+    routes::{WebConsoleObjectRoute, WebConsoleRoute},
+    visit::{LoggedInConsoleRequest, SubmittedFormValues},
+};
+use crate::Web;
+
+/// Maximum size in bytes of a form that a browser sends to the web console. An account with the maximum number of SSH
+/// keys fits.
+const FORM_BYTES_MAX: usize = 64 * 1024;
+const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+
+/// URL path at which password managers look for the form that changes a password (W3C, "A Well-Known URL for Changing
+/// Passwords").
+const CHANGE_PASSWORD: &str = "/.well-known/change-password";
+
+const STYLE: &str = include_str!("console/style.css");
+const SCRIPT: &str = include_str!("console/script.js");
+
+/// Security headers of all web console responses. Pages load resources from this server only, run no inline scripts,
+/// and cannot be shown in a frame.
+const HEADERS: [(&str, &str); 7] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'",
+    ),
+    ("x-frame-options", "DENY"),
+    ("x-content-type-options", "nosniff"),
+    // With this policy, the `Referer` header has only the host, even in requests to this server, because the path of a
+    // page can contain a link for a new password.
+    ("referrer-policy", "strict-origin"),
+    ("cross-origin-opener-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+/// Content of the web console's response to a request.
+enum WebConsoleResponse {
+    Page(WebConsolePage),
+    /// Page of a login. It has no navigation bar, even if the request came with a session.
+    LoginPage(WebConsolePage),
+    /// Redirect to another page of the web console.
+    To(String),
+    /// Plain text for the page's script.
+    Text(String),
+    /// CSV file that the browser saves under this name.
+    Csv {
+        name: &'static str,
+        content: Vec<u8>,
+    },
+    /// Another response, with these values of `Set-Cookie`.
+    WithCookies(Box<Self>, Vec<String>),
+    /// Redirect to the login page of the web console, which also deletes the session cookie.
+    LoggedOut,
+}
+
+impl WebConsoleResponse {
+    fn with_cookies(self, cookies: impl IntoIterator<Item = String>) -> Self {
+        Self::WithCookies(Box::new(self), cookies.into_iter().collect())
+    }
+
+    /// Gives a page the name, colour and logo of the organisation.
+    fn branded(self, frontend: &Web) -> Self {
+        match self {
+            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.branded(frontend)),
+            Self::WithCookies(inner, cookies) => inner.branded(frontend).with_cookies(cookies),
+            Self::To(_) | Self::Text(_) | Self::Csv { .. } | Self::LoggedOut => self,
+        }
+    }
+}
+
+/// Creates the HTTP routes of the web console. `/` redirects to the console.
+pub(super) fn router(frontend: &Arc<Web>) -> Router {
+    Router::new()
+        .route(
+            "/",
+            get(async |headers: HeaderMap| {
+                with_prefix(ProxyPathPrefix::of(&headers), redirect("/console", [])).await
+            }),
+        )
+        .route(
+            CHANGE_PASSWORD,
+            get(async || redirect("/console/password", [])),
+        )
+        .route("/console", any(answer))
+        .route("/console/{*path}", any(answer))
+        .with_state(Arc::clone(frontend))
+}
+
+/// Creates the routes of the files that the login page of single sign-on needs, for servers without the web console.
+pub(super) fn files_router(frontend: &Arc<Web>) -> Router {
+    Router::new()
+        .route("/console/style.css", get(answer))
+        .route("/console/script.js", get(answer))
+        .with_state(Arc::clone(frontend))
+}
+
+/// HTTP methods and paths of all pages and forms of the web console.
+pub(super) fn routes() -> Vec<(&'static str, String)> {
+    let mut all = routes::ROUTES.list("/console");
+    all.push(("GET", "/".to_owned()));
+    all.push(("GET", CHANGE_PASSWORD.to_owned()));
+    all
+}
+
+/// Handles a web console request: adds the security headers, and records metrics and a trace.
+async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response {
+    let name = match *request.method() {
+        Method::POST => "console/change",
+        _ => "console/read",
+    };
+    let remote = request
+        .extensions()
+        .get::<RemotePartyInfoAndLimits>()
+        .cloned();
+    let envelope = RequestEnvelope {
+        frontend: &frontend,
+        method: metrics::RequestMethodMetricLabel::named(name),
+        parent: traces::parent(request.headers()),
+        remote: remote.as_ref(),
+        deadline: ANSWERED_WITHIN,
+    };
+    let unanswered = |why| match why {
+        RequestRefusalOrTimeout::Refused => {
+            let text = "Too many requests from your address are still being processed. Try again in a moment.";
+            plain(StatusCode::TOO_MANY_REQUESTS, text)
+        }
+        RequestRefusalOrTimeout::TimedOut => {
+            let text =
+                "The request timed out. Check whether your change was made before you repeat it.";
+            plain(StatusCode::GATEWAY_TIMEOUT, text)
+        }
+    };
+    let prefix = ProxyPathPrefix::of(request.headers());
+    let answer = async { with_prefix(prefix, respond(&frontend, request).await).await };
+    let code = |response: &Response| code(response.status());
+    let (mut response, permit) = envelope.run(answer, unanswered, code).await;
+    for (name, value) in HEADERS {
+        let headers = response.headers_mut();
+        if !headers.contains_key(name) {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+    }
+    response.map(|body| until_taken(body, permit))
+}
+
+async fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
+    match prefix {
+        Some(prefix) => prefix.add_to_response(response).await,
+        None => response,
+    }
+}
+
+/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
+/// interfaces.
+fn code(status: StatusCode) -> Code {
+    match status {
+        StatusCode::FORBIDDEN => Code::PermissionDenied,
+        StatusCode::NOT_FOUND => Code::NotFound,
+        StatusCode::CONFLICT => Code::Aborted,
+        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
+        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
+        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
+        status if status.is_client_error() => Code::InvalidArgument,
+        status if status.is_server_error() => Code::Internal,
+        _ => Code::Ok,
+    }
+}
+
+async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let path = parts.uri.path().strip_prefix("/console");
+    let path = path.unwrap_or_default().trim_matches('/');
+    let found = routes::find(parts.method == Method::POST, path);
+    let route = found.map(|(route, _)| route);
+    if route == Some(WebConsoleRoute::Style) {
+        return file("text/css; charset=utf-8", STYLE);
+    }
+    if route == Some(WebConsoleRoute::Script) {
+        return file("text/javascript; charset=utf-8", SCRIPT);
+    }
+    if route == Some(WebConsoleRoute::Import) && file_forms::has_file(&parts) {
+        return importing::upload(frontend, &parts, body).await;
+    }
+    if route == Some(WebConsoleRoute::Appearance) && file_forms::has_file(&parts) {
+        return appearance::change(frontend, &parts, body).await;
+    }
+    let form = match form(&parts, body).await {
+        Ok(form) => form,
+        Err((status, text)) => return plain(status, text),
+    };
+    // A login and a password link start a new web console session even if the browser already has a session. So these
+    // requests are handled as unauthenticated.
+    let query = SubmittedFormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    let logs_in = route == Some(WebConsoleRoute::LogIn)
+        && (form.is_some() || query.find(login::AGAIN).is_some())
+        || route == Some(WebConsoleRoute::PasswordLink)
+        || route == Some(WebConsoleRoute::Forgotten) && frontend.mail.is_some();
+    let answered = match authenticate(frontend, &parts, path, found).await {
+        Ok((_, Some(mut visit))) if !logs_in => {
+            visit.query = query;
+            visit.form = form.unwrap_or_default();
+            return match live::is_asked(&parts) {
+                true => live::follow(visit, parts).await,
+                false => respond_authenticated(&visit, &parts).await,
+            };
+        }
+        Ok((caller, _)) => {
+            respond_unauthenticated(frontend, caller, &parts, (route, path), &query, form).await
+        }
+        Err(error) => Err(error),
+    };
+    let answered = answered.unwrap_or_else(|error| WebConsoleResponse::Page(problem::page(&error)));
+    response(answered.branded(frontend), None)
+}
+
+/// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
+/// sent.
+async fn form(
+    parts: &Parts,
+    body: Body,
+) -> Result<Option<SubmittedFormValues>, (StatusCode, &'static str)> {
+    match parts.method {
+        Method::GET | Method::HEAD => return Ok(None),
+        Method::POST => {}
+        _ => {
+            let text = "This method is not supported. Use GET for pages and POST for forms.";
+            return Err((StatusCode::METHOD_NOT_ALLOWED, text));
+        }
+    }
+    if !visit::is_same_origin(&parts.headers, &parts.uri) {
+        let text = "Nothing was changed: the form came from another site. Open /console and send the form from there.";
+        return Err((StatusCode::FORBIDDEN, text));
+    }
+    let Ok(bytes) = to_bytes(body, FORM_BYTES_MAX).await else {
+        let text = "Nothing was changed: the form is incomplete or larger than 64 KiB. Use the command line for larger \
+                    values.";
+        return Err((StatusCode::PAYLOAD_TOO_LARGE, text));
+    };
+    Ok(Some(SubmittedFormValues::parse(&bytes)))
+}
+
+/// Authenticates a web console request by its session cookie. Returns the client, and the logged-in visitor if the
+/// session is valid.
+async fn authenticate(
+    frontend: &Arc<Web>,
+    parts: &Parts,
+    path: &str,
+    route: Option<(WebConsoleRoute, &str)>,
+) -> Result<(RequestingClient, Option<LoggedInConsoleRequest>), ServiceError> {
+    let remote = parts.extensions.get::<RemotePartyInfoAndLimits>();
+    let remote =
+        remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
+    let caller = quorid_frontend::caller_without_certificate(remote)?;
+    let Some((token, text)) = visit::session(&parts.headers) else {
+        return Ok((caller, None));
+    };
+    let visitor = frontend.service.visitor(&caller, token).await?;
+    let visit = visitor.map(|(known, visitor)| {
+        LoggedInConsoleRequest::new(frontend, known, visitor, text, &parts.headers, path, route)
+    });
+    Ok((caller, visit))
+}
+
+/// Responds to a web console request without a valid session.
+async fn respond_unauthenticated(
+    frontend: &Arc<Web>,
+    caller: RequestingClient,
+    parts: &Parts,
+    (route, path): (Option<WebConsoleRoute>, &str),
+    query: &SubmittedFormValues,
+    form: Option<SubmittedFormValues>,
+) -> Result<WebConsoleResponse, ServiceError> {
+    match (route, form) {
+        (Some(WebConsoleRoute::PasswordLink), form) => {
+            links::follow(frontend, caller, &parts.headers, path, form).await
+        }
+        (Some(WebConsoleRoute::Forgotten), form) if frontend.mail.is_some() => Ok(
+            password_reset::answer(frontend, caller, query, form.as_ref()),
+        ),
+        (Some(WebConsoleRoute::LogIn), Some(form)) => {
+            let forms = LoginForms::of_parameters(frontend, &form);
+            let outcome = forms.submit(&caller, &parts.headers, &form).await;
+            Ok(outcome.console_response(form.get("next")))
+        }
+        (Some(WebConsoleRoute::LogIn), None) => {
+            let forms = LoginForms::of_parameters(frontend, query);
+            Ok(WebConsoleResponse::LoginPage(forms.first_page("")))
+        }
+        // The apps of a session that has timed out may still be open.
+        (Some(WebConsoleRoute::LogOut), Some(_)) => {
+            if let Some((cookie, _)) = visit::session(&parts.headers)
+                && let Some(session) = frontend.service.cookie_session(&cookie)?
+            {
+                frontend.service.end_login(&caller, &session).await?;
+            }
+            Ok(WebConsoleResponse::LoggedOut)
+        }
+        (_, None) => {
+            let next = parts.uri.path_and_query();
+            let next = next.map_or("/console", |it| it.as_str());
+            Ok(WebConsoleResponse::To(login::path(next, false)))
+        }
+        (_, Some(_)) => {
+            let text = "Nothing was changed: your session has ended. Log in and repeat the change.";
+            let page = LoginForms::of_console(frontend, "/console").first_page("");
+            Ok(WebConsoleResponse::Page(
+                page.error(StatusCode::FORBIDDEN, text),
+            ))
+        }
+    }
+}
+
+/// Responds to a web console request with a valid session.
+async fn respond_authenticated(visit: &LoggedInConsoleRequest, parts: &Parts) -> Response {
+    let is_form = parts.method == Method::POST;
+    if is_form && !visit.has_csrf_token() {
+        let text = "Nothing was changed: the form belongs to another session. Open the page again and send the form \
+                    from there.";
+        let page = WebConsolePage::new("The request failed").error(StatusCode::FORBIDDEN, text);
+        return response(WebConsoleResponse::Page(page), Some(visit));
+    }
+    respond_to(visit, page(visit, &parts.headers).await)
+}
+
+/// Converts the outcome of a visitor's request to the response.
+fn respond_to(
+    visit: &LoggedInConsoleRequest,
+    outcome: Result<WebConsoleResponse, ServiceError>,
+) -> Response {
+    let answered = match outcome {
+        Err(error) if problem::is_session_ended(&error) => WebConsoleResponse::LoggedOut,
+        Err(error) => WebConsoleResponse::Page(problem::page(&error)),
+        Ok(answer) => answer,
+    };
+    response(answered, Some(visit))
+}
+
+/// Executes the form of a web console request, and creates the page or redirect that answers it.
+async fn page(
+    visit: &LoggedInConsoleRequest,
+    headers: &HeaderMap,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let Some((route, name)) = &visit.route else {
+        return Ok(WebConsoleResponse::Page(nothing()));
+    };
+    if visit.visitor.must_add_factor
+        && !matches!(route, WebConsoleRoute::Factors(_) | WebConsoleRoute::LogOut)
+    {
+        return Ok(WebConsoleResponse::To(factors::path("/console")));
+    }
+    if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
+        return Ok(WebConsoleResponse::Page(for_operators_only(
+            WebConsolePage::new("Apps"),
+        )));
+    }
+    let is_group = visit.path.starts_with("groups");
+    let kind = if is_group { "groups" } else { "accounts" };
+    match *route {
+        WebConsoleRoute::OwnAccount => {
+            objects::show(visit, &ObjectSelector::AccountId(visit.visitor.account.id)).await
+        }
+        WebConsoleRoute::LogIn => Ok(WebConsoleResponse::To(
+            login::within(visit.query.get("next")).to_owned(),
+        )),
+        WebConsoleRoute::LogOut => own::log_out(visit).await,
+        WebConsoleRoute::OwnPassword => own::password_page(visit).map(WebConsoleResponse::Page),
+        WebConsoleRoute::ChangeOwnPassword => own::change_password(visit, headers).await,
+        WebConsoleRoute::Sessions => own::sessions(visit, headers).await,
+        WebConsoleRoute::EndSessions => own::end_sessions(visit).await,
+        WebConsoleRoute::Factors(route) => factors::answer(visit, route).await,
+        WebConsoleRoute::OwnApps => own_apps::show(visit).await,
+        WebConsoleRoute::EndAppAccess => own_apps::end_access(visit).await,
+        WebConsoleRoute::AllApps => apps::list(visit).await,
+        WebConsoleRoute::NewApp => apps::new(visit).await,
+        WebConsoleRoute::CreateApp => apps::create(visit).await,
+        WebConsoleRoute::Search => lists::search(visit, is_group).await,
+        WebConsoleRoute::Selection => lists::selection::act(visit).await,
+        WebConsoleRoute::Suggestions => suggestions::list(visit).await,
+        WebConsoleRoute::Appearance => appearance::show(visit).map(WebConsoleResponse::Page),
+        WebConsoleRoute::New => objects::new(visit, is_group).await,
+        WebConsoleRoute::Create => objects::create(visit, is_group).await,
+        WebConsoleRoute::Import => importing::route(visit).await,
+        WebConsoleRoute::Deleted => deleted::list(visit).await,
+        WebConsoleRoute::Restore => deleted::restore(visit).await,
+        WebConsoleRoute::Changes => changes::latest(visit).await,
+        WebConsoleRoute::Revert => changes::revert(visit).await,
+        WebConsoleRoute::Cluster(page) => members::route(visit, page, name).await,
+        WebConsoleRoute::Object(route) => match objects::selector(&format!("{kind}/{name}")) {
+            Some(named) => of_object(visit, &named, route).await,
+            None => Ok(WebConsoleResponse::Page(nothing())),
+        },
+        // These routes need no login, and are handled earlier or only for visitors who are not
+        // logged in.
+        WebConsoleRoute::Style
+        | WebConsoleRoute::Script
+        | WebConsoleRoute::Forgotten
+        | WebConsoleRoute::PasswordLink => Ok(WebConsoleResponse::Page(nothing())),
+    }
+}
+
+/// Responds to requests for the pages and forms of one account or group.
+async fn of_object(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+    route: WebConsoleObjectRoute,
+) -> Result<WebConsoleResponse, ServiceError> {
+    match route {
+        WebConsoleObjectRoute::Show => objects::show(visit, named).await,
+        WebConsoleObjectRoute::Change => objects::change(visit, named).await,
+        WebConsoleObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
+        WebConsoleObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
+        WebConsoleObjectRoute::SetPassword => objects::set_password(visit, named).await,
+        WebConsoleObjectRoute::CreatePasswordLink => links::create(visit, named).await,
+        WebConsoleObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
+        WebConsoleObjectRoute::Tokens => tokens::show(visit, named).await,
+        WebConsoleObjectRoute::ChangeTokens => tokens::change(visit, named).await,
+        WebConsoleObjectRoute::Delete => objects::delete(visit, named).await,
+        WebConsoleObjectRoute::History => changes::history(visit, named).await,
+        WebConsoleObjectRoute::ChangeClientSecrets => apps::change_secrets(visit, named).await,
+        WebConsoleObjectRoute::ChangeAppGroups => apps::change_groups(visit, named).await,
+        WebConsoleObjectRoute::AllowRedirectUri => apps::allow_redirect_uri(visit, named).await,
+    }
+}
+
+/// Adds the error for visitors who open a page that only operators may use.
+fn for_operators_only(page: WebConsolePage) -> WebConsolePage {
+    let text = "Only operators can do this. If you need this role, ask one of them.";
+    page.error(StatusCode::FORBIDDEN, text)
+}
+
+fn nothing() -> WebConsolePage {
+    WebConsolePage::new("Page not found")
+        .error(StatusCode::NOT_FOUND, "There is no page at this address.")
+        .link("Back to my account", "/console")
+}
+
+fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) -> Response {
+    let has_navigation = !matches!(answer, WebConsoleResponse::LoginPage(_));
+    match answer {
+        WebConsoleResponse::Page(page) | WebConsoleResponse::LoginPage(page) => {
+            let page = match visit {
+                Some(visit) => page.branded(&visit.frontend),
+                None => page,
+            };
+            match page.html(
+                visit
+                    .filter(|_| has_navigation)
+                    .map(LoggedInConsoleRequest::frame),
+            ) {
+                Ok(html) => {
+                    let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
+                    (page.status, kind, html).into_response()
+                }
+                Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+            }
+        }
+        WebConsoleResponse::To(to) => redirect(&to, []),
+        WebConsoleResponse::Text(text) => text.into_response(),
+        WebConsoleResponse::Csv { name, content } => {
+            let headers = [
+                (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
+                (
+                    header::CONTENT_DISPOSITION,
+                    format!("attachment; filename=\"{name}\""),
+                ),
+            ];
+            (headers, content).into_response()
+        }
+        WebConsoleResponse::WithCookies(inner, cookies) => {
+            visit::with_cookies(response(*inner, visit), cookies)
+        }
+        WebConsoleResponse::LoggedOut => redirect("/console/login", [visit::no_cookie()]),
+    }
+}
+
+/// Creates a redirect with HTTP status 303, so that reloading the next page does not send the form again.
+fn redirect(to: &str, cookies: impl IntoIterator<Item = String>) -> Response {
+    let mut response = StatusCode::SEE_OTHER.into_response();
+    let headers = response.headers_mut();
+    let to = HeaderValue::from_str(to).unwrap_or(HeaderValue::from_static("/console"));
+    headers.insert(header::LOCATION, to);
+    visit::with_cookies(response, cookies)
+}
+
+fn plain(status: StatusCode, text: &str) -> Response {
+    (status, format!("{text}\n")).into_response()
+}
+
+fn file(kind: &'static str, content: &'static str) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, kind),
+        (header::CACHE_CONTROL, "max-age=300"),
+    ];
+    (headers, content).into_response()
+}

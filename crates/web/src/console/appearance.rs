@@ -1,0 +1,176 @@
+//! Web console page on which operators set the site's name, logo and colour.
+
+use std::sync::Arc;
+
+use axum::{body::Body, response::Response};
+use http::{StatusCode, request::Parts};
+use quorid_directory::{LoginPageAppearance, Role, SsoConfiguration};
+use quorid_oidc::OidcIssuerUrl;
+use quorid_service::{
+    LoginPageAppearanceChange, ServiceError, SsoAvailability, SsoConfigurationChangeError,
+    SsoConfigurationChangeRequest,
+};
+
+use super::{
+    WebConsoleResponse,
+    file_forms::{FileForm, UploadedFile},
+    for_operators_only,
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    problem, respond_to,
+    visit::LoggedInConsoleRequest,
+};
+use crate::Web;
+
+/// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
+const DEFAULT_COLOR: &str = "#1f5fa8";
+
+const FORM: FileForm = FileForm {
+    path: "appearance",
+    role: Role::Operator,
+    bytes_max: SsoConfiguration::LOGO_BYTES_MAX,
+    too_large: "Nothing was changed: the logo is larger than 64 KiB. Choose a smaller image.",
+    page: show,
+};
+
+pub(super) fn show(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError> {
+    let page = WebConsolePage::new("Appearance");
+    if !visit.has(Role::Operator) {
+        return Ok(for_operators_only(page));
+    }
+    let sso = visit.service().sso()?;
+    let cluster = visit.service().cluster().borrow().clone();
+    if let (SsoAvailability::Off, false, Some(leader)) =
+        (&sso, cluster.leads(), cluster.leader_member())
+    {
+        let (name, address) = (&leader.server.name, &leader.server.client_address);
+        let lead = "The appearance is stored with single sign-on, which is not set up yet. Only the leader can set it up.";
+        let to = format!("https://{address}/console/appearance");
+        return Ok(page
+            .link(&format!("Continue at {name}, the leader"), to)
+            .section(PageSection::default().lead(lead)));
+    }
+    let mut fields = match &sso {
+        SsoAvailability::Ready(sso) => fields(visit, &sso.appearance),
+        SsoAvailability::Off => fields(visit, &LoginPageAppearance::default()),
+        // The stored values are not available, and saving an empty form would erase them.
+        SsoAvailability::SecretMissing => {
+            let why = "This server does not have the secret of single sign-on yet. Try again in a moment, or at another server.";
+            return Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, why));
+        }
+    };
+    if matches!(sso, SsoAvailability::Off) {
+        let help = "The appearance is stored with single sign-on, which saving sets up at this address. Apps store the \
+                    address, so it should stay.";
+        let usual = format!("https://{}", visit.frontend.console_address);
+        fields.push(HtmlFormField {
+            help: help.to_owned(),
+            is_required: true,
+            ..HtmlFormField::new(
+                "issuer",
+                "Address of the login page",
+                visit.form.find("issuer").unwrap_or(&usual),
+            )
+        });
+    }
+    let form = PageForm {
+        to: "/console/appearance".to_owned(),
+        fields,
+        submit: "Save",
+        ..PageForm::default()
+    };
+    let lead = "The login page and all pages of the console show these.";
+    let done = if visit.query.get("done") == "saved" {
+        "Saved."
+    } else {
+        ""
+    };
+    Ok(page
+        .done(done)
+        .section(PageSection::default().lead(lead).form(form)))
+}
+
+fn fields(visit: &LoggedInConsoleRequest, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
+    let color = if stored.color.is_empty() {
+        DEFAULT_COLOR
+    } else {
+        &stored.color
+    };
+    let field = |name, label, stored| {
+        HtmlFormField::new(name, label, visit.form.find(name).unwrap_or(stored))
+    };
+    let mut fields = vec![
+        field("name", "Site name", &stored.name),
+        HtmlFormField {
+            input: FormInputType::Color,
+            ..field("color", "Colour of buttons and links", color)
+        },
+        HtmlFormField {
+            input: FormInputType::File,
+            help: "PNG, JPEG, WebP or SVG, up to 64 KiB.".to_owned(),
+            ..HtmlFormField::new("logo", "New logo", "")
+        },
+    ];
+    fields.extend((!stored.logo.is_empty()).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: false },
+        ..HtmlFormField::new("remove-logo", "Remove the logo", "yes")
+    }));
+    fields
+}
+
+pub(super) async fn change(frontend: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, logo) = match FORM.read(frontend, head, body).await {
+        Ok(read) => read,
+        Err(refusal) => return refusal,
+    };
+    let invalid = |why: String| {
+        let text = format!("Nothing was changed: {why}.");
+        FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &text)
+    };
+    let request = match request(&visit, logo) {
+        Ok(request) => request,
+        Err(why) => return invalid(why),
+    };
+    match visit
+        .service()
+        .change_sso(&visit.caller, request, &frontend.threads)
+        .await
+    {
+        Ok(_) => respond_to(
+            &visit,
+            Ok(WebConsoleResponse::To(
+                "/console/appearance?done=saved".to_owned(),
+            )),
+        ),
+        Err(SsoConfigurationChangeError::Failed(error)) => {
+            FORM.refuse(&visit, problem::status(&error), &problem::text(&error))
+        }
+        Err(why) => invalid(why.to_string()),
+    }
+}
+
+fn request(
+    visit: &LoggedInConsoleRequest,
+    logo: Option<UploadedFile>,
+) -> Result<SsoConfigurationChangeRequest, String> {
+    let form = &visit.form;
+    let logo = logo
+        .map(|it| it.content.to_vec())
+        .or(form.find("remove-logo").map(|_| Vec::new()));
+    let color = form
+        .find("color")
+        .map(|it| if it == DEFAULT_COLOR { "" } else { it });
+    let appearance = LoginPageAppearanceChange::parse(
+        form.find("name").map(str::to_owned),
+        color.map(str::to_owned),
+        logo,
+    );
+    let issuer = form
+        .find("issuer")
+        .map(|it| OidcIssuerUrl::parse(it.trim()))
+        .transpose();
+    Ok(SsoConfigurationChangeRequest {
+        issuer: issuer.map_err(|why| why.to_string())?,
+        appearance: appearance.map_err(|why| why.to_string())?,
+        ..SsoConfigurationChangeRequest::default()
+    })
+}

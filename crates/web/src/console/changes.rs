@@ -1,0 +1,306 @@
+//! Web console pages with recorded changes: the history of an object and the latest changes of the directory. Visitors
+//! can undo changes there.
+
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, ChangeAuthor, DirectoryWideChange, HistoryRecord,
+    ObjectChangeKind, ObjectChangeRecord, ObjectSelector, PasswordChangeInHistory, Revision,
+    Schema, SchemaAttribute, SecondFactorKind, SettingValueUnit, TokenPurpose, VisibleAttributes,
+};
+use quorid_service::{
+    AccessCheckedDirectoryReader, ChangePageLimits, ClientViewOfChange, ObjectHistoryCursor,
+    ReadConsistency, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse, fields,
+    objects::path,
+    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, shortened},
+    visit::LoggedInConsoleRequest,
+};
+
+/// Size of a page of changes in the web console. Further members of a change are only counted.
+const PAGE: ChangePageLimits = ChangePageLimits {
+    changes: 40,
+    member_names: 20,
+};
+
+/// Length after which a value, such as an SSH key, is cut off.
+const VALUE_CHARS_MAX: usize = 80;
+
+pub(super) async fn history(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let number = |name| visit.query.get(name).parse().ok().map(Revision);
+    let (own, mention) = (number("own"), number("mention"));
+    let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
+    let service = visit.service();
+    let history = service.history(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
+    let history = history.await?.value;
+    let mut page = WebConsolePage::new("History");
+    let (is_group, id) = match named {
+        ObjectSelector::AccountId(id) => (false, *id),
+        ObjectSelector::GroupId(id) => (true, *id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
+            return Ok(WebConsoleResponse::To("/console".to_owned()));
+        }
+    };
+    let to = path(named.kind(), id);
+    page = page.link(if is_group { "The group" } else { "The account" }, &to);
+    if let Some(next) = history.next {
+        let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
+        let query: Vec<_> = [text("own", next.own), text("mention", next.mention)]
+            .into_iter()
+            .flatten()
+            .collect();
+        page = page.link("Older changes", format!("{to}/history?{}", query.join("&")));
+    }
+    let lead = match history.older_are_gone {
+        true => "Older changes are no longer kept.",
+        false => "",
+    };
+    let section = PageSection::default()
+        .lead(lead)
+        .table(table(visit, history.changes).await?);
+    Ok(WebConsoleResponse::Page(page.section(section)))
+}
+
+/// Web console page with the latest changes of the whole directory.
+pub(super) async fn latest(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let latest = visit.service().latest_changes(&visit.caller, PAGE).await?;
+    let page = WebConsolePage::new("Changes")
+        .section(PageSection::new("The latest").table(table(visit, latest.value).await?));
+    Ok(WebConsoleResponse::Page(WebConsolePage {
+        is_live: true,
+        revision: Some(latest.revision),
+        ..page
+    }))
+}
+
+pub(super) async fn revert(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let revision = visit.form.get("revision").parse().unwrap_or_default();
+    let undone = visit
+        .service()
+        .revert(&visit.caller, Revision(revision), None)
+        .await?;
+    Ok(WebConsoleResponse::To(match undone.value.record.object() {
+        Some(record) if record.done != ObjectChangeKind::Deleted => {
+            format!("{}?done=reverted", path(record.kind, record.id))
+        }
+        Some(_) | None => "/console/changes".to_owned(),
+    }))
+}
+
+async fn table(
+    visit: &LoggedInConsoleRequest,
+    changes: Vec<ClientViewOfChange>,
+) -> Result<HtmlTable, ServiceError> {
+    let revertible = visit.service().revertible(&visit.caller, &changes).await?;
+    let reading = visit.reading().await?;
+    let rows = changes.into_iter().map(|change| {
+        let stamp = change.record.stamp();
+        let who = match (&stamp.actor, change.actor.as_str()) {
+            (ChangeAuthor::Operator(name), _) => format!("operator certificate \"{name}\""),
+            (actor, "") => actor.to_string(),
+            (_, name) => name.to_owned(),
+        };
+        let mut when = vec![visit.time(stamp.time)];
+        if change.address {
+            when.push(stamp.client.to_string());
+        }
+        let (name, lines) = match &change.record {
+            HistoryRecord::Object(record) => {
+                let to = match record.done {
+                    ObjectChangeKind::Created
+                    | ObjectChangeKind::Changed
+                    | ObjectChangeKind::Restored => path(record.kind, record.id),
+                    ObjectChangeKind::Deleted | ObjectChangeKind::Purged => String::new(),
+                };
+                let name = match record.name.as_str() {
+                    "" => record.id.to_string(),
+                    name => name.to_owned(),
+                };
+                (
+                    HtmlTableCell {
+                        to,
+                        ..HtmlTableCell::text(name)
+                    },
+                    of_object(visit, &reading, &change, record)?,
+                )
+            }
+            HistoryRecord::Directory(record) => (
+                HtmlTableCell::text("the directory"),
+                of_directory(&record.change),
+            ),
+        };
+        let undo = ButtonForm {
+            name: "Undo",
+            about: format!("the change of revision {}", change.revision),
+            to: "/console/revert".to_owned(),
+            hidden: vec![("revision", change.revision.to_string())],
+        };
+        let undo = revertible.contains(&change.revision).then_some(undo);
+        let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
+        Ok(vec![
+            when,
+            who,
+            name,
+            HtmlTableCell::lines(lines),
+            HtmlTableCell::button(undo),
+        ])
+    });
+    let rows = rows.collect::<Result<Vec<_>, ServiceError>>()?;
+    let head = &["Time", "Changed by", "Object", "Change", "Action"];
+    Ok(HtmlTable::new(
+        head,
+        "Nothing was changed.",
+        rows.into_iter(),
+    ))
+}
+
+fn of_object(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    change: &ClientViewOfChange,
+    record: &ObjectChangeRecord,
+) -> Result<Vec<String>, ServiceError> {
+    let what = match record.done {
+        ObjectChangeKind::Created => "created",
+        ObjectChangeKind::Changed => "",
+        ObjectChangeKind::Deleted => "deleted",
+        ObjectChangeKind::Restored => "restored",
+        ObjectChangeKind::Purged => "erased",
+    };
+    let mut lines = Vec::new();
+    if !what.is_empty() {
+        lines.push(what.to_owned());
+    }
+    if let Some(reverts) = record.reverts {
+        lines.push(format!("undid the change of revision {reverts}"));
+    }
+    // The page does not show the attributes of a deleted object, which are only recorded for restoring it.
+    let shown = !matches!(record.done, ObjectChangeKind::Deleted);
+    for (number, values) in record.attributes.iter().filter(|_| shown) {
+        let row = change.schema.by_number(*number);
+        let text = |values| of_values(visit, reading, row, values);
+        let name = named(&change.schema, *number);
+        lines.push(match values.before.is_empty() {
+            true => format!("{name}: {}", text(&values.after)?),
+            false => format!(
+                "{name}: {}, before: {}",
+                text(&values.after)?,
+                text(&values.before)?
+            ),
+        });
+    }
+    match record.password {
+        PasswordChangeInHistory::Kept => {}
+        PasswordChangeInHistory::Set { .. } => lines.push("Password: set".to_owned()),
+        PasswordChangeInHistory::Removed { .. } => lines.push("Password: removed".to_owned()),
+    }
+    for (member, name) in record.members.iter().zip(&change.members) {
+        let name = match name.as_str() {
+            "" => member.member.to_string(),
+            name => name.to_owned(),
+        };
+        lines.push(match member.added {
+            true => format!("New member: {name}"),
+            false => format!("Removed member: {name}"),
+        });
+    }
+    let unnamed = record.members.len() - change.members.len();
+    if unnamed > 0 {
+        lines.push(format!("Further changes of members: {unnamed}"));
+    }
+    for token in &record.tokens {
+        let done = if token.created { "created" } else { "revoked" };
+        lines.push(match token.purpose {
+            TokenPurpose::PasswordLink => format!("Link for a new password {done}"),
+            TokenPurpose::ClientSecret => format!("Client secret {} {done}", token.id),
+            TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => {
+                format!("Passkey {done}: {}", token.label.as_str())
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::Totp) => {
+                format!("Authenticator app {done}")
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
+                format!("Recovery codes {done}")
+            }
+            TokenPurpose::Program
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::Session
+            | TokenPurpose::Grant
+            | TokenPurpose::DeviceLogin => {
+                format!("Token {} {done}: {}", token.id, token.label.as_str())
+            }
+        });
+    }
+    Ok(lines)
+}
+
+/// Formats the values of an attribute on one line, with times in the visitor's time zone.
+fn of_values(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    row: Option<&SchemaAttribute>,
+    values: &[AttributeValue],
+) -> Result<String, ServiceError> {
+    let mut texts = Vec::new();
+    for value in values {
+        let text = match row {
+            Some(row) if row.syntax == AttributeSyntax::Time => {
+                visit.zone.format_value(&value.to_string())
+            }
+            Some(row) => fields::shown_value(reading, row, value)?,
+            None => value.to_string(),
+        };
+        texts.push(shortened(&text, VALUE_CHARS_MAX));
+    }
+    Ok(match texts.is_empty() {
+        true => "no value".to_owned(),
+        false => texts.join(", "),
+    })
+}
+
+fn named(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
+    let row = schema.by_number(number);
+    row.map_or_else(|| schema.name(number).to_string(), fields::label)
+}
+
+fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
+    match change {
+        DirectoryWideChange::Settings(records) => {
+            let line = |it: &quorid_directory::SettingValueBeforeAndAfter| {
+                let [after, before] = [it.after, it.before].map(|value| {
+                    match it.setting.unit() == SettingValueUnit::Categories {
+                        true => VisibleAttributes(value).to_string(),
+                        false => value.to_string(),
+                    }
+                });
+                format!("Setting {}: {after}, before: {before}", it.setting)
+            };
+            records.iter().map(line).collect()
+        }
+        DirectoryWideChange::AttributeDefined(name) => vec![format!("New attribute: {name}")],
+        DirectoryWideChange::LevelRaised { before, after } => {
+            vec![format!("Feature level: {}, before: {}", after.0, before.0)]
+        }
+        DirectoryWideChange::NameFreed { owner } => {
+            vec![format!(
+                "The login name that was reserved for account {owner} can be used again"
+            )]
+        }
+        DirectoryWideChange::Revoked(revocation) => {
+            vec![format!("Certificates revoked: {}", revocation.holder)]
+        }
+        DirectoryWideChange::SsoConfigured { issuer, keys } => {
+            vec![format!(
+                "Single sign-on: {issuer}, with {keys} signing keys"
+            )]
+        }
+    }
+}

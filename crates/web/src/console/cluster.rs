@@ -1,0 +1,372 @@
+//! Web console pages about the Raft cluster: status of all servers, backups, charts and elections. Only operators see
+//! backup folders and backup errors. All visitors see the rest.
+
+use std::collections::BTreeSet;
+
+use quorid_api::proto::{ServerRole, ServerStatus};
+use quorid_directory::{Role, Time};
+use quorid_frontend::{
+    metrics::LeadershipPeriod,
+    servers::{ClusterMemberStatusReport, ClusterStatusReport, ServerStatusReport},
+};
+use quorid_service::ServiceError;
+
+use super::{
+    WebConsoleResponse, chart, nothing,
+    page::{HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
+    visit::LoggedInConsoleRequest,
+};
+
+pub(super) async fn show(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let frontend = &visit.frontend;
+    let all = frontend.all_servers().await?;
+    let mut page = WebConsolePage::new("Cluster").done(done(visit.query.get("done")));
+    page = page.link("Elections", "/console/elections");
+    if visit.has(Role::Operator) {
+        page = page.link("Invite a server", "/console/invite");
+    }
+    page = page.section(servers(&all));
+    if visit.has(Role::Operator) {
+        page = page.section(backups(&all));
+    }
+    let minutes = frontend.metrics.last_hour(frontend.service.revision());
+    let lead = format!(
+        "Each bar is one minute. Changes are counted for the whole directory, look-ups only for {}.",
+        frontend.name
+    );
+    let hour = PageSection {
+        charts: chart::of_last_hour(&minutes),
+        ..PageSection::new("The last hour").lead(lead)
+    };
+    page = page.section(hour);
+    let own = all
+        .members
+        .iter()
+        .find(|it| it.member.id == all.cluster.this);
+    if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|it| &it.status_report) {
+        let directory = PageSection::new("The directory")
+            .fact("Accounts", status.accounts)
+            .fact("Groups", status.groups)
+            .fact("Revision", status.applied_index)
+            .fact("Feature level", status.level);
+        page = page.section(directory);
+    }
+    Ok(WebConsoleResponse::Page(WebConsolePage {
+        is_live: true,
+        ..page
+    }))
+}
+
+fn done(what: &str) -> &'static str {
+    match what {
+        "leads" => "Another server leads now.",
+        "removed" => "The server was removed from the cluster.",
+        _ => "",
+    }
+}
+
+/// Sentence that names the Raft leader, or says why there is none.
+fn leads(all: &ClusterStatusReport) -> String {
+    let term = all.cluster.term;
+    let silent = all
+        .members
+        .iter()
+        .filter(|it| it.member.voter && it.status_report.is_err());
+    let voters = all.members.iter().filter(|it| it.member.voter).count();
+    match all.cluster.leader_member() {
+        Some(leader) => format!("{} leads, in term {term}.", leader.server.name),
+        None if 2 * silent.count() < voters => {
+            format!("There is no leader in term {term}: an election is running, and changes wait for it.")
+        }
+        None => {
+            "There is no leader: too many voters do not answer. Changes wait for a majority of them. Pages show the \
+             state of this server."
+                .to_owned()
+        }
+    }
+}
+
+fn servers(all: &ClusterStatusReport) -> PageSection {
+    let committed = all.committed();
+    let rows = all.members.iter().map(|it| {
+        let name = &it.member.server.name;
+        let to = format!("/console/servers/{name}");
+        let name = HtmlTableCell::link(name.clone(), to);
+        let status = match &it.status_report {
+            Ok(said) => &said.status,
+            Err(why) => {
+                let lines = vec!["does not answer".to_owned(), why.clone()];
+                let rest = [(); 4].map(|()| HtmlTableCell::default());
+                return [name, HtmlTableCell::lines(lines)]
+                    .into_iter()
+                    .chain(rest)
+                    .collect();
+            }
+        };
+        let mut role = vec![role(all, it, status).to_owned()];
+        role.extend((it.member.id == all.cluster.this).then(|| "shows this page".to_owned()));
+        let behind = committed.saturating_sub(status.applied_index);
+        let mut ends = vec![time(first_end(status))];
+        let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
+        ends.extend(is_soon.then(|| "soon".to_owned()));
+        vec![
+            name,
+            HtmlTableCell::lines(role),
+            HtmlTableCell::text(behind.to_string()),
+            HtmlTableCell::lines(room(status)),
+            HtmlTableCell::lines(ends),
+            HtmlTableCell::text(status.version.clone()),
+        ]
+    });
+    let head = &[
+        "Server",
+        "Role",
+        "Changes behind",
+        "Free disk space",
+        "Certificate expires",
+        "Version",
+    ];
+    let lead = [Some(leads(all)), differences(all)];
+    let lead: Vec<_> = lead.into_iter().flatten().collect();
+    let table = HtmlTable::new(head, "", rows);
+    PageSection::new("Servers")
+        .lead(lead.join(" "))
+        .table(table)
+}
+
+fn role(
+    all: &ClusterStatusReport,
+    it: &ClusterMemberStatusReport,
+    status: &ServerStatus,
+) -> &'static str {
+    match status.role() {
+        ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
+        // A server that has lost its connection to the other servers may still consider itself the Raft leader.
+        ServerRole::Leader if all.cluster.leader == Some(it.member.id) => "Leader",
+        ServerRole::Leader => "Former leader (not yet aware)",
+        ServerRole::Candidate => "Candidate",
+        ServerRole::Learner => "Learner (non-voter)",
+        ServerRole::Follower | ServerRole::Unspecified => match it.member.voter {
+            true => "Follower (voter)",
+            false => "Learner (non-voter)",
+        },
+    }
+}
+
+fn first_end(status: &ServerStatus) -> Time {
+    let own = status
+        .certificate_expires_ms
+        .min(status.authority_expires_ms);
+    Time(match status.public_certificate_expires_ms {
+        0 => own,
+        public => own.min(public),
+    })
+}
+
+fn room(status: &ServerStatus) -> Vec<String> {
+    let low = status
+        .disk_is_low
+        .then(|| "too little: free some space".to_owned());
+    [mebibytes(status.disk_free_bytes)]
+        .into_iter()
+        .chain(low)
+        .collect()
+}
+
+fn mebibytes(bytes: u64) -> String {
+    match bytes >> 20 {
+        0 => format!("{} KiB", bytes.div_ceil(1 << 10)),
+        mebibytes if mebibytes < 10 * 1024 => format!("{mebibytes} MiB"),
+        mebibytes => format!("{} GiB", mebibytes >> 10),
+    }
+}
+
+/// Advice for operators about versions, feature levels, clocks and disks of the servers. `None` if nothing needs
+/// attention.
+fn differences(all: &ClusterStatusReport) -> Option<String> {
+    let said = || {
+        all.members
+            .iter()
+            .filter_map(|it| Some((it, it.status_report.as_ref().ok()?)))
+    };
+    let versions: BTreeSet<_> = said().map(|(_, it)| it.status.version.as_str()).collect();
+    let mut lines = Vec::new();
+    if versions.len() > 1 {
+        lines.push("The servers have different versions.".to_owned());
+    }
+    let levels = said().map(|(_, it)| (it.status.level, it.status.supported_level));
+    let level = levels.clone().map(|(level, _)| level).max()?;
+    let common = levels.map(|(_, supported)| supported).min()?;
+    if common > level && said().count() == all.members.len() {
+        lines.push(format!(
+            "All of them support feature level {common}; to use it, run: quorid cluster raise-level."
+        ));
+    }
+    for (it, said) in said() {
+        if said.status.clock_is_wrong {
+            let name = &it.member.server.name;
+            lines.push(format!(
+                "The clock of {name} is wrong. Until it is set, {name} does not become the leader."
+            ));
+        }
+    }
+    if said().any(|(_, it)| it.status.creates_refused) {
+        let line = "New accounts, groups and members are refused until a majority of the servers has enough free disk \
+                    space.";
+        lines.push(line.to_owned());
+    }
+    (!lines.is_empty()).then(|| lines.join(" "))
+}
+
+fn backups(all: &ClusterStatusReport) -> PageSection {
+    let said = all
+        .members
+        .iter()
+        .filter_map(|it| Some((it, it.status_report.as_ref().ok()?)));
+    let makes = |(_, said): &(&ClusterMemberStatusReport, &ServerStatusReport)| {
+        !said.backup_directory.is_empty()
+    };
+    let rows = said.filter(makes).map(|(it, said)| {
+        let status = &said.status;
+        let last = match status.backup_time_ms {
+            0 => vec!["none yet".to_owned()],
+            ms if status.backup_bytes == 0 => vec![time(Time(ms))],
+            ms => vec![time(Time(ms)), mebibytes(status.backup_bytes)],
+        };
+        let failed = match (status.backups_failed, said.backup_error.as_str()) {
+            (0, _) => Vec::new(),
+            (failed, "") => vec![format!(
+                "{failed} since the server started, but not the last one"
+            )],
+            (failed, why) => vec![format!("{failed} since the server started"), why.to_owned()],
+        };
+        vec![
+            HtmlTableCell::text(it.member.server.name.clone()),
+            HtmlTableCell::lines(last),
+            HtmlTableCell::text(said.backup_directory.clone()),
+            HtmlTableCell::lines(failed),
+        ]
+    });
+    let empty = "No server makes scheduled backups. To turn them on, set backup.directory in the configuration of a \
+                 server.";
+    let head = &["Server", "Last backup", "Folder", "Failed backups"];
+    PageSection::new("Backups").table(HtmlTable::new(head, empty, rows))
+}
+
+/// Web console page with the status of one server.
+pub(super) async fn server(
+    visit: &LoggedInConsoleRequest,
+    name: &str,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let all = visit.frontend.all_servers().await?;
+    let Some(it) = all.named(name) else {
+        return Ok(WebConsoleResponse::Page(nothing()));
+    };
+    let server = &it.member.server;
+    let mut page = WebConsolePage::new(name).link("All servers", "/console/cluster");
+    if visit.has(Role::Operator) {
+        let here = format!("/console/servers/{name}");
+        if it.member.voter && all.cluster.leader != Some(it.member.id) {
+            page = page.link("Let it lead", format!("{here}/lead"));
+        }
+        let replace = format!("/console/invite?replace={name}");
+        page = page
+            .link("Replace it", replace)
+            .link("Remove it", format!("{here}/remove"));
+    }
+    let addresses = PageSection::new("Addresses")
+        .fact("For clients", &server.client_address)
+        .fact("For other servers", &server.peer_address);
+    let said = match &it.status_report {
+        Ok(said) => facts(&all, it, &said.status),
+        Err(why) => PageSection::new("It does not answer").lead(super::problem::sentence(why)),
+    };
+    Ok(WebConsoleResponse::Page(WebConsolePage {
+        is_live: true,
+        ..page.section(said).section(addresses)
+    }))
+}
+
+fn facts(
+    all: &ClusterStatusReport,
+    it: &ClusterMemberStatusReport,
+    status: &ServerStatus,
+) -> PageSection {
+    let yes = |it| if it { "yes" } else { "no" };
+    let hours = status.uptime_seconds / 3600;
+    let up = match hours {
+        0 => format!("{} minutes", status.uptime_seconds / 60),
+        hours if hours < 72 => format!("{hours} hours"),
+        hours => format!("{} days", hours / 24),
+    };
+    let ahead = status.clock_ahead_ms.unwrap_or(0);
+    let behind = all.committed().saturating_sub(status.applied_index);
+    let section = PageSection::new("Status")
+        .fact("Role", role(all, it, status))
+        .fact("Term", status.term)
+        .fact("Revision", status.applied_index)
+        .fact("Changes behind", behind)
+        .fact("Last checkpoint", status.checkpoint_index)
+        .fact("Free disk space", room(status).join(", "))
+        .fact("Log and state", mebibytes(status.disk_bytes))
+        .fact("Clock ahead of the other servers by", format!("{ahead} ms"))
+        .fact("Clock is wrong", yes(status.clock_is_wrong))
+        .fact(
+            "Certificate expires",
+            time(Time(status.certificate_expires_ms)),
+        )
+        .fact(
+            "Certificate of the authority expires",
+            time(Time(status.authority_expires_ms)),
+        );
+    let section = match status.public_certificate_expires_ms {
+        0 => section,
+        public => section.fact("Public certificate expires", time(Time(public))),
+    };
+    section
+        .fact("Version", &status.version)
+        .fact("Highest supported feature level", status.supported_level)
+        .fact("Uptime", up)
+}
+
+/// Web console page with the changes of the Raft leader that this server has observed.
+pub(super) fn elections(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
+    let reigns = visit.frontend.metrics.reigns();
+    let before = reigns.iter().skip(1).map(Some).chain([None]);
+    let rows = reigns.iter().zip(before).map(|(reign, before)| {
+        let without = before.filter(|it| it.leader.is_none());
+        let mut what = vec![match &reign.leader {
+            Some(leader) => format!("{leader} leads"),
+            None => "no leader: changes wait".to_owned(),
+        }];
+        what.extend(without.map(|it| {
+            let ms = reign.since.0.saturating_sub(it.since.0);
+            format!("after {ms} ms without a leader")
+        }));
+        vec![
+            HtmlTableCell::text(to_the_millisecond(reign)),
+            HtmlTableCell::text(reign.term.to_string()),
+            HtmlTableCell::lines(what),
+        ]
+    });
+    let lead = format!(
+        "Changes of the leader that {} has seen since it started, the latest first.",
+        visit.frontend.name
+    );
+    let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);
+    let page = WebConsolePage::new("Elections").link("All servers", "/console/cluster");
+    WebConsoleResponse::Page(WebConsolePage {
+        is_live: true,
+        ..page.section(PageSection::default().lead(lead).table(table))
+    })
+}
+
+fn to_the_millisecond(reign: &LeadershipPeriod) -> String {
+    reign
+        .since
+        .to_string()
+        .replace('T', " ")
+        .replace('Z', " UTC")
+}

@@ -1,0 +1,63 @@
+//! Web console list of the deleted accounts and groups that can be restored.
+
+use quorid_service::{ReadConsistency, ServiceError};
+
+use super::{
+    WebConsoleResponse,
+    lists::PAGE,
+    objects::{path, selector},
+    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage},
+    visit::LoggedInConsoleRequest,
+};
+
+pub(super) async fn list(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let after = visit.query.get("after").parse().ok();
+    let listed = visit
+        .service()
+        .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
+    let listed = listed.await?.value;
+    let rows = listed.items.into_iter().map(|gone| {
+        let object = gone.shown.object;
+        let restore = ButtonForm {
+            name: "Restore",
+            about: object.name().to_owned(),
+            to: "/console/restore".to_owned(),
+            hidden: vec![("object", path(object.kind, object.id))],
+        };
+        vec![
+            HtmlTableCell::text(object.name()),
+            HtmlTableCell::text(object.kind.to_string()),
+            HtmlTableCell::text(visit.time(gone.deleted.time)),
+            HtmlTableCell::text(visit.time(gone.until)),
+            HtmlTableCell::button(Some(restore)),
+        ]
+    });
+    let head = &["Name", "Kind", "Deleted", "Restorable until", "Action"];
+    let table = HtmlTable::new(
+        head,
+        "There are no deleted accounts or groups that can be restored.",
+        rows,
+    );
+    let mut page = WebConsolePage::new("Deleted").section(PageSection::default().table(table));
+    if let Some(last) = listed.next {
+        page = page.link("Next page", format!("/console/deleted?after={last}"));
+    }
+    Ok(WebConsoleResponse::Page(page))
+}
+
+pub(super) async fn restore(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let object = visit.form.get("object");
+    let Some(target) = selector(object.trim_start_matches("/console/")) else {
+        return Ok(WebConsoleResponse::To("/console/deleted".to_owned()));
+    };
+    let restored = visit.service().restore(&visit.caller, target, None).await?;
+    let object = restored.value.object;
+    Ok(WebConsoleResponse::To(format!(
+        "{}?done=restored",
+        path(object.kind, object.id)
+    )))
+}

@@ -1,0 +1,53 @@
+//! Web console form with which the help desk resets the second factors of an account.
+
+use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
+use quorid_frontend::factor_reset::FactorResetMailOutcome;
+use quorid_service::ServiceError;
+
+use super::{
+    WebConsoleResponse,
+    objects::path,
+    page::{PageForm, PageSection, WebConsolePage},
+    visit::LoggedInConsoleRequest,
+};
+
+/// Creates the section with the reset button, for the page of an account that has a second factor.
+pub(super) fn section(account: &DirectoryObject) -> PageSection {
+    let lead = "If the owner has lost all second factors and recovery codes, a reset lets them log in with the password \
+                alone. First make sure that it is the owner who asks. Their sessions end, and they get a mail. \
+                A reset cannot be undone.";
+    PageSection::new("Second factors")
+        .lead(lead)
+        .form(PageForm {
+            to: format!("{}/factors", path(account.kind, account.id)),
+            submit: "Reset second factors",
+            is_danger: true,
+            ..PageForm::default()
+        })
+}
+
+pub(super) async fn reset(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let reset = visit
+        .frontend
+        .reset_factors(&visit.caller, named.clone(), None);
+    let (reset, mail) = reset.await?;
+    let reset = reset.value;
+    let text = match mail {
+        FactorResetMailOutcome::NotNeeded => "The account has no second factor.".to_owned(),
+        FactorResetMailOutcome::Sent => format!(
+            "The second factors were reset. A mail is on its way to {}.",
+            reset.mail_address
+        ),
+        FactorResetMailOutcome::NotSent(why) => {
+            format!("The second factors were reset. Tell the owner yourself, because {why}.")
+        }
+    };
+    let page = WebConsolePage::new(reset.login_name).done(&text);
+    let back = path(ObjectKind::Person, reset.account);
+    Ok(WebConsoleResponse::Page(
+        page.link("Back to the account", back),
+    ))
+}

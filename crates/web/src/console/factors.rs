@@ -1,0 +1,396 @@
+//! Web console pages on which people add and remove their own second factors and remembered devices.
+
+use http::StatusCode;
+use quorid_directory::{
+    AccountToken, MAIL, ObjectSelector, SecondFactorKind, TokenId, TokenLabel,
+    has_confirmed_factor, has_second_factor,
+};
+use quorid_factors::QrCodeImage;
+use quorid_service::{
+    AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
+    WebConsoleUser,
+};
+
+use super::{
+    WebConsoleResponse, login,
+    page::{
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageAction, PageForm, PageSection,
+        PasskeyFormAction, WebConsolePage, time,
+    },
+    password_reset, problem,
+    visit::LoggedInConsoleRequest,
+};
+use crate::Web;
+
+const OVERVIEW: &str = "/console/factors";
+/// Text of the link that cancels the enrolment of a second factor.
+const BACK: &str = "Back to the second factors";
+
+/// Page or form of the web console for the visitor's own second factors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SecondFactorRoute {
+    Overview,
+    AddTotp,
+    AddPasskey,
+    Remove,
+    RenewRecoveryCodes,
+    ForgetDevice,
+}
+
+/// Returns the URL path at which a person adds a second factor, and then continues at `next`.
+pub(crate) fn path(next: &str) -> String {
+    with_next(OVERVIEW, next)
+}
+
+fn with_next(path: &str, next: &str) -> String {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    match next {
+        "" => path.to_owned(),
+        next => format!("{path}?{}", query.append_pair("next", next).finish()),
+    }
+}
+
+/// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
+fn next(visit: &LoggedInConsoleRequest) -> &str {
+    let next = visit.form.find("next").or(visit.query.find("next"));
+    next.filter(|it| !it.is_empty()).map_or("", login::within)
+}
+
+pub(super) async fn answer(
+    visit: &LoggedInConsoleRequest,
+    route: SecondFactorRoute,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let changes_factors = !matches!(
+        route,
+        SecondFactorRoute::Overview | SecondFactorRoute::ForgetDevice
+    );
+    // The form of an enrolment was made while the login was recent enough, and the rules allow time to fill it in.
+    let is_enrolment = matches!(
+        route,
+        SecondFactorRoute::AddTotp | SecondFactorRoute::AddPasskey
+    );
+    if changes_factors
+        && !(is_enrolment && visit.is_form())
+        && !service.may_begin_factor_change(&visit.visitor)
+    {
+        let back = match is_enrolment {
+            true => with_next(&format!("/console/{}", visit.path), next(visit)),
+            false => format!("{OVERVIEW}?done=confirmed"),
+        };
+        return Ok(WebConsoleResponse::To(login::path(&back, true)));
+    }
+    let token = visit.form.get("id").parse::<TokenId>();
+    let answered = match (route, token) {
+        (SecondFactorRoute::AddTotp, _) => add_totp(visit).await,
+        (SecondFactorRoute::AddPasskey, _) => add_passkey(visit).await,
+        (SecondFactorRoute::RenewRecoveryCodes, _) => {
+            let codes = service.renew_recovery_codes(caller, &visit.visitor).await;
+            codes.map(|codes| added(visit, &codes, "Your earlier recovery codes no longer work."))
+        }
+        (SecondFactorRoute::Remove, Ok(factor)) => {
+            service.remove_own_factor(caller, factor).await?;
+            Ok(WebConsoleResponse::To(format!("{OVERVIEW}?done=removed")))
+        }
+        (SecondFactorRoute::ForgetDevice, Ok(device)) => {
+            service.end_session(caller, device).await?;
+            Ok(WebConsoleResponse::To(format!("{OVERVIEW}?done=forgotten")))
+        }
+        (SecondFactorRoute::Overview, _) | (_, Err(_)) => {
+            Ok(WebConsoleResponse::Page(overview(visit).await?))
+        }
+    };
+    match answered {
+        Ok(response) => Ok(response),
+        Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => Err(error),
+        Err(error) => {
+            let page = overview(visit).await?;
+            Ok(WebConsoleResponse::Page(login::with_error(page, &error)))
+        }
+    }
+}
+
+async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError> {
+    let own = ObjectSelector::AccountId(visit.visitor.account.id);
+    let listed = visit
+        .service()
+        .second_factors(&visit.caller, &own, ReadConsistency::Stale);
+    let listed = listed.await?.value;
+    let next = next(visit);
+    let has_factor = has_second_factor(&visit.visitor.account);
+    let lead = match (has_factor, listed.is_required) {
+        (false, true) => {
+            "Your account needs a second factor. Add a passkey or an authenticator app to continue. Programs such as \
+             mail clients do not accept your password alone: afterwards, create a token for each on My account."
+        }
+        (false, false) if !next.is_empty() => {
+            "The application needs a second factor. Add a passkey or an authenticator app to continue."
+        }
+        (false, false) => {
+            "With a second factor, your password alone no longer logs anybody in to web applications or this console."
+        }
+        (true, true) => {
+            "Your account needs a second factor. Programs that cannot ask for one need a token instead of your password."
+        }
+        (true, false) => {
+            "Every login in a browser asks for one of these, unless the device is remembered."
+        }
+    };
+    let mut page =
+        WebConsolePage::new("Second factors")
+            .lead(lead)
+            .done(match visit.query.get("done") {
+                "added" => "The second factor was added.",
+                "removed" => {
+                    "The second factor was removed, and your other sessions and devices have ended."
+                }
+                "forgotten" => "The device is no longer remembered.",
+                "confirmed" => "You have confirmed that it is you. Now make your change.",
+                _ => "",
+            });
+    if has_factor && !next.is_empty() {
+        let ready = PageSection::default().lead("Your account has a second factor now.");
+        page = page.section(ready.action(PageAction {
+            name: "Continue",
+            to: next.to_owned(),
+            is_quiet: false,
+        }));
+    }
+    let table = |kind, empty| {
+        let rows = of_kind(&listed, kind).map(|factor| row(factor, "Remove", "remove"));
+        HtmlTable::new(&["Name", "Added", "Last use", "Action"], empty, rows)
+    };
+    let passkeys = PageSection::new("Passkeys")
+        .lead("Log in with your fingerprint, face, device PIN or a security key. A fake web site cannot use a passkey.")
+        .table(table(SecondFactorKind::Passkey, "You have no passkey yet."))
+        .action(PageAction {
+            name: "Add a passkey",
+            to: with_next("/console/factors/passkey", next),
+            is_quiet: has_factor,
+        });
+    let totp = PageSection::new("Authenticator app")
+        .lead(
+            "An app on your phone shows a code of six digits, which you enter after your password.",
+        )
+        .table(table(SecondFactorKind::Totp, "You have none yet."))
+        .action(PageAction {
+            name: match of_kind(&listed, SecondFactorKind::Totp).next() {
+                Some(_) => "Replace the authenticator app",
+                None => "Add an authenticator app",
+            },
+            to: with_next("/console/factors/totp", next),
+            is_quiet: true,
+        });
+    page = page.section(passkeys).section(totp);
+    if !has_factor {
+        return Ok(page);
+    }
+    if !has_confirmed_factor(&listed.factors) {
+        page = page.section(how_to_confirm(&visit.frontend, &visit.visitor, OVERVIEW));
+    }
+    let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
+    let codes = PageSection::new("Recovery codes")
+        .lead("Each one replaces your second factor for one login, for example after you have lost your phone.")
+        .fact("Unused", left)
+        .form(PageForm {
+            to: format!("{OVERVIEW}/recovery-codes"),
+            submit: "Make new recovery codes",
+            is_quiet: left > 0,
+            ..PageForm::default()
+        });
+    let head = &["Browser", "Since", "Last use", "Action"];
+    let rows = listed.devices.iter();
+    let rows = rows.map(|device| row(device, "Forget", "forget-device"));
+    let devices = PageSection::new("Remembered devices")
+        .lead("In these browsers, your password is enough.")
+        .table(HtmlTable::new(head, "There are none.", rows));
+    Ok(page.section(codes).section(devices))
+}
+
+/// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
+pub(crate) fn how_to_confirm(frontend: &Web, user: &WebConsoleUser, next: &str) -> PageSection {
+    let gets_mail =
+        frontend.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
+    let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
+                thief of the password could have added it. To confirm that it is you:";
+    let section = PageSection::new("Confirm your second factor")
+        .lead(lead)
+        .item(if gets_mail {
+            "Get a link for a new password, by mail or from your administrator."
+        } else {
+            "Ask your administrator for a link for a new password."
+        })
+        .item("Open the link in this browser, and set a password.")
+        .item(if has_second_factor(&user.account) {
+            "Log in with your second factor."
+        } else {
+            "Add a passkey or an authenticator app within an hour."
+        });
+    if !gets_mail {
+        return section;
+    }
+    section.action(PageAction {
+        name: "Get a link by mail",
+        to: password_reset::path(next),
+        is_quiet: true,
+    })
+}
+
+fn of_kind(
+    listed: &AccountSecondFactors,
+    kind: SecondFactorKind,
+) -> impl Iterator<Item = &AccountToken> {
+    let factors = listed.factors.iter();
+    factors.filter(move |factor| factor.second_factor() == Some(kind))
+}
+
+/// Creates the table row of a second factor or a remembered device. Its button sends a form to `form_path`.
+fn row(token: &AccountToken, button: &'static str, form_path: &str) -> Vec<HtmlTableCell> {
+    let name = match (token.label.as_str(), token.second_factor()) {
+        ("", Some(SecondFactorKind::Totp)) => "Authenticator app",
+        ("", _) => "Passkey",
+        (label, _) => label,
+    };
+    let created = token.created.time;
+    let used = token.used.map(|used| time(used.max(created)));
+    vec![
+        HtmlTableCell::text(name),
+        HtmlTableCell::text(time(created)),
+        HtmlTableCell::text(used.unwrap_or_else(|| "never".to_owned())),
+        HtmlTableCell::button(Some(ButtonForm {
+            name: button,
+            about: format!("{name}, since {}", time(created)),
+            to: format!("{OVERVIEW}/{form_path}"),
+            hidden: vec![("id", token.id.to_string())],
+        })),
+    ]
+}
+
+/// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of its codes.
+async fn add_totp(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, SecondFactorError> {
+    let (service, user) = (visit.service(), &visit.visitor);
+    let (sealed, mut refused) = (visit.form.find("seed"), None);
+    if let Some(sealed) = sealed {
+        let code = visit.form.get("code");
+        match service
+            .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
+            .await
+        {
+            Ok(codes) => return Ok(added(visit, &codes, "The authenticator app was added.")),
+            Err(error @ SecondFactorError::WrongCode) => refused = Some(error),
+            Err(error) => return Err(error),
+        }
+    }
+    let enrolment = service.begin_totp_enrolment(user, sealed)?;
+    let mut scan = PageSection::new("1. Scan this QR code")
+        .lead(
+            "Use any authenticator app, such as Aegis, Google Authenticator or your password manager. If it cannot scan \
+             the QR code, enter the key.",
+        )
+        .setting("Key", enrolment.text.as_str());
+    scan.qr_code = QrCodeImage::of(&enrolment.uri);
+    let confirm = PageSection::new("2. Enter the code that the app shows").form(PageForm {
+        to: format!("{OVERVIEW}/totp"),
+        hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
+        fields: vec![HtmlFormField {
+            help: "Six digits".to_owned(),
+            autocomplete: "one-time-code",
+            is_required: true,
+            has_focus: refused.is_some(),
+            // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
+            error: refused
+                .as_ref()
+                .map_or_else(String::new, |it| problem::sentence(&it.to_string())),
+            ..HtmlFormField::new("code", "Code", "")
+        }],
+        submit: "Add the app",
+        ..PageForm::default()
+    });
+    let page = WebConsolePage::new("Add an authenticator app");
+    let page = page.link(BACK, path(next(visit)));
+    let mut page = page.section(scan).section(confirm);
+    if refused.is_some() {
+        page.status = StatusCode::FORBIDDEN;
+    }
+    Ok(WebConsoleResponse::Page(page))
+}
+
+/// Shows the form on which the browser makes a passkey, or adds that passkey.
+async fn add_passkey(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, SecondFactorError> {
+    let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
+    let response = (form.get("challenge"), form.get("passkey"));
+    if !response.1.is_empty() {
+        // The browser has made the passkey already, so a name that is too long must not lose it.
+        let name = form.get("label").trim();
+        let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
+        let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
+        let codes = service.add_passkey(&visit.caller, user, label, response, &visit.receipt);
+        return Ok(added(visit, &codes.await?, "The passkey was added."));
+    }
+    let (prompt, issuer) = service.begin_passkey_enrolment(user)?;
+    let section = PageSection::default().form(PageForm {
+        to: format!("{OVERVIEW}/passkey"),
+        hidden: vec![("next", next(visit).to_owned())],
+        fields: vec![HtmlFormField {
+            help: "Optional. It tells your passkeys apart, for example: Laptop".to_owned(),
+            autocomplete: "off",
+            has_focus: true,
+            ..HtmlFormField::new("label", "Name", form.get("label"))
+        }],
+        submit: "Add the passkey",
+        passkey: Some((PasskeyFormAction::Register, prompt)),
+        ..PageForm::default()
+    });
+    let page = WebConsolePage::new("Add a passkey")
+        .lead(
+            "A passkey is stored on your device, in your password manager or on a security key. If it asks for a PIN, \
+             fingerprint or face, it also replaces your password.",
+        )
+        .link(BACK, path(next(visit)))
+        .section(section);
+    Ok(WebConsoleResponse::Page(match visit.is_form() {
+        true => {
+            let text = format!(
+                "Passkeys need JavaScript, a browser that supports them, and the address {issuer}. Without these, add \
+                 an authenticator app instead."
+            );
+            let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
+            let totp = with_next("/console/factors/totp", next(visit));
+            page.link("Add an authenticator app", totp)
+        }
+        false => page,
+    }))
+}
+
+/// Responds to an added second factor. New recovery codes are shown this one time.
+fn added(
+    visit: &LoggedInConsoleRequest,
+    codes: &RecoveryCodeTexts,
+    done: &str,
+) -> WebConsoleResponse {
+    if codes.is_empty() {
+        return WebConsoleResponse::To(match next(visit) {
+            "" => format!("{OVERVIEW}?done=added"),
+            next => path(next),
+        });
+    }
+    let lines: Vec<_> = codes.iter().map(|code| code.as_str()).collect();
+    let section = PageSection::default()
+        .lead(
+            "Print these codes or save them in a password manager now: they are not shown again. Each one replaces your \
+             second factor for one login.",
+        )
+        .setting("Recovery codes", lines.join("\n"));
+    let next = match next(visit) {
+        "" => OVERVIEW,
+        next => next,
+    };
+    let page = WebConsolePage::new("Save your recovery codes").done(done);
+    WebConsoleResponse::Page(page.section(section.action(PageAction {
+        name: "I have saved them",
+        to: next.to_owned(),
+        is_quiet: false,
+    })))
+}

@@ -1,0 +1,345 @@
+//! Conversion between attributes and form fields of the web console. The fields come from the schema, so they include
+//! attributes that an administrator added.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorid_directory::{
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
+    DEPARTMENT, DirectoryObject, LoginRequirement, OPENS_APP, ObjectId, ObjectKind, Schema,
+    SchemaAttribute,
+};
+use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+
+use super::{
+    local_time::VisitorTimeZone,
+    page::{FormInputType, HtmlFormField},
+    problem::sentence,
+    suggestions::SuggestionKind,
+    visit::{SubmittedFormValues, fingerprint},
+};
+
+/// Name of the hidden form field with the time zone of the form's pickers.
+pub(super) const ZONE_FIELD: &str = "zone";
+
+/// The sections of the form of an account or group, each with its attributes. The last one takes all others.
+const SECTIONS: [(&str, &[&str]); 6] = [
+    (
+        "Name",
+        &[
+            "login_name",
+            "real_name",
+            "given_name",
+            "family_name",
+            "group_name",
+            "description",
+        ],
+    ),
+    ("Contact", &["mail", "phone", "locale", "zone"]),
+    (
+        "Organisation",
+        &["title", "department", "manager", "employee_number"],
+    ),
+    (
+        "Access",
+        &[
+            "disabled",
+            "locked_until",
+            "valid_from",
+            "expires",
+            "role",
+            "opens_app",
+            "needs_second_factor",
+            "needs_fresh_login",
+        ],
+    ),
+    (
+        "Unix",
+        &["posix_number", "gecos", "home", "shell", "ssh_public_key"],
+    ),
+    ("Other", &[]),
+];
+
+/// Error messages for invalid attribute values in a web console form.
+pub(super) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
+
+/// Rejected form of the web console. The page shows the entered values again.
+pub(super) struct WebFormWithErrors<'a> {
+    pub(super) form: &'a SubmittedFormValues,
+    pub(super) wrong: FormFieldErrors,
+    /// Whether another client changed the object in the meantime. If so, the page shows the current values next to the
+    /// entered ones.
+    pub(super) is_conflict: bool,
+}
+
+/// Label of an attribute on pages of the web console.
+pub(super) fn label(row: &SchemaAttribute) -> String {
+    let name = match &*row.name {
+        "zone" => "time zone".to_owned(),
+        "locale" => "language".to_owned(),
+        name => name.replace('_', " "),
+    };
+    let name = sentence(&name);
+    let name = name.trim_end_matches('.');
+    name.replace("Ssh ", "SSH ").replace("Posix ", "POSIX ")
+}
+
+/// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
+/// login names.
+pub(super) fn shown(
+    reading: &AccessCheckedDirectoryReader,
+    row: &SchemaAttribute,
+    object: &DirectoryObject,
+) -> Result<String, ServiceError> {
+    let values = object.values(row.number).iter();
+    let lines = values.map(|value| shown_value(reading, row, value));
+    Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
+}
+
+/// Like [`shown`], for one value.
+pub(super) fn shown_value(
+    reading: &AccessCheckedDirectoryReader,
+    row: &SchemaAttribute,
+    value: &AttributeValue,
+) -> Result<String, ServiceError> {
+    let text = value.to_string();
+    let id = text.parse::<ObjectId>().ok();
+    let name = match id.filter(|_| row.syntax == AttributeSyntax::Reference) {
+        Some(id) => reading.name_of(ObjectKind::Person, &id)?,
+        None => None,
+    };
+    Ok(name.unwrap_or(text))
+}
+
+/// Creates the form fields for the attributes that the visitor of the web console may change.
+pub(super) fn fields(
+    reading: &AccessCheckedDirectoryReader,
+    zone: &VisitorTimeZone,
+    object: &DirectoryObject,
+    may: &BTreeSet<AttributeNumber>,
+    given: Option<&WebFormWithErrors<'_>>,
+) -> Result<Vec<HtmlFormField>, ServiceError> {
+    let rows = reading.schema().rows().iter();
+    let rows = rows.filter(|row| may.contains(&row.number) && row.kinds.contains(&object.kind));
+    let fields = rows.map(|row| {
+        let mut field = field(row);
+        if let Some(help) = requirement_help(row, object) {
+            field.help = help;
+        }
+        if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+            field.input = FormInputType::DateTime;
+            field.help = format!("Time zone: {}", zone.name());
+        }
+        let now = in_form(reading, zone, row, object)?;
+        field.value.clone_from(&now);
+        field.was = known(&now);
+        let sent = given.and_then(|given| Some((given, changed_value(given.form, row)?)));
+        if let Some((given, sent)) = sent {
+            if given.is_conflict && sent != now {
+                field.error = match now.as_str() {
+                    "" => "It has no value now.".to_owned(),
+                    now => format!("Current value: {now}"),
+                };
+            }
+            if let Some(wrong) = given.wrong.get(&row.number) {
+                field.error.clone_from(wrong);
+            }
+            field.value = sent;
+        }
+        Ok::<_, ServiceError>(field)
+    });
+    fields.collect()
+}
+
+/// The text of an attribute in its form field.
+fn in_form(
+    reading: &AccessCheckedDirectoryReader,
+    zone: &VisitorTimeZone,
+    row: &SchemaAttribute,
+    object: &DirectoryObject,
+) -> Result<String, ServiceError> {
+    let text = shown(reading, row, object)?;
+    Ok(
+        match row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+            true => zone.to_picker(&text),
+            false => text,
+        },
+    )
+}
+
+/// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading.
+pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<HtmlFormField> {
+    let place = |field: &HtmlFormField| {
+        let row = schema.rows().iter().find(|row| name(row) == field.name);
+        let builtin = row.and_then(SchemaAttribute::usual_name);
+        let mut sections = SECTIONS.iter().enumerate();
+        let found = sections.find_map(|(section, (_, names))| {
+            Some((section, names.iter().position(|it| builtin == Some(*it))?))
+        });
+        found.unwrap_or((SECTIONS.len() - 1, 0))
+    };
+    let mut fields: Vec<_> = fields
+        .into_iter()
+        .map(|field| (place(&field), field))
+        .collect();
+    fields.sort_by_key(|(place, _)| *place);
+    let mut last = None;
+    let headed = fields.into_iter().map(|((section, _), field)| {
+        match last.replace(section) == Some(section) {
+            true => field,
+            false => HtmlFormField {
+                legend: SECTIONS[section].0,
+                ..field
+            },
+        }
+    });
+    headed.collect()
+}
+
+/// Help text for a flag by which a group or an app sets a requirement for logins. `None` for other attributes.
+fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<String> {
+    let requirement = LoginRequirement::ALL
+        .into_iter()
+        .find(|it| it.attribute() == row.number)?;
+    let is_group = object.kind == ObjectKind::Group;
+    let consequence = match (requirement, is_group) {
+        (LoginRequirement::SecondFactor, true) => {
+            "Members without a second factor must add one at their next login in a browser. LDAP, SCIM and the API \
+             refuse the passwords of all members, who need tokens there."
+        }
+        (LoginRequirement::SecondFactor, false) => {
+            "People without a second factor must add one before they can open this app."
+        }
+        (LoginRequirement::FreshLogin, true) => {
+            "Members must log in again to open an app, unless they have just done so. Remembered devices do not count."
+        }
+        (LoginRequirement::FreshLogin, false) => {
+            "People must log in again to open this app, unless they have just done so. Remembered devices do not count."
+        }
+    };
+    let fresh = match requirement {
+        LoginRequirement::SecondFactor => "",
+        LoginRequirement::FreshLogin => " --fresh-login",
+    };
+    // The command names the object by its id, because a name could need quotes in a shell.
+    let (option, id) = (if is_group { "--group" } else { "--app" }, object.id);
+    Some(format!(
+        "{consequence} First see whom this affects: quorid factor require {option} {id}{fresh} --dry-run"
+    ))
+}
+
+/// Creates the form field for an attribute, without a value.
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "most values are entered as plain text"
+)]
+pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
+    let several = row.values_max > 1;
+    let help = match row.syntax {
+        AttributeSyntax::SshKey => "One key on each line, as in the file id_ed25519.pub.",
+        _ if row.number == OPENS_APP => "Client IDs of apps, one on each line.",
+        AttributeSyntax::Reference if several => "Login names, one on each line.",
+        AttributeSyntax::Reference => "A login name.",
+        AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
+        AttributeSyntax::Role => "reader, help_desk, user_manager or operator; one on each line.",
+        AttributeSyntax::TokenLifetime => "From 1m to 24h, for example 8h.",
+        AttributeSyntax::Zone => "For example Europe/Lisbon.",
+        AttributeSyntax::Language => "For example pt-PT.",
+        _ if several => "One on each line.",
+        _ => "",
+    };
+    let input = match row.syntax {
+        AttributeSyntax::Flag => {
+            FormInputType::choice(vec![("", "not set"), ("true", "yes"), ("false", "no")])
+        }
+        AttributeSyntax::SigningAlgorithm => FormInputType::choice(vec![
+            ("", "not set: RS256"),
+            ("RS256", "RS256"),
+            ("ES256", "ES256"),
+        ]),
+        AttributeSyntax::Text { .. } => FormInputType::Lines,
+        _ if several => FormInputType::Lines,
+        _ => FormInputType::Line,
+    };
+    let suggestions = match row.syntax {
+        AttributeSyntax::Reference => Some(SuggestionKind::Accounts),
+        AttributeSyntax::Zone => Some(SuggestionKind::TimeZones),
+        _ => (row.number == DEPARTMENT).then_some(SuggestionKind::Departments),
+    };
+    HtmlFormField {
+        help: help.to_owned(),
+        input,
+        suggestions,
+        is_required: row.required,
+        ..HtmlFormField::new(&name(row), &label(row), "")
+    }
+}
+
+/// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form fields.
+pub(super) fn name(row: &SchemaAttribute) -> String {
+    format!("a-{}", row.name)
+}
+
+/// Returns the value that the visitor entered for an attribute. `None` if the form field is missing or the visitor did
+/// not change it. In the second case, the stored value must stay, because another client may have changed it since the
+/// page was loaded.
+fn changed_value(form: &SubmittedFormValues, row: &SchemaAttribute) -> Option<String> {
+    let name = name(row);
+    let text = form.find(&name)?.replace("\r\n", "\n");
+    let was = form.find(&format!("was-{name}"));
+    (was != Some(known(&text).as_str())).then(|| text.trim().to_owned())
+}
+
+/// Fingerprint of a form field's original value, by which the server recognizes an unchanged field.
+fn known(value: &str) -> String {
+    fingerprint(b"quorid console field", value.trim())
+}
+
+/// Creates the edits for the form fields that the visitor changed, or error messages for invalid values. `object` is
+/// `None` for an object that the form creates.
+pub(super) fn edits(
+    reading: &AccessCheckedDirectoryReader,
+    object: Option<&DirectoryObject>,
+    kind: ObjectKind,
+    form: &SubmittedFormValues,
+) -> Result<Result<Vec<AttributeValuesEdit>, FormFieldErrors>, ServiceError> {
+    let (mut edits, mut wrong) = (Vec::new(), FormFieldErrors::new());
+    let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
+    let rows = reading.schema().rows().iter();
+    for row in rows.filter(|row| row.kinds.contains(&kind)) {
+        let Some(sent) = changed_value(form, row) else {
+            continue;
+        };
+        let was = match object {
+            Some(object) => in_form(reading, &zone, row, object)?,
+            None => String::new(),
+        };
+        if sent == was {
+            continue;
+        }
+        let lines: Vec<&str> = match row.values_max {
+            1 => vec![sent.as_str()],
+            _ => sent.lines().collect(),
+        };
+        let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
+        let values = lines.map(|line| match row.syntax == AttributeSyntax::Time {
+            true => row.syntax.parse(&zone.of_picker(line)),
+            false => row.syntax.parse(line),
+        });
+        let action = match values.collect::<Result<Vec<_>, _>>() {
+            Ok(values) if values.is_empty() => AttributeEditAction::Clear,
+            Ok(values) => AttributeEditAction::Replace(values),
+            Err(why) => {
+                wrong.insert(row.number, sentence(&why.to_string()));
+                continue;
+            }
+        };
+        edits.push(AttributeValuesEdit {
+            attribute: row.number,
+            action,
+        });
+    }
+    Ok(match wrong.is_empty() {
+        true => Ok(edits),
+        false => Err(wrong),
+    })
+}

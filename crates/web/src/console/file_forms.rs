@@ -1,0 +1,120 @@
+//! Forms with a file. They may be larger than other forms, so they are read only after the visitor's role is known.
+
+use std::sync::Arc;
+
+use axum::{
+    body::{Body, Bytes, to_bytes},
+    response::Response,
+};
+use http::{Method, StatusCode, header, request::Parts};
+use quorid_directory::Role;
+use quorid_service::ServiceError;
+
+use super::{
+    WebConsoleResponse, authenticate,
+    page::WebConsolePage,
+    plain, problem, respond_to, response,
+    upload::{boundary, parts},
+    visit::{self, LoggedInConsoleRequest},
+};
+use crate::Web;
+
+/// Maximum size in bytes of a form without its file: the other form fields and the multipart delimiters.
+const REST_BYTES_MAX: usize = 16 * 1024;
+
+/// A form of the web console that takes a file.
+pub(super) struct FileForm {
+    /// URL path of the form's page, without `/console/`.
+    pub(super) path: &'static str,
+    /// Role that may send the form.
+    pub(super) role: Role,
+    pub(super) bytes_max: usize,
+    /// Message for a file that is larger.
+    pub(super) too_large: &'static str,
+    /// Creates the form's page. For a visitor without the role, it has the refusal.
+    pub(super) page: fn(&LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError>,
+}
+
+/// A file that a visitor has sent.
+pub(super) struct UploadedFile {
+    pub(super) name: String,
+    pub(super) content: Bytes,
+}
+
+/// Whether a request is a form with a file.
+pub(super) fn has_file(parts: &Parts) -> bool {
+    parts.method == Method::POST && boundary(kind(parts)).is_some()
+}
+
+fn kind(parts: &Parts) -> &str {
+    let kind = parts.headers.get(header::CONTENT_TYPE);
+    kind.and_then(|it| it.to_str().ok()).unwrap_or_default()
+}
+
+impl FileForm {
+    /// Authenticates the visitor and reads the form. The file is `None` if the visitor has chosen none. The error is the
+    /// response that refuses the form.
+    pub(super) async fn read(
+        &self,
+        frontend: &Arc<Web>,
+        head: &Parts,
+        body: Body,
+    ) -> Result<(LoggedInConsoleRequest, Option<UploadedFile>), Response> {
+        if !visit::is_same_origin(&head.headers, &head.uri) {
+            return Err(plain(
+                StatusCode::FORBIDDEN,
+                "Nothing was changed: the form came from another site.",
+            ));
+        }
+        let mut visit = match authenticate(frontend, head, self.path, None).await {
+            Ok((_, Some(visit))) => visit,
+            Ok((_, None)) => return Err(response(WebConsoleResponse::LoggedOut, None)),
+            Err(error) => {
+                return Err(response(
+                    WebConsoleResponse::Page(problem::page(&error)),
+                    None,
+                ));
+            }
+        };
+        if !visit.has(self.role) {
+            return Err(respond_to(
+                &visit,
+                (self.page)(&visit).map(WebConsoleResponse::Page),
+            ));
+        }
+        let Ok(body) = to_bytes(body, self.bytes_max + REST_BYTES_MAX).await else {
+            return Err(self.refuse(&visit, StatusCode::PAYLOAD_TOO_LARGE, self.too_large));
+        };
+        let fields = boundary(kind(head)).and_then(|boundary| parts(&body, boundary));
+        let mut file = None;
+        for field in fields.into_iter().flatten() {
+            match field.file {
+                Some(name) => {
+                    file = Some(UploadedFile {
+                        name,
+                        content: body.slice_ref(field.content),
+                    })
+                }
+                None => visit
+                    .form
+                    .put(&field.name, &String::from_utf8_lossy(field.content)),
+            }
+        }
+        if !visit.has_csrf_token() {
+            let why = "Nothing was changed: the form belongs to another session. Send it again.";
+            return Err(self.refuse(&visit, StatusCode::FORBIDDEN, why));
+        }
+        Ok((visit, file.filter(|it| !it.name.is_empty())))
+    }
+
+    /// Responds with the form's page and an error message.
+    pub(super) fn refuse(
+        &self,
+        visit: &LoggedInConsoleRequest,
+        status: StatusCode,
+        why: &str,
+    ) -> Response {
+        let page = (self.page)(visit).map(|page| page.error(status, why));
+        respond_to(visit, page.map(WebConsoleResponse::Page))
+    }
+}

@@ -1,0 +1,106 @@
+//! References and memberships of imported accounts. They are set after all accounts exist, so that lines may refer to
+//! each other in any order.
+
+use std::{collections::HashSet, fmt::Display};
+
+use quorid_directory::{
+    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
+    LoginName, ObjectSelector, Schema, ValidatedGroupName,
+};
+use quorid_formats::account::{ParsedAccount, left_out};
+use quorid_service::{AccessCheckedDirectoryReader, ObjectChangeRequest, ServiceError};
+
+/// Reference of an imported account to another account, or its membership of a group.
+pub(super) struct ImportedAccountLink {
+    /// Name of the column, and the value as the file has it.
+    column: String,
+    value: String,
+    account: ObjectSelector,
+    /// Attribute and value of a reference. `None` for a membership.
+    reference: Option<(AttributeNumber, AttributeValue)>,
+    /// Request that creates the link. It changes nothing if the link exists, and replaces no other reference.
+    pub(super) change: ObjectChangeRequest,
+}
+
+impl ImportedAccountLink {
+    /// Removes the references and groups from a line, and returns them. Invalid ones are recorded in the line as left
+    /// out.
+    pub(super) fn take_all(schema: &Schema, line: &mut ParsedAccount) -> Vec<Self> {
+        let Ok(account) = LoginName::parse(&line.login_name).map(ObjectSelector::LoginName) else {
+            return Vec::new();
+        };
+        let mut parsed = Vec::new();
+        line.attributes.retain(|attribute| {
+            let row = schema.by_name(&attribute.name).ok();
+            let Some(row) = row.filter(|row| row.syntax == AttributeSyntax::Reference) else {
+                return true;
+            };
+            for text in &attribute.values {
+                let link = row.syntax.parse(text).map(|value| {
+                    let action = AttributeEditAction::Add(vec![value.clone()]);
+                    let edit = AttributeValuesEdit {
+                        attribute: row.number,
+                        action,
+                    };
+                    (
+                        Some((row.number, value)),
+                        ObjectChangeRequest::new(account.clone(), vec![edit]),
+                    )
+                });
+                parsed.push((attribute.name.clone(), text.clone(), link));
+            }
+            false
+        });
+        for name in std::mem::take(&mut line.groups) {
+            let group = ValidatedGroupName::parse(&name).map(ObjectSelector::GroupName);
+            let link = group.map(|group| {
+                (
+                    None,
+                    ObjectChangeRequest::adding_member(group, account.clone()),
+                )
+            });
+            parsed.push(("groups".to_owned(), name, link));
+        }
+        let mut links = Vec::new();
+        for (column, value, link) in parsed {
+            match link {
+                Ok((reference, change)) => links.push(Self {
+                    column,
+                    value,
+                    account: account.clone(),
+                    reference,
+                    change,
+                }),
+                Err(why) => line.left_out.push(left_out(&column, &value, why)),
+            }
+        }
+        links
+    }
+
+    /// Returns whether the link is still missing, or why it cannot be created. `imported` are the login names of the
+    /// import's accounts.
+    pub(super) fn check(
+        &self,
+        reading: &AccessCheckedDirectoryReader,
+        imported: &HashSet<String>,
+    ) -> Result<Result<bool, &'static str>, ServiceError> {
+        let account = reading.find(&self.account)?;
+        let Some((attribute, value)) = &self.reference else {
+            let Some(group) = reading.find(&self.change.target)? else {
+                return Ok(Err("there is no such group; create it first"));
+            };
+            let groups = account.map(|it| reading.memberships(&it.id)).transpose()?;
+            let mut groups = groups.iter().flatten();
+            return Ok(Ok(!groups.any(|it| it.id == group.id && it.is_direct)));
+        };
+        Ok(match reading.referenced(value)? {
+            Some(id) => Ok(account.is_none_or(|it| !it.values(*attribute).contains(&id))),
+            None if imported.contains(&value.to_string()) => Ok(true),
+            None => Err("there is no such account"),
+        })
+    }
+
+    pub(super) fn left_out(&self, why: impl Display) -> String {
+        left_out(&self.column, &self.value, why)
+    }
+}

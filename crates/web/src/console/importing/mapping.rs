@@ -1,0 +1,179 @@
+//! The form in which a visitor chooses the meaning of each column of a CSV file.
+
+use quorid_directory::Schema;
+use quorid_formats::{
+    columns::{ImportColumnAccountField, ImportColumnRules},
+    may_limit_logins,
+};
+
+use crate::console::{
+    page::{FormInputType, HtmlFormField, PageForm, shortened},
+    visit::SubmittedFormValues,
+};
+
+/// Maximum number of columns in the form, whose page must stay small.
+const COLUMNS_MAX: usize = 60;
+const EXAMPLE_CHARS_MAX: usize = 40;
+/// Choices besides the names of fields, none of which has these characters.
+const IGNORED: &str = "-";
+const AUTOMATIC: &str = "=";
+
+/// A column of an uploaded CSV file.
+#[derive(Debug, Clone)]
+pub(super) struct ImportColumn {
+    name: String,
+    /// Value in the first record. Empty for a column that may have passwords.
+    example: String,
+    /// Fields that the column provides without a choice. `None` if its name is not recognised.
+    automatic: Option<String>,
+    /// Value of the choice that is selected. Empty if the visitor has to choose.
+    chosen: String,
+    /// Whether the column's name is not recognised, and the visitor has neither mapped nor ignored it.
+    is_undecided: bool,
+}
+
+/// Describes the columns of a file by their names and first values. Empty if they are too many for the form.
+pub(super) fn columns(
+    found: Vec<(String, String)>,
+    rules: &ImportColumnRules<'_>,
+) -> Vec<ImportColumn> {
+    let plain = ImportColumnRules::new(rules.schema, Vec::new(), Vec::new(), false)
+        .expect("no options contradict each other");
+    let named = found.into_iter().filter(|(name, _)| !name.is_empty());
+    let columns = named.map(|(name, example)| {
+        let automatic = plain.fields(&name).map(|fields| {
+            fields
+                .iter()
+                .map(|it| it.name())
+                .collect::<Vec<_>>()
+                .join(", ")
+        });
+        let chosen = match (rules.mapped(&name).first(), &automatic) {
+            (Some(field), _) => field.name(),
+            _ if rules.ignores(&name) => IGNORED,
+            (None, Some(_)) => AUTOMATIC,
+            // Ignoring such a column could let in people who have left, so it takes a decision.
+            (None, None) if may_limit_logins(&name) => "",
+            (None, None) => IGNORED,
+        };
+        let is_secret = [name.as_str(), chosen]
+            .iter()
+            .any(|it| it.to_lowercase().contains("passw"));
+        ImportColumn {
+            example: if is_secret {
+                String::new()
+            } else {
+                shortened(&example, EXAMPLE_CHARS_MAX)
+            },
+            chosen: chosen.to_owned(),
+            is_undecided: rules.fields(&name).is_none() && !rules.ignores(&name),
+            name,
+            automatic,
+        }
+    });
+    Some(columns.collect::<Vec<_>>())
+        .filter(|it| it.len() <= COLUMNS_MAX)
+        .unwrap_or_default()
+}
+
+/// Says which choices the columns still need. The messages of the file's reader name options of the command line instead.
+pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
+    let undecided = columns.iter().filter(|it| it.is_undecided);
+    let names: Vec<_> = undecided
+        .map(|it| shortened(&it.name, EXAMPLE_CHARS_MAX))
+        .collect();
+    let fills = |field: &str| {
+        columns
+            .iter()
+            .any(|column| match (column.chosen.as_str(), &column.automatic) {
+                (AUTOMATIC, Some(fields)) => fields.split(", ").any(|it| it == field),
+                (chosen, _) => chosen == field,
+            })
+    };
+    if !names.is_empty() {
+        let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
+        let advice = if columns.iter().any(limits) {
+            ": a column may say who must not log in"
+        } else {
+            ", or ignore them"
+        };
+        Some(format!(
+            "Columns not recognised: {}. Choose their fields below{advice}.",
+            names.join(", ")
+        ))
+    } else if !fills("login_name") {
+        Some("Choose login_name for the column with the login names.".to_owned())
+    } else if !["real_name", "given_name", "family_name"]
+        .into_iter()
+        .any(fills)
+    {
+        Some("Choose real_name for a column, or given_name and family_name for two.".to_owned())
+    } else {
+        None
+    }
+}
+
+pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
+    let fields = columns.iter().enumerate().map(|(index, column)| {
+        let automatic = column
+            .automatic
+            .as_ref()
+            .map(|fields| match fields.as_str() {
+                "" => "automatic: not imported".to_owned(),
+                fields => format!("automatic: {fields}"),
+            });
+        let first = match &automatic {
+            Some(label) => (AUTOMATIC, label.as_str()),
+            None => ("", "choose"),
+        };
+        let names =
+            ImportColumnAccountField::all(schema).filter(|it| *it != ImportColumnAccountField::Id);
+        let names = names.map(|it| (it.name(), it.name()));
+        HtmlFormField {
+            input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
+            help: help(column),
+            is_required: automatic.is_none(),
+            ..HtmlFormField::new(
+                &field_name(index),
+                &shortened(&column.name, EXAMPLE_CHARS_MAX),
+                &column.chosen,
+            )
+        }
+    });
+    PageForm {
+        to: "/console/import".to_owned(),
+        hidden: vec![("do", "map".to_owned())],
+        fields: fields.collect(),
+        submit: "Show preview",
+        ..PageForm::default()
+    }
+}
+
+fn help(column: &ImportColumn) -> String {
+    let example = (!column.example.is_empty()).then(|| format!("For example: {}", column.example));
+    let warning = (column.automatic.is_none() && may_limit_logins(&column.name)).then(|| {
+        "It may say who must not log in: then choose active, disabled or expires.".to_owned()
+    });
+    let parts: Vec<_> = warning.into_iter().chain(example).collect();
+    parts.join(" ")
+}
+
+/// Converts the choices in a form to the values of `--map` and of `--ignore`.
+pub(super) fn options(
+    columns: &[ImportColumn],
+    form: &SubmittedFormValues,
+) -> (Vec<String>, Vec<String>) {
+    let (mut maps, mut ignored) = (Vec::new(), Vec::new());
+    for (index, column) in columns.iter().enumerate() {
+        match form.get(&field_name(index)) {
+            "" | AUTOMATIC => {}
+            IGNORED => ignored.push(column.name.clone()),
+            field => maps.push(format!("{}={field}", column.name)),
+        }
+    }
+    (maps, ignored)
+}
+
+fn field_name(index: usize) -> String {
+    format!("column-{index}")
+}

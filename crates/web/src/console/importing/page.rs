@@ -1,0 +1,189 @@
+//! Web console page of an import.
+
+use http::StatusCode;
+use quorid_directory::{Role, Schema};
+
+use super::{
+    WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
+};
+use crate::console::{
+    page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
+        WebConsolePage,
+    },
+    visit::LoggedInConsoleRequest,
+};
+
+/// Maximum number of lines in a table of the import page.
+pub(super) const SHOWN_MAX: usize = 100;
+
+/// Creates the web console page with the visitor's import, or with the form to upload a file.
+pub(super) fn page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
+    let page = WebConsolePage::new("Import accounts").link("All accounts", "/console/accounts");
+    if !visit.has(Role::UserManager) {
+        let text = "Only user managers can do this. If you need this role, ask an operator.";
+        return page.error(StatusCode::FORBIDDEN, text);
+    }
+    match visit.frontend.imports.of(&visit.visitor.account.id) {
+        Some(import) => of_import(page, &visit.service().schema(), &import),
+        None => page.section(form()),
+    }
+}
+
+fn form() -> PageSection {
+    let lead = "CSV with column names in the first line, JSON, or LDIF, up to 1 MiB. You see a preview before anything \
+                is changed. Existing accounts stay as they are. For larger files, changes of existing accounts, and \
+                new groups, use `quorid import`.";
+    let lines = |name, label, help: &str| HtmlFormField {
+        input: FormInputType::Lines,
+        help: help.to_owned(),
+        ..HtmlFormField::new(name, label, "")
+    };
+    PageSection::default().lead(lead).form(PageForm {
+        to: "/console/import".to_owned(),
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::File,
+                is_required: true,
+                ..HtmlFormField::new("file", "File", "")
+            },
+            HtmlFormField {
+                legend: "Optional: for CSV, the next page asks if it does not recognise a column",
+                ..lines(
+                    "map",
+                    "Columns with other names",
+                    "One on each line, for example Konto=login_name.",
+                )
+            },
+            lines("ignore", "Columns to ignore", "One on each line."),
+            HtmlFormField {
+                input: FormInputType::Checkbox { is_checked: false },
+                ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
+            },
+        ],
+        submit: "Show preview",
+        ..PageForm::default()
+    })
+}
+
+fn of_import(
+    mut page: WebConsolePage,
+    schema: &Schema,
+    import: &WebConsoleImportJob,
+) -> WebConsolePage {
+    let state = import.state.lock();
+    let done = state.created + state.unchanged + state.rejected.count();
+    let ask = |what: &'static str, submit, is_danger| PageForm {
+        to: "/console/import".to_owned(),
+        hidden: vec![("do", what.to_owned())],
+        submit,
+        is_danger,
+        ..PageForm::default()
+    };
+    let mut section = PageSection::new(&import.file);
+    if !state.ignored.is_empty() {
+        section = section.fact("Ignored columns", state.ignored.join(", "));
+    }
+    let new = || state.left.iter().filter(|it| !it.exists);
+    let rejected = format!("{} lines", state.rejected.count());
+    let section = match &state.phase {
+        WebConsoleImportPhase::Mapping(why) => {
+            if !why.is_empty() {
+                page = page.error(StatusCode::OK, why);
+            }
+            let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
+            section
+                .lead("Choose the field that each column fills. Nothing was changed yet.")
+                .form(mapping::form(schema, columns))
+        }
+        WebConsoleImportPhase::Planned => section
+            .lead("Nothing was changed yet.")
+            .fact("Would be created", new().count())
+            .fact("Are there already", state.unchanged)
+            .fact("Would be rejected", rejected),
+        WebConsoleImportPhase::Running => section
+            .lead("The accounts are being created. You can leave this page, but the import stops when you log out.")
+            .fact("Done so far", done),
+        WebConsoleImportPhase::Done => section
+            .lead("Done.")
+            .fact("Created", state.created)
+            .fact("Were there already", state.unchanged)
+            .fact("Rejected", rejected),
+        WebConsoleImportPhase::Stopped(why) => section
+            .lead(format!(
+                "The import stopped. {why} Choose the same file again to continue: no account is created twice."
+            ))
+            .fact("Created", state.created),
+    };
+    let mut page = match &state.phase {
+        WebConsoleImportPhase::Planned if !state.left.is_empty() => {
+            page.section(section.form(ask("bring", "Create them", false)))
+        }
+        WebConsoleImportPhase::Mapping(_)
+        | WebConsoleImportPhase::Planned
+        | WebConsoleImportPhase::Running
+        | WebConsoleImportPhase::Done
+        | WebConsoleImportPhase::Stopped(_) => page.section(section),
+    };
+    for (title, lines) in [
+        ("Rejected lines", &state.rejected),
+        ("Remarks", &state.remarks),
+    ] {
+        if lines.count() > 0 {
+            page = page.section(list(title, lines));
+        }
+    }
+    if state.phase == WebConsoleImportPhase::Planned && new().count() > 0 {
+        let rows = new().take(SHOWN_MAX).map(|pending| {
+            vec![
+                HtmlTableCell::text(pending.line.to_string()),
+                HtmlTableCell::text(name_of(&pending.account)),
+            ]
+        });
+        let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
+            &["Line", "Login name"],
+            "",
+            rows,
+        ));
+        if new().count() > SHOWN_MAX {
+            section = section.lead(format!("The first {SHOWN_MAX}."));
+        }
+        page = page.section(section);
+    }
+    if state.phase == WebConsoleImportPhase::Planned && state.csv.is_some() {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask("columns", "Change the columns", false)
+        };
+        page = page.section(PageSection::new("Columns").form(form));
+    }
+    if state.phase != WebConsoleImportPhase::Running {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask("forget", "Choose another file", false)
+        };
+        page = page.section(PageSection::new("Another file").form(form));
+    }
+    WebConsolePage {
+        // The web console page of an import is also updated after the import has ended, so that a
+        // waiting browser shows the result.
+        is_live: !matches!(
+            state.phase,
+            WebConsoleImportPhase::Mapping(_) | WebConsoleImportPhase::Planned
+        ),
+        ..page
+    }
+}
+
+fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
+    let rows = lines.first().iter().map(|it| {
+        let cells = [it.line.to_string(), it.name.clone(), it.why.clone()];
+        cells.into_iter().map(HtmlTableCell::text).collect()
+    });
+    let section =
+        PageSection::new(title).table(HtmlTable::new(&["Line", "Login name", "Reason"], "", rows));
+    match lines.count() > SHOWN_MAX {
+        true => section.lead(format!("The first {SHOWN_MAX}.")),
+        false => section,
+    }
+}

@@ -1,0 +1,316 @@
+//! Password links: one-time links with which the owner of an account sets a new password without a login.
+//!
+//! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
+//! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
+//! one.
+
+use std::sync::Arc;
+
+use http::{HeaderMap, StatusCode};
+use quorid_directory::{
+    AttributeValuesEdit, ClearTextPassword, DirectoryObject, LoginName, MAIL, ObjectSelector,
+    PresentedToken, REAL_NAME, RealName, TokenPurpose,
+};
+use quorid_frontend::links::{NEW_PASSWORD, WELCOME};
+use quorid_outbound::mail::{MailClient, MailError};
+use quorid_service::{
+    DirectoryService, LoginCredentials, NewTokenWithSecret, ObjectChangeRequest,
+    PasswordResetLinkAccount, PasswordResetLinkMail, RequestedPasswordChange, RequestingClient,
+    SecondFactorError, ServiceError, TokenCreationRequest,
+};
+
+use super::{
+    WebConsoleResponse,
+    login::LoginForms,
+    new_password,
+    objects::path,
+    own,
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    password_reset, problem,
+    visit::{self, LoggedInConsoleRequest, SubmittedFormValues},
+};
+use crate::Web;
+
+/// Value of the form field `way` that selects delivery of a password link by mail.
+const BY_MAIL: &str = "mail";
+
+/// Creates the section on an account's page in which a visitor can create a password link.
+pub(super) fn section(visit: &LoggedInConsoleRequest, account: &DirectoryObject) -> PageSection {
+    let lead = "With this link, the owner can set a new password. It works once, within a day. Older links of the \
+                account become invalid.";
+    let address = account.text(MAIL);
+    let may_mail = visit.frontend.mail.is_some() && !address.is_empty();
+    let ways = may_mail.then(|| HtmlFormField {
+        help: format!("Mails are sent to {address}."),
+        input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
+        ..HtmlFormField::new("way", "Delivery", "")
+    });
+    PageSection::new("Link for a new password")
+        .lead(lead)
+        .form(PageForm {
+            to: format!("{}/password-link", path(account.kind, account.id)),
+            fields: ways.into_iter().collect(),
+            submit: "Create link",
+            ..PageForm::default()
+        })
+}
+
+/// Creates a password link for an account, and shows the link once or sends it by mail.
+pub(super) async fn create(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
+    let created = visit.service().create_token(&visit.caller, new).await?;
+    let shown = &created.value.shown;
+    let mut unsent = None;
+    if let Some(mail) = &visit.frontend.mail
+        && visit.form.get("way") == BY_MAIL
+    {
+        match send(visit, mail, named, &created.value).await? {
+            Ok(page) => return Ok(WebConsoleResponse::Page(page)),
+            Err(why) => unsent = Some(why),
+        }
+    }
+    let link = visit.frontend.password_link(&created.value.text, false);
+    let mut section = PageSection::default().setting("Link", link);
+    if let Some(expires) = shown.token.expires {
+        section = section.fact("Valid until", visit.time(expires));
+    }
+    let lead = format!(
+        "Give this link to {} and to nobody else: whoever uses it first can log in to the account. It is shown only \
+         once.",
+        shown.login_name
+    );
+    let page = WebConsolePage {
+        lead,
+        ..WebConsolePage::new("Link for a new password")
+    };
+    let to = path(named.kind(), shown.token.account);
+    let page = page.section(section).link("Back to the account", to);
+    Ok(WebConsoleResponse::Page(match unsent {
+        None => page,
+        Some(why) => {
+            let text =
+                format!("The mail was not sent: {why}. Give the link to its owner in another way.");
+            page.error(StatusCode::SERVICE_UNAVAILABLE, text)
+        }
+    }))
+}
+
+/// Sends a password link to the mail address of the account. Returns the page that confirms the sending.
+async fn send(
+    visit: &LoggedInConsoleRequest,
+    mail: &MailClient,
+    named: &ObjectSelector,
+    created: &NewTokenWithSecret,
+) -> Result<Result<WebConsolePage, MailError>, ServiceError> {
+    let token = &created.shown.token;
+    let account = visit.reading().await?.find(named)?;
+    let address = account.map_or_else(String::new, |account| account.text(MAIL).to_owned());
+    let link = PasswordResetLinkMail {
+        address,
+        login_name: created.shown.login_name.clone(),
+        code: created.text.clone(),
+        expires: token.expires.unwrap_or(token.created.time),
+    };
+    let sent = password_reset::post(&visit.frontend, mail, &link).await;
+    Ok(sent.map(|()| {
+        let text = format!("The link is on its way to {}.", link.address);
+        let to = path(named.kind(), token.account);
+        let page = WebConsolePage::new("Link for a new password").done(&text);
+        page.link("Back to the account", to)
+    }))
+}
+
+/// Responds to a request with a password link. The response is the form for a new password, or the result of sending
+/// that form.
+pub(super) async fn follow(
+    frontend: &Arc<Web>,
+    caller: RequestingClient,
+    headers: &HeaderMap,
+    path: &str,
+    form: Option<SubmittedFormValues>,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
+    let with_names = kind == WELCOME;
+    let code = form.as_ref().map_or(in_path, |form| form.get("code"));
+    let holder = match PresentedToken::parse(code) {
+        Some(given) => {
+            let holder = frontend.service.link_holder(&caller, &given).await?;
+            holder.map(|holder| (given, holder))
+        }
+        None => None,
+    };
+    let Some(form) = &form else {
+        return Ok(WebConsoleResponse::Page(match holder {
+            Some((_, holder)) => form_page(
+                &frontend.service,
+                &holder,
+                code,
+                with_names,
+                &SubmittedFormValues::default(),
+            )?,
+            None => ended(),
+        }));
+    };
+    let Some((given, holder)) = holder else {
+        return log_in_after_link(frontend, caller, headers, form, false).await;
+    };
+    let again = |status, text: String| {
+        let page = form_page(&frontend.service, &holder, code, with_names, form)?;
+        Ok(WebConsoleResponse::Page(page.error(status, text)))
+    };
+    let password = new_password::parse(&frontend.service, Some(&holder.account), form)?;
+    let (password, edits) = match filled_in(&holder, with_names, form, password) {
+        Ok(filled_in) => filled_in,
+        Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
+    };
+    let change = ObjectChangeRequest {
+        password: RequestedPasswordChange::Set(password),
+        ..ObjectChangeRequest::new(ObjectSelector::AccountId(holder.account.id), edits)
+    };
+    let by_link = RequestingClient {
+        login: Some(LoginCredentials::Token {
+            login_name: None,
+            token: given,
+            purpose: TokenPurpose::PasswordLink,
+        }),
+        ..caller.clone()
+    };
+    match frontend.service.modify(&by_link, change).await {
+        Ok(changed) => {
+            let receipt = frontend.service.link_receipt(&holder, changed.revision);
+            let response = log_in_after_link(frontend, caller, headers, form, true).await?;
+            Ok(response.with_cookies(receipt.as_deref().map(visit::receipt_cookie)))
+        }
+        // The password link is no longer valid, because an earlier form has already used it.
+        Err(error) if problem::is_session_ended(&error) => {
+            log_in_after_link(frontend, caller, headers, form, false).await
+        }
+        Err(ServiceError::Unavailable(why)) => again(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("The request timed out: {why}. You can safely send the form again."),
+        ),
+        Err(error) => again(problem::status(&error), problem::text(&error)),
+    }
+}
+
+/// Returns the new password and the names that were entered in the form of a password link, or an error message.
+fn filled_in(
+    holder: &PasswordResetLinkAccount,
+    with_names: bool,
+    form: &SubmittedFormValues,
+    password: Result<ClearTextPassword, String>,
+) -> Result<(ClearTextPassword, Vec<AttributeValuesEdit>), String> {
+    if form.get("new-password") != form.get("again") {
+        return Err("Nothing was changed: the two passwords are not the same.".to_owned());
+    }
+    let password = password?;
+    let mut edits = Vec::new();
+    if with_names && holder.renames_itself {
+        let name = LoginName::parse(form.get("login_name"));
+        let name = name.map_err(|why| format!("This is not a valid login name: {why}."))?;
+        edits.push(AttributeValuesEdit::login_name(&name));
+    }
+    if with_names {
+        let name = RealName::parse(form.get("real_name"));
+        let name = name.map_err(|why| format!("This is not a valid real name: {why}."))?;
+        edits.push(AttributeValuesEdit::real_name(&name));
+    }
+    Ok((password, edits))
+}
+
+/// Starts a web console session with the new password after a password link was used. `is_set` tells whether this
+/// request has set the password. If not, an earlier request may have set it, and a wrong password means that the link
+/// was already used or has expired.
+async fn log_in_after_link(
+    frontend: &Arc<Web>,
+    caller: RequestingClient,
+    headers: &HeaderMap,
+    form: &SubmittedFormValues,
+    is_set: bool,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let name = form.find("login_name").unwrap_or(form.get("name"));
+    let back = visit::return_path(headers);
+    let forms = LoginForms::of_console(frontend, back.unwrap_or(own::PASSWORD_CHANGED));
+    let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
+    Ok(match begun.await {
+        Ok(outcome) => outcome
+            .console_response(&forms.next)
+            .with_cookies(back.map(|_| visit::return_cookie(None))),
+        Err(_) if is_set => {
+            let page = forms.first_page(name);
+            WebConsoleResponse::Page(page.done("The password is set. Log in with it."))
+        }
+        Err(SecondFactorError::Failed(error)) if !matches!(error, ServiceError::Denied(_)) => {
+            return Err(error);
+        }
+        Err(_) => WebConsoleResponse::Page(ended()),
+    })
+}
+
+fn form_page(
+    service: &DirectoryService,
+    holder: &PasswordResetLinkAccount,
+    code: &str,
+    with_names: bool,
+    form: &SubmittedFormValues,
+) -> Result<WebConsolePage, ServiceError> {
+    let account = &holder.account;
+    let named = |name: &str, label: &str, now: &str, autocomplete| HtmlFormField {
+        autocomplete,
+        is_required: true,
+        ..HtmlFormField::new(name, label, form.find(name).unwrap_or(now))
+    };
+    let mut fields = Vec::new();
+    let mut username = account.login_name().to_owned();
+    if with_names && holder.renames_itself {
+        username.clear();
+        let help =
+            "The name with which you log in. It can have letters, digits, and signs such as . - _";
+        fields.push(HtmlFormField {
+            help: help.to_owned(),
+            ..named("login_name", "Login name", "", "username")
+        });
+    }
+    if with_names {
+        fields.push(named("real_name", "Real name", "", "name"));
+    }
+    fields.push(new_password::field(service, Some(&account.id))?);
+    fields.push(HtmlFormField {
+        input: FormInputType::Password,
+        autocomplete: "new-password",
+        password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
+        is_required: true,
+        ..HtmlFormField::new("again", "The same password again", "")
+    });
+    let (title, path) = match with_names {
+        true => ("Welcome", WELCOME),
+        false => ("Set a new password", NEW_PASSWORD),
+    };
+    let mut section = PageSection::default();
+    if !with_names {
+        section = section.fact("Login name", account.login_name());
+        section = section.fact("Real name", account.text(REAL_NAME));
+    }
+    Ok(WebConsolePage::new(title).section(section.form(PageForm {
+        to: format!("/console/{path}"),
+        hidden: vec![
+            ("code", code.to_owned()),
+            ("name", account.login_name().to_owned()),
+        ],
+        username,
+        fields,
+        submit: "Set password and log in",
+        ..PageForm::default()
+    })))
+}
+
+fn ended() -> WebConsolePage {
+    let text = "This link is no longer valid: it was used, it has expired, or there is a newer one. If you have used \
+                it, log in with the password that you set. Otherwise ask for another link.";
+    WebConsolePage::new("Invalid link")
+        .error(StatusCode::GONE, text)
+        .link("Log in", "/console/login")
+}

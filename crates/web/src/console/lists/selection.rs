@@ -1,0 +1,382 @@
+//! Actions on several accounts of a list: disable, enable, add to a group, delete, export.
+
+use futures_util::{StreamExt as _, stream};
+use http::StatusCode;
+use quorid_directory::{
+    AttributeEditAction, AttributeValue, AttributeValuesEdit, DISABLED, DirectoryObject,
+    GroupMemberEdits, ObjectKind, ObjectSelector, Role,
+};
+use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
+use quorid_service::{
+    AccessCheckedDirectoryReader, ObjectChangeRequest, ObjectDeletionRequest, ServiceError,
+};
+use tokio::time::Instant;
+
+use super::{PAGE, query::ListQuery, scan};
+use crate::console::{
+    WebConsoleResponse, fields,
+    memberships::find_group,
+    page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
+        WebConsolePage,
+    },
+    problem,
+    suggestions::SuggestionKind,
+    visit::{LoggedInConsoleRequest, SubmittedFormValues},
+};
+
+/// Maximum number of accounts in a selection. Their ids fit into one form.
+const ACCOUNTS_MAX: usize = 1_000;
+/// Number of accounts that are changed concurrently.
+const IN_FLIGHT: usize = 16;
+const PATH: &str = "/console/accounts/selection";
+
+/// An action on the selected accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SelectionAction {
+    Export,
+    AddToGroup,
+    Disable,
+    Enable,
+    Delete,
+}
+
+impl SelectionAction {
+    const ALL: [Self; 5] = [
+        Self::Export,
+        Self::AddToGroup,
+        Self::Disable,
+        Self::Enable,
+        Self::Delete,
+    ];
+
+    /// The value in the form, the label, and the word for the result.
+    fn words(self) -> (&'static str, &'static str, &'static str) {
+        match self {
+            Self::Export => ("export", "Export as CSV", "exported"),
+            Self::AddToGroup => ("add", "Add to a group", "added to the group"),
+            Self::Disable => ("disable", "Disable", "disabled"),
+            Self::Enable => ("enable", "Enable", "enabled"),
+            Self::Delete => ("delete", "Delete", "deleted"),
+        }
+    }
+}
+
+/// Creates the form below a list. The boxes in the list's rows belong to it.
+pub(super) fn form(query: &ListQuery) -> PageForm {
+    let actions = SelectionAction::ALL
+        .map(SelectionAction::words)
+        .map(|(value, label, _)| (value, label));
+    PageForm {
+        id: "selection",
+        to: PATH.to_owned(),
+        hidden: vec![("list", query.encode(&[]))],
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::choice([
+                    ("selected", "the selected accounts"),
+                    ("all", "all that match, on all pages"),
+                ]),
+                ..HtmlFormField::new("scope", "Apply to", "")
+            },
+            HtmlFormField {
+                input: FormInputType::choice(actions),
+                ..HtmlFormField::new("do", "Action", "")
+            },
+            HtmlFormField {
+                suggestions: Some(SuggestionKind::Groups),
+                ..HtmlFormField::new("to-group", "Group to add them to", "")
+            },
+        ],
+        submit: "Apply",
+        ..PageForm::default()
+    }
+}
+
+/// Executes the action of the form. A deletion, and a change of accounts that the visitor has not seen, are shown first.
+pub(in crate::console) async fn act(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let form = &visit.form;
+    let query = ListQuery::parse(
+        &SubmittedFormValues::parse(form.get("list").as_bytes()),
+        false,
+    );
+    let page = WebConsolePage::new("Selected accounts").link("Back to the list", query.url(&[]));
+    let refuse = |page: WebConsolePage, status, why: &str| {
+        Ok(WebConsoleResponse::Page(
+            page.error(status, format!("Nothing was changed: {why}.")),
+        ))
+    };
+    if !visit.has(Role::UserManager) {
+        return refuse(
+            page,
+            StatusCode::FORBIDDEN,
+            "only user managers can do this",
+        );
+    }
+    let Some(action) = SelectionAction::ALL
+        .into_iter()
+        .find(|it| it.words().0 == form.get("do"))
+    else {
+        return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action");
+    };
+    let (reading, is_all) = (visit.reading().await?, form.get("scope") == "all");
+    let accounts = match is_all {
+        true => all_matching(&reading, &query).await?,
+        false => selected(&reading, form)?,
+    };
+    let group = find_group(&reading, form.get("to-group"))?
+        .filter(|_| action == SelectionAction::AddToGroup);
+    let obstacle = match accounts.len() {
+        0 => Some("no account is selected"),
+        count if count > ACCOUNTS_MAX => {
+            Some("more than 1,000 accounts match; narrow the filters, or use the command line")
+        }
+        _ if action == SelectionAction::AddToGroup && group.is_none() => {
+            Some("enter the name of an existing group")
+        }
+        _ => None,
+    };
+    if let Some(why) = obstacle {
+        return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, why);
+    }
+    if action == SelectionAction::Export {
+        return Ok(WebConsoleResponse::Csv {
+            name: "accounts.csv",
+            content: export(&reading, &accounts).await?,
+        });
+    }
+    drop(reading);
+    if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
+        return Ok(WebConsoleResponse::Page(
+            page.section(confirmation(form, action, &accounts)),
+        ));
+    }
+    let failures = match group {
+        Some(group) => match add_to_group(visit, &group, &accounts).await {
+            Ok(()) => Vec::new(),
+            Err(error) if problem::is_session_ended(&error) => return Err(error),
+            Err(error) => {
+                let page = page.error(problem::status(&error), problem::text(&error));
+                return Ok(WebConsoleResponse::Page(page));
+            }
+        },
+        None => change_each(visit, action, &accounts).await,
+    };
+    Ok(WebConsoleResponse::Page(outcome(
+        page,
+        action,
+        accounts.len(),
+        &failures,
+    )))
+}
+
+/// The accounts whose ids the form has. Those that were deleted meanwhile are missing.
+fn selected(
+    reading: &AccessCheckedDirectoryReader,
+    form: &SubmittedFormValues,
+) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let ids = form
+        .all("id")
+        .flat_map(|ids| ids.split(' '))
+        .filter_map(|id| id.parse().ok());
+    let found = ids
+        .take(ACCOUNTS_MAX + 1)
+        .map(|id| reading.find(&ObjectSelector::AccountId(id)));
+    found.filter_map(Result::transpose).collect()
+}
+
+async fn all_matching(
+    reading: &AccessCheckedDirectoryReader,
+    query: &ListQuery,
+) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let query = ListQuery {
+        is_complete: true,
+        ..query.clone()
+    };
+    Ok(match query.filter(reading)? {
+        Some(filter) => {
+            scan::find(reading, &query, filter, None, ACCOUNTS_MAX + 1)
+                .await?
+                .objects
+        }
+        None => Vec::new(),
+    })
+}
+
+/// Creates the section that names the accounts of an action. Its form has their ids, so that accounts which match only
+/// later are not affected.
+fn confirmation(
+    form: &SubmittedFormValues,
+    action: SelectionAction,
+    accounts: &[DirectoryObject],
+) -> PageSection {
+    let (value, label, done) = action.words();
+    let names: Vec<_> = accounts
+        .iter()
+        .take(PAGE)
+        .map(DirectoryObject::login_name)
+        .collect();
+    let more = if accounts.len() > PAGE {
+        format!(", and {} more", accounts.len() - PAGE)
+    } else {
+        String::new()
+    };
+    let ids: Vec<_> = accounts.iter().map(|it| it.id.to_string()).collect();
+    let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
+        .lead("Nothing was changed yet.")
+        .fact("Accounts", names.join(", ") + &more);
+    if action == SelectionAction::AddToGroup {
+        section = section.fact("Group", form.get("to-group"));
+    }
+    section.form(PageForm {
+        to: PATH.to_owned(),
+        hidden: vec![
+            ("list", form.get("list").to_owned()),
+            ("do", value.to_owned()),
+            ("to-group", form.get("to-group").to_owned()),
+            ("id", ids.join(" ")),
+            ("confirmed", "yes".to_owned()),
+        ],
+        submit: label,
+        is_danger: action == SelectionAction::Delete,
+        ..PageForm::default()
+    })
+}
+
+async fn add_to_group(
+    visit: &LoggedInConsoleRequest,
+    group: &DirectoryObject,
+    accounts: &[DirectoryObject],
+) -> Result<(), ServiceError> {
+    let members = GroupMemberEdits {
+        add: accounts
+            .iter()
+            .map(|it| ObjectSelector::AccountId(it.id))
+            .collect(),
+        remove: Vec::new(),
+    };
+    let change = ObjectChangeRequest {
+        members: Some(members),
+        ..ObjectChangeRequest::new(ObjectSelector::GroupId(group.id), Vec::new())
+    };
+    visit
+        .service()
+        .modify(&visit.caller, change)
+        .await
+        .map(drop)
+}
+
+/// Disables, enables or deletes each account. Returns the login names of those that stayed, with the reasons.
+async fn change_each(
+    visit: &LoggedInConsoleRequest,
+    action: SelectionAction,
+    accounts: &[DirectoryObject],
+) -> Vec<[String; 2]> {
+    let changes: Vec<_> = accounts
+        .iter()
+        .map(|account| change(visit, action, account))
+        .collect();
+    let outcomes: Vec<_> = stream::iter(changes).buffered(IN_FLIGHT).collect().await;
+    let failures = accounts
+        .iter()
+        .zip(outcomes)
+        .filter_map(|(account, outcome)| Some([account.login_name().to_owned(), outcome.err()?]));
+    failures.collect()
+}
+
+async fn change(
+    visit: &LoggedInConsoleRequest,
+    action: SelectionAction,
+    account: &DirectoryObject,
+) -> Result<(), String> {
+    if account.id == visit.visitor.account.id && action != SelectionAction::Enable {
+        return Err("This is your own account. Use its page for that.".to_owned());
+    }
+    let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
+    let changed = match action == SelectionAction::Delete {
+        true => {
+            let removal = ObjectDeletionRequest {
+                target,
+                expected_version: None,
+                current_password: None,
+                request: None,
+            };
+            service.delete(&visit.caller, removal).await
+        }
+        false => {
+            let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
+            let edit = AttributeValuesEdit {
+                attribute: DISABLED,
+                action: AttributeEditAction::Replace(vec![value]),
+            };
+            service
+                .modify(&visit.caller, ObjectChangeRequest::new(target, vec![edit]))
+                .await
+        }
+    };
+    changed.map(drop).map_err(|error| problem::text(&error))
+}
+
+fn outcome(
+    page: WebConsolePage,
+    action: SelectionAction,
+    selected: usize,
+    failures: &[[String; 2]],
+) -> WebConsolePage {
+    let text = format!("{} {}.", count(selected - failures.len()), action.words().2);
+    if failures.is_empty() {
+        return page.done(&text);
+    }
+    let rows = failures
+        .iter()
+        .take(PAGE)
+        .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
+    let lead = if failures.len() > PAGE {
+        format!("The first {PAGE}.")
+    } else {
+        String::new()
+    };
+    let section = PageSection::new("Failures")
+        .lead(lead)
+        .table(HtmlTable::new(&["Login name", "Reason"], "", rows));
+    page.error(
+        StatusCode::OK,
+        format!("{text} It failed for {}.", count(failures.len())),
+    )
+    .section(section)
+}
+
+fn count(accounts: usize) -> String {
+    format!("{accounts} account{}", if accounts == 1 { "" } else { "s" })
+}
+
+/// Writes accounts as CSV that spreadsheets open without running a value as a formula, and that an import reads.
+async fn export(
+    reading: &AccessCheckedDirectoryReader,
+    accounts: &[DirectoryObject],
+) -> Result<Vec<u8>, ServiceError> {
+    const MEMORY: &str = "a vector accepts records of equal length";
+    // Without a byte order mark, Excel does not read the file as UTF-8.
+    let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
+    let names = attributes(reading.schema()).map(|row| &*row.name);
+    writer
+        .write_record(names.chain([KIND, "id"]))
+        .expect(MEMORY);
+    let mut since = Instant::now();
+    for account in accounts {
+        let cells = attributes(reading.schema())
+            .map(|row| Ok(with_text_mark(&fields::shown(reading, row, account)?)));
+        let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
+        let kind = if account.kind == ObjectKind::Service {
+            SERVICE
+        } else {
+            ""
+        };
+        cells.extend([kind.to_owned(), account.id.to_string()]);
+        writer.write_record(cells).expect(MEMORY);
+        reading.yield_after_long_work(&mut since).await;
+    }
+    Ok(writer.into_inner().expect(MEMORY))
+}

@@ -1,0 +1,240 @@
+//! Live pages of the web console: whenever the content of a page changes, the server sends the whole page as a
+//! server-sent event.
+//!
+//! Browsers request the events of a live page at the URL of the page. The stream of events ends with the session, when
+//! the server shuts down, and after five minutes. Browsers then reconnect by themselves, which counts as a use of the
+//! session.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{
+    body::Bytes,
+    response::{IntoResponse as _, Response},
+};
+use futures_util::stream;
+use http::{HeaderMap, Method, StatusCode, header, request::Parts};
+use parking_lot::Mutex;
+use quorid_directory::{ObjectId, Revision};
+use quorid_net::ports::{RemotePartyInfoAndLimits, ShutdownPhase};
+use quorid_service::{LeaderAndMembersReceiver, LoginCredentials};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+
+use super::{WebConsoleResponse, page, plain, problem, response, visit::LoggedInConsoleRequest};
+
+const KIND: &str = "text/event-stream";
+/// Interval at which the server checks whether a live page has changed. A change of the Raft leader triggers this at once.
+const LOOK: Duration = Duration::from_secs(1);
+/// Maximum duration of a stream with live updates of a web console page.
+const LASTS: Duration = Duration::from_secs(5 * 60);
+/// Interval of keep-alive comments in the stream of a live page, with which both sides detect a broken connection.
+const SILENCE: Duration = Duration::from_secs(15);
+/// Maximum number of live pages that one account may have open in the web console.
+const OF_ONE: usize = 8;
+/// Maximum number of live pages that are open at this server, because the server computes each of them once a second.
+const OF_ALL: usize = 256;
+
+/// Number of open live pages of the web console for each account.
+#[derive(Clone, Default)]
+pub(crate) struct OpenLivePageCountsByAccount(Arc<Mutex<BTreeMap<ObjectId, usize>>>);
+
+/// Guard that counts an open web console page with live updates towards the limits, until it is
+/// dropped.
+struct OpenLivePageCountGuard {
+    all: OpenLivePageCountsByAccount,
+    by: ObjectId,
+}
+
+impl OpenLivePageCountsByAccount {
+    /// Total number of open live pages at this server.
+    pub(crate) fn pages(&self) -> usize {
+        self.0.lock().values().sum()
+    }
+
+    /// Counts a live page that a browser opens. `None` if the account or the server has too many open live pages.
+    fn begin(&self, by: ObjectId) -> Option<OpenLivePageCountGuard> {
+        let mut pages = self.0.lock();
+        let own = pages.get(&by).copied().unwrap_or_default();
+        if own >= OF_ONE || pages.values().sum::<usize>() >= OF_ALL {
+            return None;
+        }
+        pages.insert(by, own + 1);
+        let all = self.clone();
+        Some(OpenLivePageCountGuard { all, by })
+    }
+}
+
+impl Drop for OpenLivePageCountGuard {
+    fn drop(&mut self) {
+        let mut pages = self.all.0.lock();
+        match pages.get_mut(&self.by) {
+            Some(own) if *own > 1 => *own -= 1,
+            _ => drop(pages.remove(&self.by)),
+        }
+    }
+}
+
+/// State of the event stream that updates a live page of the web console.
+struct LivePageEventStream {
+    visit: LoggedInConsoleRequest,
+    headers: HeaderMap,
+    cluster: LeaderAndMembersReceiver,
+    phase: watch::Receiver<ShutdownPhase>,
+    until: Instant,
+    /// HTML of the live page that was sent last.
+    sent: String,
+    sent_at: Instant,
+    /// Revision of the directory at which the page was computed last. `None` if the page depends on more than that.
+    revision: Option<Revision>,
+    _counted: OpenLivePageCountGuard,
+}
+
+/// Whether the browser requests the server-sent events of a live page.
+pub(super) fn is_asked(parts: &Parts) -> bool {
+    let accepts = parts.headers.get(header::ACCEPT);
+    parts.method == Method::GET && accepts.is_some_and(|it| it.as_bytes() == KIND.as_bytes())
+}
+
+/// Responds with the event stream of a live page. For other pages, the response is the page itself.
+pub(super) async fn follow(mut visit: LoggedInConsoleRequest, parts: Parts) -> Response {
+    let page = match page(&visit, &parts.headers).await {
+        Ok(WebConsoleResponse::Page(page)) if page.is_live => page,
+        Ok(answer) => return response(answer, Some(&visit)),
+        Err(error) => {
+            return response(
+                WebConsoleResponse::Page(problem::page(&error)),
+                Some(&visit),
+            );
+        }
+    };
+    let Some(remote) = parts.extensions.get::<RemotePartyInfoAndLimits>() else {
+        return response(WebConsoleResponse::Page(page), Some(&visit));
+    };
+    let Some(followed) = visit.frontend.live_pages.begin(visit.visitor.account.id) else {
+        let text = "Too many pages with live updates are open. Close some, or reload this page to see changes.";
+        return plain(StatusCode::TOO_MANY_REQUESTS, text);
+    };
+    visit.caller = visit.caller.after_request();
+    let now = Instant::now();
+    let follower = LivePageEventStream {
+        cluster: visit.service().cluster(),
+        phase: visit.frontend.phase.clone(),
+        visit,
+        headers: parts.headers,
+        until: now + LASTS,
+        sent: String::new(),
+        sent_at: now,
+        revision: None,
+        _counted: followed,
+    };
+    let events = stream::unfold(Box::new(follower), async |mut follower| {
+        let event = follower.next().await?;
+        Some((Bytes::from(event), follower))
+    });
+    let body = remote.answer_in_parts(events);
+    // `X-Accel-Buffering: no` stops nginx from holding back events until its buffer is full.
+    let unbuffered = (header::HeaderName::from_static("x-accel-buffering"), "no");
+    ([(header::CONTENT_TYPE, KIND), unbuffered], body).into_response()
+}
+
+impl LivePageEventStream {
+    /// Returns the next event of a live page, after the page has changed. `None` ends the event stream.
+    async fn next(&mut self) -> Option<String> {
+        loop {
+            if !self.sent.is_empty() {
+                tokio::select! {
+                    _ = self.cluster.changed() => {}
+                    () = sleep(LOOK) => {}
+                    () = ShutdownPhase::Closing.reached(&mut self.phase) => return None,
+                }
+            }
+            if Instant::now() >= self.until || !self.is_let_in() {
+                return None;
+            }
+            if self.revision != Some(self.visit.service().revision()) {
+                let html = self.compute().await?;
+                if html != self.sent {
+                    self.sent_at = Instant::now();
+                    let event = event(&html);
+                    self.sent = html;
+                    return Some(event);
+                }
+            }
+            if self.sent_at.elapsed() >= SILENCE {
+                self.sent_at = Instant::now();
+                return Some(":\n\n".to_owned());
+            }
+        }
+    }
+
+    /// Computes the HTML of the page. `None` if the visitor may not see the page any more.
+    async fn compute(&mut self) -> Option<String> {
+        let Ok(WebConsoleResponse::Page(page)) = page(&self.visit, &self.headers).await else {
+            return None;
+        };
+        self.revision = page.revision;
+        let html = page.html(Some(self.visit.frame())).ok()?;
+        Some(match super::ProxyPathPrefix::of(&self.headers) {
+            Some(prefix) => prefix.add_to_page(html),
+            None => html,
+        })
+    }
+
+    /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,
+    /// so that live pages work without a Raft leader.
+    fn is_let_in(&mut self) -> bool {
+        let Some(LoginCredentials::Token { token, .. }) = &self.visit.caller.login else {
+            return false;
+        };
+        let visitor = self.visit.service().visitor_by_own_state(token);
+        match visitor {
+            Ok(Some(visitor)) => {
+                self.visit.visitor = visitor;
+                true
+            }
+            Ok(None) | Err(_) => false,
+        }
+    }
+}
+
+/// Encodes a web console page as a server-sent event. It also tells the browser to reconnect one second after the event
+/// stream has ended. In this format, a single carriage return also ends a line.
+fn event(text: &str) -> String {
+    let mut lines = "retry: 1000\n".to_owned();
+    for line in text.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
+        lines += "data: ";
+        lines += line;
+        lines.push('\n');
+    }
+    lines.push('\n');
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn event_has_every_line_as_data_and_an_empty_line_at_its_end() {
+        assert_eq!(
+            event("<p>\n\ndata\rid: 1</p>\r\n"),
+            "retry: 1000\ndata: <p>\ndata: \ndata: data\ndata: id: 1</p>\n\n"
+        );
+    }
+
+    #[test]
+    fn live_pages_are_limited_for_each_account() {
+        let followers = OpenLivePageCountsByAccount::default();
+        let [ana, ben] = [1, 2].map(|it| ObjectId::from_bytes([it; 16]));
+        let all = |by| -> Vec<_> { (0..OF_ALL).map_while(|_| followers.begin(by)).collect() };
+        let mut pages = all(ana);
+        assert_eq!(pages.len(), OF_ONE);
+        assert_eq!(all(ben).len(), OF_ONE);
+        pages.pop();
+        assert_eq!(all(ana).len(), 1, "one has ended");
+        drop(pages);
+        assert!(followers.0.lock().is_empty());
+    }
+}

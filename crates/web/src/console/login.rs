@@ -1,0 +1,470 @@
+//! Login pages of the web console and of single sign-on: password or passkey first, then the second factor.
+
+use http::{HeaderMap, StatusCode, header};
+use quorid_directory::{ClearTextPassword, Rejection, TokenLabel};
+use quorid_factors::is_totp_code;
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{
+    BrowserStateAtLogin, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
+    RequestingClient, SecondFactorAnswer, SecondFactorError, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse,
+    page::{
+        FormInputType, HtmlFormField, PageForm, PageSection, PasskeyFormAction, WebConsolePage,
+        duration, time,
+    },
+    password_reset, problem,
+    visit::{self, SubmittedFormValues},
+};
+use crate::Web;
+
+/// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
+pub(crate) const AGAIN: &str = "again";
+/// Form field with which a person keeps the session when the browser is closed.
+const STAY: &str = "stay";
+
+/// The forms of one login in a browser.
+pub(crate) struct LoginForms<'a> {
+    pub(crate) frontend: &'a Web,
+    /// URL path to which the browser sends the forms.
+    pub(crate) to: &'static str,
+    /// Hidden fields of each form, which say where the browser continues after the login.
+    pub(crate) hidden: Vec<(&'static str, String)>,
+    /// URL path at which the browser continues after the login.
+    pub(crate) next: String,
+    /// Sentence below the title, such as `to continue to Gitea`. May be empty.
+    pub(crate) lead: String,
+    /// Whether the person must use a second factor even in a remembered browser.
+    pub(crate) ignores_devices: bool,
+}
+
+/// Result of a login form that a browser has sent.
+pub(crate) enum LoginFormOutcome {
+    /// The login goes on at this page: it has an error message, or asks for the second factor.
+    Page(Box<WebConsolePage>),
+    LoggedIn(NewBrowserSession),
+}
+
+impl<'a> LoginForms<'a> {
+    /// Creates the login of the web console, after which the browser continues at `next`.
+    pub(super) fn of_console(frontend: &'a Web, next: &str) -> Self {
+        Self {
+            frontend,
+            to: "/console/login",
+            hidden: vec![("next", within(next).to_owned())],
+            next: within(next).to_owned(),
+            lead: String::new(),
+            ignores_devices: false,
+        }
+    }
+
+    /// Creates the login of the web console that a query or a form describes.
+    pub(crate) fn of_parameters(frontend: &'a Web, parameters: &SubmittedFormValues) -> Self {
+        let mut forms = Self::of_console(frontend, parameters.get("next"));
+        if parameters.find(AGAIN).is_some() {
+            forms.hidden.push((AGAIN, String::new()));
+            forms.lead = "again, to confirm that it is you".to_owned();
+            forms.ignores_devices = true;
+        }
+        forms
+    }
+
+    /// Creates the page that asks for login name and password, and offers passkeys.
+    pub(crate) fn first_page(&self, name: &str) -> WebConsolePage {
+        self.password_page(name, false)
+    }
+
+    fn password_page(&self, name: &str, stays: bool) -> WebConsolePage {
+        let passkey = self.frontend.service.passkey_login_prompt();
+        let mut form = PageForm {
+            fields: vec![
+                HtmlFormField {
+                    autocomplete: match passkey {
+                        Some(_) => "username webauthn",
+                        None => "username",
+                    },
+                    is_required: true,
+                    has_focus: name.is_empty(),
+                    ..HtmlFormField::new("name", "Login name or mail address", name)
+                },
+                HtmlFormField {
+                    input: FormInputType::Password,
+                    autocomplete: "current-password",
+                    is_required: true,
+                    has_focus: !name.is_empty(),
+                    ..HtmlFormField::new("password", "Password", "")
+                },
+            ],
+            submit: "Log in",
+            passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
+            ..self.form()
+        };
+        if self.frontend.service.stay_ms().is_some() {
+            form.fields.push(HtmlFormField {
+                input: FormInputType::Checkbox { is_checked: stays },
+                ..HtmlFormField::new(STAY, "Stay logged in", "yes")
+            });
+        }
+        let page = WebConsolePage::new("Log in").lead(&self.lead);
+        let page = page.section(PageSection::default().form(form));
+        if self.frontend.mail.is_some() && self.frontend.console {
+            return page.link("Forgot your password?", password_reset::path(&self.next));
+        }
+        page
+    }
+
+    /// Creates the page that asks for the second factor. `verified` proves that the password was right.
+    fn second_page(
+        &self,
+        verified: &str,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<WebConsolePage, SecondFactorError> {
+        let prompt = self.frontend.service.second_factor_prompt(verified)?;
+        let (label, help) = match prompt.has_totp {
+            true => (
+                "Code",
+                "Six digits from your authenticator app, or a recovery code.",
+            ),
+            false => (
+                "Recovery code",
+                "If you cannot use your passkey, enter one of the codes that you saved.",
+            ),
+        };
+        let mut form = PageForm {
+            fields: vec![HtmlFormField {
+                help: help.to_owned(),
+                autocomplete: "one-time-code",
+                is_required: true,
+                has_focus: prompt.has_totp,
+                ..HtmlFormField::new("code", label, "")
+            }],
+            submit: "Continue",
+            passkey: prompt.passkey.map(|it| (PasskeyFormAction::Confirm, it)),
+            ..self.form()
+        };
+        form.hidden.push(("verified", verified.to_owned()));
+        form.hidden
+            .extend(browser.stays.then(|| (STAY, "yes".to_owned())));
+        if prompt.remembered_ms > 0 && !self.ignores_devices {
+            let label = format!(
+                "Remember this device for {}",
+                duration(prompt.remembered_ms)
+            );
+            form.fields.push(HtmlFormField {
+                input: FormInputType::Checkbox {
+                    is_checked: browser.remembers_device,
+                },
+                ..HtmlFormField::new("remember", &label, "yes")
+            });
+        }
+        let page = WebConsolePage::new("Confirm that it is you").lead(&self.lead);
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        let first_page = format!("{}?{}", self.to, query.extend_pairs(&self.hidden).finish());
+        let page = page.link("Log in with another account", first_page);
+        Ok(page.section(PageSection::default().form(form)))
+    }
+
+    fn form(&self) -> PageForm {
+        PageForm {
+            to: self.to.to_owned(),
+            hidden: self.hidden.clone(),
+            ..PageForm::default()
+        }
+    }
+
+    /// Handles a form of the first or the second page. Every login gets a new session secret, so that an attacker
+    /// cannot choose it.
+    pub(crate) async fn submit(
+        &self,
+        caller: &RequestingClient,
+        headers: &HeaderMap,
+        form: &SubmittedFormValues,
+    ) -> LoginFormOutcome {
+        let (name, verified) = (form.get("name"), form.get("verified"));
+        let browser = BrowserStateAtLogin {
+            remembers_device: form.find("remember").is_some(),
+            stays: form.find(STAY).is_some(),
+            ..self.browser(headers)
+        };
+        let outcome = if verified.is_empty() && form.get("passkey").is_empty() {
+            self.check_password(caller, &browser, name, form.get("password"))
+                .await
+        } else {
+            self.with_factor(caller, &browser, form).await
+        };
+        outcome.unwrap_or_else(|error| {
+            let second = self.second_page(verified, &browser);
+            let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
+            // The usual advice about the app's clock does not help a person who has entered a recovery code.
+            let is_wrong_recovery_code = matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
+            LoginFormOutcome::Page(Box::new(match is_wrong_recovery_code {
+                true => page.error(
+                    StatusCode::FORBIDDEN,
+                    "The code is wrong. Check it for typing errors. A recovery code works only once.",
+                ),
+                false => with_error(page, &error),
+            }))
+        })
+    }
+
+    fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
+        BrowserStateAtLogin {
+            label: browser_name(headers),
+            session: visit::session(headers).map(|(token, _)| token),
+            devices: if self.ignores_devices {
+                Vec::new()
+            } else {
+                visit::remembered_devices(headers)
+            },
+            receipt: visit::receipt(headers).to_owned(),
+            remembers_device: false,
+            stays: false,
+        }
+    }
+
+    /// Logs a person in with the password that they have just set.
+    pub(super) async fn with_password(
+        &self,
+        caller: &RequestingClient,
+        headers: &HeaderMap,
+        name: &str,
+        password: &str,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        self.check_password(caller, &self.browser(headers), name, password)
+            .await
+    }
+
+    /// Checks a login name or mail address and a password. Begins a session, or returns the page for the second factor.
+    async fn check_password(
+        &self,
+        caller: &RequestingClient,
+        browser: &BrowserStateAtLogin,
+        name: &str,
+        password: &str,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        let service = &self.frontend.service;
+        // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
+        // wrong password. Phones add a space after a word that they have completed.
+        let parsed = service.resolve_login_name(caller, name.trim()).await?;
+        let parsed = parsed.zip(ClearTextPassword::parse(password).ok());
+        let (login_name, password) =
+            parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
+        let by_password = RequestingClient {
+            login: Some(LoginCredentials::new(login_name, password)),
+            principal: None,
+            ..caller.clone()
+        };
+        match service.begin_session(&by_password, browser).await? {
+            PasswordLoginOutcome::LoggedIn(session) => {
+                Ok(self.logged_in(caller, browser, session).await)
+            }
+            PasswordLoginOutcome::SecondFactorNeeded(verified) => {
+                let page = self.second_page(&verified, browser)?;
+                Ok(LoginFormOutcome::Page(Box::new(page)))
+            }
+        }
+    }
+
+    /// Begins a session by a passkey alone, or by the second factor after a correct password.
+    async fn with_factor(
+        &self,
+        caller: &RequestingClient,
+        browser: &BrowserStateAtLogin,
+        form: &SubmittedFormValues,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        let service = &self.frontend.service;
+        let (challenge, response) = (form.get("challenge"), form.get("passkey"));
+        let answer = match response {
+            "" => SecondFactorAnswer::Code(form.get("code")),
+            response => SecondFactorAnswer::Passkey {
+                challenge,
+                response,
+            },
+        };
+        let session = match form.get("verified") {
+            "" => {
+                service
+                    .log_in_by_passkey(caller, challenge, response, browser)
+                    .await
+            }
+            verified => {
+                service
+                    .finish_login(caller, verified, answer, browser)
+                    .await
+            }
+        };
+        Ok(self.logged_in(caller, browser, session?).await)
+    }
+
+    /// Ends the browser's earlier session, unless the login has continued it. The browser forgets that session, so a later
+    /// logout could not end it, nor the access of apps in it. A failure must not lose the new session, for which a
+    /// recovery code may have been used up.
+    async fn logged_in(
+        &self,
+        caller: &RequestingClient,
+        browser: &BrowserStateAtLogin,
+        session: NewBrowserSession,
+    ) -> LoginFormOutcome {
+        let service = &self.frontend.service;
+        if let Some(earlier) = browser.session
+            && let Ok(Some(earlier)) = service.cookie_session(&earlier)
+        {
+            let _ = service.end_login(caller, &earlier).await;
+        }
+        LoginFormOutcome::LoggedIn(session)
+    }
+}
+
+impl LoginFormOutcome {
+    /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
+    pub(super) fn console_response(self, next: &str) -> WebConsoleResponse {
+        match self {
+            Self::Page(page) => WebConsoleResponse::LoginPage(*page),
+            Self::LoggedIn(session) => {
+                let next = within(next).to_owned();
+                // After a form, the directive `form-action` would block redirects that end at an app.
+                let response = if next.starts_with("/console") {
+                    WebConsoleResponse::To(next)
+                } else {
+                    WebConsoleResponse::LoginPage(moving(next))
+                };
+                response.with_cookies(visit::login_cookies(&session))
+            }
+        }
+    }
+}
+
+/// Creates a page that forwards the browser to `address` automatically.
+pub(crate) fn moving(address: String) -> WebConsolePage {
+    WebConsolePage {
+        next: address.clone(),
+        ..WebConsolePage::new("One moment").link("Continue", address)
+    }
+}
+
+/// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does not tell whether the
+/// account exists.
+pub(super) fn with_error(page: WebConsolePage, error: &SecondFactorError) -> WebConsolePage {
+    let SecondFactorError::Failed(error) = error else {
+        let status = match matches!(error, SecondFactorError::SecretMissing) {
+            true => StatusCode::SERVICE_UNAVAILABLE,
+            false => StatusCode::FORBIDDEN,
+        };
+        return page.error(status, problem::sentence(&error.to_string()));
+    };
+    let text = if let ServiceError::Denied(AccessDenied::WrongPassword) = error {
+        "Wrong login name or password. Check both, and whether Caps Lock is on. If they are right, your account may be \
+         disabled: ask your administrator."
+            .to_owned()
+    } else if let ServiceError::TooManyFailures { wait } = error {
+        let wait = duration(wait.as_secs().div_ceil(60) * 60_000);
+        format!("Too many wrong passwords. Try again in {wait}.")
+    } else if let ServiceError::Rejected {
+        rejection: Rejection::CodesLocked { until },
+        ..
+    } = error
+    {
+        format!(
+            "Too many wrong codes: your app's codes are refused until {}. Use a passkey or a recovery code. If you did \
+             not enter these codes, somebody else knows your password: change it.",
+            time(*until)
+        )
+    } else {
+        problem::text(error)
+    };
+    page.error(problem::status(error), text)
+}
+
+/// Returns the URL path of the console's login page, with the parameters of [`query`].
+pub(super) fn path(next: &str, again: bool) -> String {
+    format!("/console/login?{}", query(next, again))
+}
+
+/// Returns the query of a login page after which the browser continues at `next`. With `again`, a browser that has a
+/// session must log in too.
+pub(crate) fn query(next: &str, again: bool) -> String {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.append_pair("next", next);
+    if again {
+        query.append_pair(AGAIN, "");
+    }
+    query.finish()
+}
+
+/// Returns the URL path at which the browser continues after a login. Only pages of the web console and of single
+/// sign-on are allowed, so that a link cannot lead to another web site.
+pub(crate) fn within(next: &str) -> &str {
+    let rest = next.strip_prefix("/console");
+    let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
+    let rest = rest.or_else(|| next.strip_prefix("/device?"));
+    let rest = rest.or_else(|| next.strip_prefix("/oauth2/resume?"));
+    let is_plain = next
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    match rest {
+        Some(_) if is_plain => next,
+        Some(_) | None => "/console",
+    }
+}
+
+/// Returns the name of the browser and operating system, for the list of web console sessions.
+fn browser_name(headers: &HeaderMap) -> TokenLabel {
+    let agent = headers.get(header::USER_AGENT);
+    let agent = agent.and_then(|it| it.to_str().ok()).unwrap_or_default();
+    let first = |names: &[(&str, &'static str)], other| {
+        let found = names.iter().find(|(sign, _)| agent.contains(sign));
+        found.map_or(other, |(_, name)| *name)
+    };
+    let program = first(
+        &[
+            ("Firefox/", "Firefox"),
+            ("Edg/", "Edge"),
+            ("Chrome/", "Chrome"),
+            ("Safari/", "Safari"),
+        ],
+        "a browser",
+    );
+    let system = first(
+        &[
+            ("Android", "Android"),
+            ("iPhone", "an iPhone"),
+            ("iPad", "an iPad"),
+            ("Windows", "Windows"),
+            ("Mac OS", "macOS"),
+            ("Linux", "Linux"),
+        ],
+        "an unknown system",
+    );
+    TokenLabel::parse(&format!("{program} on {system}")).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::within;
+
+    #[test]
+    fn login_redirects_only_to_console_pages() {
+        for next in [
+            "/console",
+            "/console/accounts?q=ana",
+            "/console?done=saved",
+            "/device?user_code=BCDF-GHJK",
+        ] {
+            assert_eq!(within(next), next);
+        }
+        for next in [
+            "",
+            "/",
+            "//evil.example",
+            "https://evil.example/console",
+            "/console.evil.example",
+            "/console/\\evil",
+            "/console/\r\nSet-Cookie: a=b",
+            "\\\\evil.example",
+        ] {
+            assert_eq!(within(next), "/console", "{next}");
+        }
+    }
+}

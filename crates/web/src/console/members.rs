@@ -1,0 +1,268 @@
+//! Web console pages with which operators change the members of the Raft cluster. Only the leader can make these
+//! changes. Each change needs the operator's password, so that nobody else can make it at an unattended browser.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use quorid_directory::Role;
+use quorid_frontend::servers::view;
+use quorid_net::named_server::check_name;
+use quorid_runtime::seams::BoxFuture;
+use quorid_service::{
+    ClusterMember, DirectoryService, ObservedLeaderAndMembers, RequestingClient, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse, cluster, for_operators_only, nothing,
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    problem,
+    visit::LoggedInConsoleRequest,
+};
+
+/// Web console page about the Raft cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WebConsoleClusterPage {
+    Overview,
+    Elections,
+    /// Form with which an operator invites a new server.
+    Invite,
+    /// Page with the status of one server.
+    Server,
+    /// Form that asks the operator to confirm a change of a server.
+    Change(WebConsoleClusterAction),
+}
+
+/// Change of a server in the Raft cluster that an operator can make in the web console.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WebConsoleClusterAction {
+    /// Make the chosen server the leader of the Raft cluster.
+    Lead,
+    /// Remove the chosen server from the Raft cluster.
+    Remove,
+}
+
+impl WebConsoleClusterAction {
+    fn make<'a>(
+        self,
+        service: &'a DirectoryService,
+        caller: &'a RequestingClient,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<ObservedLeaderAndMembers>, ServiceError>> {
+        match self {
+            Self::Lead => Box::pin(service.transfer_leadership(caller, Some(name))),
+            Self::Remove => Box::pin(service.remove_server(caller, name)),
+        }
+    }
+}
+
+/// Responds to requests for all web console pages about the cluster. The future is boxed because membership changes
+/// make it large, and requests for other pages would need that memory too.
+pub(super) fn route<'a>(
+    visit: &'a LoggedInConsoleRequest,
+    page: WebConsoleClusterPage,
+    server: &'a str,
+) -> BoxFuture<'a, Result<WebConsoleResponse, ServiceError>> {
+    Box::pin(async move {
+        match page {
+            WebConsoleClusterPage::Overview => cluster::show(visit).await,
+            WebConsoleClusterPage::Elections => Ok(cluster::elections(visit)),
+            WebConsoleClusterPage::Invite => invite(visit),
+            WebConsoleClusterPage::Server => cluster::server(visit, server).await,
+            WebConsoleClusterPage::Change(made) => change(visit, server, made).await,
+        }
+    })
+}
+
+/// Shows the form to confirm a change of a cluster member, or makes the change.
+async fn change(
+    visit: &LoggedInConsoleRequest,
+    name: &str,
+    change: WebConsoleClusterAction,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let cluster = visit.service().cluster().borrow().clone();
+    let Some(member) = cluster.named(name) else {
+        return Ok(WebConsoleResponse::Page(nothing()));
+    };
+    let page = question(visit, &cluster, member, change);
+    if !visit.is_form() {
+        return Ok(WebConsoleResponse::Page(page));
+    }
+    let done = match visit.by_password() {
+        Ok(caller) => change.make(visit.service(), &caller, name).await,
+        Err(error) => Err(error),
+    };
+    match done {
+        Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
+            let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
+            let removed = WebConsolePage::new("Removed")
+                .done("The server that shows this page was removed from the cluster, and stops. Continue at one of the \
+                       others.");
+            let removed = others.fold(removed, |page, other| {
+                let server = &other.server;
+                page.link(
+                    &server.name,
+                    format!("https://{}/console", server.client_address),
+                )
+            });
+            Ok(WebConsoleResponse::Page(removed))
+        }
+        Ok(_) => {
+            let what = match change {
+                WebConsoleClusterAction::Lead => "leads",
+                WebConsoleClusterAction::Remove => "removed",
+            };
+            Ok(WebConsoleResponse::To(format!(
+                "/console/cluster?done={what}"
+            )))
+        }
+        Err(error) => {
+            let (status, text) = (problem::status(&error), problem::text(&error));
+            Ok(WebConsoleResponse::Page(page.error(status, text)))
+        }
+    }
+}
+
+fn question(
+    visit: &LoggedInConsoleRequest,
+    cluster: &ObservedLeaderAndMembers,
+    member: &ClusterMember,
+    change: WebConsoleClusterAction,
+) -> WebConsolePage {
+    let name = &member.server.name;
+    let (title, path, submit, lead) = match change {
+        WebConsoleClusterAction::Lead => {
+            let lead = "The leader hands over at once. Changes wait for a few milliseconds, and none is lost.";
+            (
+                format!("Let {name} lead?"),
+                "lead",
+                "Let it lead",
+                lead.to_owned(),
+            )
+        }
+        WebConsoleClusterAction::Remove => {
+            let cost = view(cluster).cost_of_removal(name);
+            let cost = cost.map_or_else(String::new, |cost| problem::sentence(&cost) + " ");
+            let lead = format!(
+                "{cost}A server that was removed stops. Its data directory cannot be used again."
+            );
+            (format!("Remove {name}?"), "remove", "Remove it", lead)
+        }
+    };
+    let here = format!("/console/servers/{name}");
+    let page = WebConsolePage::new(title).link("Cancel", &here);
+    if !visit.has(Role::Operator) {
+        return for_operators_only(page);
+    }
+    if !cluster.leads() {
+        let text = "Only the leader can change the members of the cluster.";
+        let section = PageSection::default().lead(format!("{lead} {text}"));
+        let page = page.section(section);
+        return match cluster.leader_member() {
+            Some(leader) => {
+                let to = &leader.server.client_address;
+                let to = format!("https://{to}{here}/{path}");
+                page.link(
+                    &format!("Continue at {}, the leader", leader.server.name),
+                    to,
+                )
+            }
+            None => page.error(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "There is no leader now. Reload the page in a moment.",
+            ),
+        };
+    }
+    let form = PageForm {
+        to: format!("{here}/{path}"),
+        fields: vec![HtmlFormField {
+            input: FormInputType::Password,
+            autocomplete: "current-password",
+            is_required: true,
+            ..HtmlFormField::new("password", "Your password", "")
+        }],
+        submit,
+        is_danger: change == WebConsoleClusterAction::Remove,
+        ..PageForm::default()
+    };
+    page.section(PageSection::default().lead(lead).form(form))
+}
+
+/// Creates the page that shows the command to invite a new server. The invitation needs the key of the certificate
+/// authority, which no server has, so the web console cannot invite servers itself.
+fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceError> {
+    let is_form = visit.is_form();
+    let text = |name| match is_form {
+        true => visit.form.get(name).trim(),
+        false => visit.query.get(name).trim(),
+    };
+    let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
+    let mut name_field = HtmlFormField {
+        help: "Lower-case letters, digits and hyphens, for example s4.".to_owned(),
+        is_required: true,
+        ..HtmlFormField::new("name", "Name of the new server", name)
+    };
+    let mut lost_field = HtmlFormField {
+        help:
+            "Name of a lost server, or of one that will be removed. Leave it empty to add a server."
+                .to_owned(),
+        ..HtmlFormField::new("replace", "Replaces the server", lost)
+    };
+    let page = WebConsolePage::new("Invite a server").link("All servers", "/console/cluster");
+    if !visit.has(Role::Operator) {
+        return Ok(WebConsoleResponse::Page(for_operators_only(page)));
+    }
+    if is_form {
+        let cluster = visit.service().cluster().borrow().clone();
+        if let Err(bad) = check_name(name) {
+            name_field.error = problem::sentence(&bad.to_string());
+        } else if cluster.named(name).is_some() && name != lost {
+            name_field.error = format!("The cluster has a server named {name} already.");
+        }
+        if !lost.is_empty() && cluster.named(lost).is_none() {
+            lost_field.error = "No server of the cluster has that name.".to_owned();
+        }
+        if name_field.error.is_empty() && lost_field.error.is_empty() {
+            let mut command = format!("quorid cluster invite {name}");
+            match (lost, votes) {
+                ("", "no") => command += " --learner",
+                ("", _) => {}
+                (lost, _) => command += &format!(" --replace {lost}"),
+            }
+            return Ok(WebConsoleResponse::Page(
+                page.section(how_to_invite(name, command)),
+            ));
+        }
+    }
+    let form = PageForm {
+        to: "/console/invite".to_owned(),
+        fields: vec![
+            name_field,
+            lost_field,
+            HtmlFormField {
+                input: FormInputType::choice(vec![
+                    ("yes", "yes"),
+                    (
+                        "no",
+                        "no: it only answers reads, for example at a distant site",
+                    ),
+                ]),
+                ..HtmlFormField::new("votes", "Voter", votes)
+            },
+        ],
+        submit: "Show command",
+        ..PageForm::default()
+    };
+    let page = page.section(PageSection::default().form(form));
+    Ok(WebConsoleResponse::Page(page))
+}
+
+fn how_to_invite(name: &str, command: String) -> PageSection {
+    let lead = format!(
+        "Run this command on the machine that has the key of the cluster's certificate authority. No server has that \
+         key, so that nobody who takes over a server can add others. The command prints a line with a one-time token: \
+         run that line on the new machine. {name} becomes a member as soon as it has a copy of the directory."
+    );
+    PageSection::new(&format!("Invite {name}"))
+        .lead(lead)
+        .setting("Command", command)
+}

@@ -1,0 +1,419 @@
+//! Memberships on the pages of the web console: the groups of an account, and the members of a group.
+
+use http::StatusCode;
+use quorid_directory::{
+    DirectoryObject, GroupMemberEdits, GroupMembership, LoginName, ObjectKind, ObjectSelector,
+    REAL_NAME, ROLE, Role, ValidatedGroupName,
+};
+use quorid_service::{
+    AccessCheckedDirectoryReader, AllowedObjectActions, ObjectChangeRequest, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse,
+    lists::{PAGE, scan::by_text},
+    objects::{page, path, path_of, selector},
+    page::{
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
+        UnfinishedSearchNotice,
+    },
+    suggestions::SuggestionKind,
+    visit::LoggedInConsoleRequest,
+};
+
+/// Maximum number of groups that the page of their member lists.
+const GROUPS_MAX: usize = 100;
+
+/// Creates the page section with the groups of an account or group, and the roles that they grant.
+pub(super) fn groups(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    object: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let to = format!("{}/groups", path(object.kind, object.id));
+    let manages = object.kind.is_account() && visit.has(Role::UserManager);
+    let mut roles: Vec<_> = object
+        .values(ROLE)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
+    groups.sort_by_cached_key(|it| it.name.to_lowercase());
+    for group in groups {
+        let stored = reading.object(&group.id)?;
+        let granted: Vec<_> = stored
+            .iter()
+            .flat_map(|it| it.values(ROLE))
+            .map(ToString::to_string)
+            .collect();
+        roles.extend(
+            granted
+                .iter()
+                .map(|role| format!("{role} (from group {})", group.name)),
+        );
+        let remove = (manages && group.is_direct).then(|| ButtonForm {
+            name: "Remove",
+            about: format!("from {}", group.name),
+            to: to.clone(),
+            hidden: vec![("remove", path(ObjectKind::Group, group.id))],
+        });
+        let mut row = vec![
+            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id)),
+            HtmlTableCell::text(if group.is_direct {
+                "direct"
+            } else {
+                "through another group"
+            }),
+            HtmlTableCell::lines(granted),
+        ];
+        row.extend(manages.then(|| HtmlTableCell::button(remove)));
+        rows.push(row);
+    }
+    let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
+    let mut lead = match roles.as_slice() {
+        _ if !sees_all => "Only groups that you are in too are shown.".to_owned(),
+        [] => "Roles: none".to_owned(),
+        roles => format!("Roles: {}", roles.join(", ")),
+    };
+    if rows.len() > GROUPS_MAX {
+        lead += &format!(
+            ". The table has the first {GROUPS_MAX} of {} groups.",
+            rows.len()
+        );
+    }
+    let head = &["Group", "Membership", "Roles", "Action"][..3 + usize::from(manages)];
+    let empty = if sees_all {
+        "It is in no group."
+    } else {
+        "There are none."
+    };
+    let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
+    let section = PageSection::new("Groups and roles").lead(lead).table(table);
+    Ok(match manages {
+        true => section.form(add_form(to, "Add to a group", "", SuggestionKind::Groups)),
+        false => section,
+    })
+}
+
+fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageForm {
+    PageForm {
+        to,
+        fields: vec![HtmlFormField {
+            help: help.to_owned(),
+            is_required: true,
+            suggestions: Some(kind),
+            ..HtmlFormField::new("add", label, "")
+        }],
+        submit: "Add",
+        ..PageForm::default()
+    }
+}
+
+/// Creates the page sections with the members of a group. With a search text, they list the accounts and groups that
+/// match, whether they are members or not.
+pub(super) async fn members(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Result<Vec<PageSection>, ServiceError> {
+    let (here, text) = (path(group.kind, group.id), visit.query.get("q").trim());
+    let table = match text {
+        "" => all_members(visit, reading, group, allowed).await?,
+        text => matches(reading, group, allowed, text).await?,
+    };
+    let search = PageForm {
+        to: here.clone(),
+        is_search: true,
+        fields: vec![HtmlFormField::new("q", "Find accounts and groups", text)],
+        submit: "Search",
+        is_quiet: true,
+        ..PageForm::default()
+    };
+    let mut sections = vec![PageSection::new("Members").form(search).table(table)];
+    if allowed.members {
+        let help =
+            "A login name or the name of a group. The members of that group become members too.";
+        let form = add_form(
+            format!("{here}/members"),
+            "Add a member",
+            help,
+            SuggestionKind::Members,
+        );
+        sections.push(PageSection::default().form(form));
+    }
+    Ok(sections)
+}
+
+async fn all_members(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Result<HtmlTable, ServiceError> {
+    let kind = visit
+        .query
+        .get("kind")
+        .parse()
+        .ok()
+        .and_then(ObjectKind::of_byte);
+    let after = kind.zip(visit.query.get("after").parse().ok());
+    let after = after.map(|(kind, member)| GroupMembership {
+        group: group.id,
+        kind,
+        member,
+    });
+    let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
+    let mut rows = Vec::new();
+    for membership in &memberships {
+        rows.extend(
+            reading
+                .object(&membership.member)?
+                .map(|it| row(group, allowed, &it, true, "")),
+        );
+    }
+    let mut table = HtmlTable::new(head(allowed), "It has no members.", rows.into_iter());
+    table.more = memberships.last().filter(|_| has_more).map(|last| {
+        let to = format!(
+            "{}?kind={}&after={}",
+            path(group.kind, group.id),
+            last.kind.byte(),
+            last.member
+        );
+        PageLink::new("More members", to)
+    });
+    Ok(table)
+}
+
+async fn matches(
+    reading: &AccessCheckedDirectoryReader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+    text: &str,
+) -> Result<HtmlTable, ServiceError> {
+    let (mut found, mut is_partial) = (Vec::new(), false);
+    for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
+        let page = by_text(reading, kinds, text, limit).await?;
+        is_partial |= page.is_unfinished || page.objects.len() == limit;
+        for object in page.objects.into_iter().filter(|it| it.id != group.id) {
+            let memberships = reading.memberships(&object.id)?;
+            found.push((
+                memberships
+                    .iter()
+                    .any(|it| it.id == group.id && it.is_direct),
+                object,
+            ));
+        }
+    }
+    found.sort_by_key(|(is_member, _)| !is_member);
+    let rows = found
+        .iter()
+        .map(|(is_member, object)| row(group, allowed, object, *is_member, text));
+    let mut table = HtmlTable::new(head(allowed), "Nothing was found.", rows);
+    if is_partial {
+        let query = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("q", text), ("group", group.name()), ("complete", "yes")])
+            .finish();
+        table.unfinished = Some(UnfinishedSearchNotice {
+            text: "The search is not finished, so rows may be missing.",
+            link: PageLink::new(
+                "List all members that match",
+                format!("/console/accounts?{query}"),
+            ),
+        });
+    }
+    Ok(table)
+}
+
+fn head(allowed: &AllowedObjectActions) -> &'static [&'static str] {
+    &["Name", "Real name or kind", "Direct member", "Action"][..3 + usize::from(allowed.members)]
+}
+
+/// Creates the row of an account or group. Its button returns to the results of the search for `text`.
+fn row(
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+    object: &DirectoryObject,
+    is_member: bool,
+    text: &str,
+) -> Vec<HtmlTableCell> {
+    let (name, field) = if is_member {
+        ("Remove", "remove")
+    } else {
+        ("Add", "add-object")
+    };
+    let mut button = ButtonForm {
+        name,
+        about: object.name().to_owned(),
+        to: format!("{}/members", path(group.kind, group.id)),
+        hidden: vec![(field, path(object.kind, object.id))],
+    };
+    if !text.is_empty() {
+        button.hidden.push(("q", text.to_owned()));
+    }
+    let about = match object.kind {
+        ObjectKind::Person => object.text(REAL_NAME).to_owned(),
+        ObjectKind::Group | ObjectKind::Service => object.kind.to_string(),
+    };
+    let mut row = vec![
+        HtmlTableCell::link(object.name(), path(object.kind, object.id)),
+        HtmlTableCell::text(about),
+        HtmlTableCell::text(if is_member { "yes" } else { "no" }),
+    ];
+    row.extend(allowed.members.then(|| HtmlTableCell::button(Some(button))));
+    row
+}
+
+/// Adds a member to a group, or removes one, by a form on the group's page.
+pub(super) async fn change_members(
+    visit: &LoggedInConsoleRequest,
+    group: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let mut members = GroupMemberEdits::default();
+    members.remove.extend(named_by(visit, "remove"));
+    members.add.extend(named_by(visit, "add-object"));
+    if let Some(typed) = visit.form.find("add") {
+        match find_member(&visit.reading().await?, typed)? {
+            Ok(member) => members.add.push(member),
+            Err(refusal) => return refuse(visit, group, refusal).await,
+        }
+    }
+    save(visit, group, group.clone(), members).await
+}
+
+/// Adds an account to a group, or removes it from one, by a form on the account's page.
+pub(super) async fn change_groups(
+    visit: &LoggedInConsoleRequest,
+    account: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let mut members = GroupMemberEdits::default();
+    if let Some(group) = named_by(visit, "remove").filter(|it| it.kind() == ObjectKind::Group) {
+        members.remove.push(account.clone());
+        return save(visit, account, group, members).await;
+    }
+    members.add.push(account.clone());
+    let found =
+        find_changeable_group(visit, &visit.reading().await?, visit.form.get("add")).await?;
+    match found {
+        Ok(group) => save(visit, account, group, members).await,
+        Err(refusal) => refuse(visit, account, refusal).await,
+    }
+}
+
+/// The object whose page's path a field of the form has.
+fn named_by(visit: &LoggedInConsoleRequest, field: &str) -> Option<ObjectSelector> {
+    selector(visit.form.find(field)?.trim_start_matches("/console/"))
+}
+
+/// Changes the members of a group, and returns to the page of the object `shown`.
+async fn save(
+    visit: &LoggedInConsoleRequest,
+    shown: &ObjectSelector,
+    group: ObjectSelector,
+    members: GroupMemberEdits,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let change = ObjectChangeRequest {
+        members: Some(members),
+        ..ObjectChangeRequest::new(group, Vec::new())
+    };
+    visit.service().modify(&visit.caller, change).await?;
+    let query = form_urlencoded::Serializer::new(String::new())
+        .append_pair("done", "saved")
+        .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
+        .finish();
+    Ok(WebConsoleResponse::To(format!(
+        "{}?{query}",
+        path_of(shown)
+    )))
+}
+
+async fn refuse(
+    visit: &LoggedInConsoleRequest,
+    shown: &ObjectSelector,
+    (status, why): (StatusCode, String),
+) -> Result<WebConsoleResponse, ServiceError> {
+    let page = page(visit, shown, None).await?;
+    Ok(WebConsoleResponse::Page(
+        page.error(status, format!("{why} Nobody was added.")),
+    ))
+}
+
+/// Finds the group with a name that a visitor typed.
+pub(super) fn find_group(
+    reading: &AccessCheckedDirectoryReader,
+    typed: &str,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    match ValidatedGroupName::parse(typed.trim()) {
+        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Finds a group whose members the visitor may change. Returns a message for the visitor if there is none.
+pub(super) async fn find_changeable_group(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    typed: &str,
+) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
+    let typed = typed.trim();
+    let forbidden = (
+        StatusCode::FORBIDDEN,
+        format!("You may not change the members of \"{typed}\"."),
+    );
+    Ok(match find_group(reading, typed)? {
+        Some(group) => match visit
+            .service()
+            .allowed(&visit.caller, &group)
+            .await?
+            .members
+        {
+            true => Ok(ObjectSelector::GroupId(group.id)),
+            false => Err(forbidden),
+        },
+        None if visit.has(Role::UserManager) => Err((
+            StatusCode::NOT_FOUND,
+            format!("No group is called \"{typed}\"."),
+        )),
+        None => Err(forbidden),
+    })
+}
+
+/// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or `group:staff`. Returns a message
+/// for the visitor if there is none.
+///
+/// An account and a group can have the same name. Guessing could add the wrong one, so the visitor has to choose.
+pub(super) fn find_member(
+    reading: &AccessCheckedDirectoryReader,
+    typed: &str,
+) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
+    let typed = typed.trim();
+    let (kind, name) = match typed.split_once(':') {
+        Some((kind @ ("account" | "group"), name)) => (kind, name),
+        Some(_) | None => ("", typed),
+    };
+    let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
+    let group = ValidatedGroupName::parse(name)
+        .ok()
+        .map(ObjectSelector::GroupName);
+    let account = account.filter(|_| kind != "group");
+    let group = group.filter(|_| kind != "account");
+    let mut found = Vec::new();
+    for named in [account, group].into_iter().flatten() {
+        if reading.find(&named)?.is_some() {
+            found.push(named);
+        }
+    }
+    Ok(match (found.pop(), found.is_empty()) {
+        (Some(member), true) => Ok(member),
+        (Some(_), false) => Err((
+            StatusCode::CONFLICT,
+            format!(
+                "There is an account and a group with this name: write account:{name} or group:{name}."
+            ),
+        )),
+        (None, _) => Err((
+            StatusCode::NOT_FOUND,
+            format!("No account and no group is called \"{typed}\"."),
+        )),
+    })
+}

@@ -1,0 +1,534 @@
+//! Web console page of an account or group, and the forms to create, change and delete these objects.
+
+use http::StatusCode;
+use quorid_directory::{
+    AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectKind, ObjectSelector, Rejection, Revision,
+    Role, has_second_factor, is_app,
+};
+use quorid_service::{
+    AccessCheckedDirectoryReader, AllowedObjectActions, ObjectChangeRequest, ObjectCreationRequest,
+    ObjectDeletionRequest, RequestedPasswordChange, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse, apps, factor_reset,
+    fields::{self, FormFieldErrors, WebFormWithErrors},
+    links,
+    lists::columns::AccountState,
+    memberships, new_password,
+    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage, day},
+    problem,
+    suggestions::SuggestionKind,
+    visit::LoggedInConsoleRequest,
+};
+
+/// URL path of the web console page for an account or group.
+pub(super) fn path(kind: ObjectKind, id: impl std::fmt::Display) -> String {
+    match kind {
+        ObjectKind::Person | ObjectKind::Service => format!("/console/accounts/{id}"),
+        ObjectKind::Group => format!("/console/groups/{id}"),
+    }
+}
+
+pub(super) fn path_of(named: &ObjectSelector) -> String {
+    match named {
+        ObjectSelector::AccountId(id) => path(ObjectKind::Person, id),
+        ObjectSelector::GroupId(id) => path(ObjectKind::Group, id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => "/console".to_owned(),
+    }
+}
+
+/// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
+/// and that of its service account.
+pub(super) fn path_here(visit: &LoggedInConsoleRequest, named: &ObjectSelector) -> String {
+    if let ObjectSelector::AccountId(id) = named
+        && is_app_page(visit)
+    {
+        return apps::path(id);
+    }
+    path_of(named)
+}
+
+fn is_app_page(visit: &LoggedInConsoleRequest) -> bool {
+    visit.path.starts_with("apps/")
+}
+
+pub(super) async fn show(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let page = page(visit, named, None).await?;
+    Ok(WebConsoleResponse::Page(
+        page.done(done(visit.query.get("done"))),
+    ))
+}
+
+/// Message of the web console after a successful action. The URL contains only a keyword, so that a link cannot make
+/// the page show other text.
+fn done(what: &str) -> &'static str {
+    match what {
+        "saved" => "Saved.",
+        "created" => "Created.",
+        "password" => "The password was changed. Sessions that began with the old one have ended.",
+        "restored" => "Restored.",
+        "reverted" => "The change was undone.",
+        _ => "",
+    }
+}
+
+pub(super) fn missing(
+    reading: &AccessCheckedDirectoryReader,
+    named: &ObjectSelector,
+) -> ServiceError {
+    let object = named.clone();
+    ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
+}
+
+pub(super) async fn page(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+    given: Option<WebFormWithErrors<'_>>,
+) -> Result<WebConsolePage, ServiceError> {
+    if is_app_page(visit) {
+        return apps::page(visit, named, given).await;
+    }
+    let reading = visit.reading().await?;
+    let found = reading.find(named)?;
+    let object = found.ok_or_else(|| missing(&reading, named))?;
+    let allowed = visit.service().allowed(&visit.caller, &object).await?;
+    let is_self = object.id == visit.visitor.account.id;
+    let mut page = WebConsolePage::new(object.name());
+    if is_self {
+        page = page
+            .link("Change password", "/console/password")
+            .link("Second factors", "/console/factors")
+            .link("Sessions", "/console/sessions");
+        if visit.has_apps() {
+            page = page.link("Connected apps", "/console/apps");
+        }
+    }
+    if allowed.history {
+        let to = |rest: &str| format!("{}/{rest}", path(object.kind, object.id));
+        page = page.link("History", to("history"));
+        if object.kind.is_account() {
+            page = page.link("Tokens", to("tokens"));
+        }
+    }
+    if is_app(&object) && visit.has(Role::Operator) {
+        page = page.link("App", apps::path(&object.id));
+    }
+    page.lead = match AccountState::of(&reading, &object) {
+        None | Some(AccountState::Active) => String::new(),
+        // Services log in by tokens.
+        Some(AccountState::WithoutPassword) if object.kind == ObjectKind::Service => String::new(),
+        Some(AccountState::WithoutPassword) => "This account has no password.".to_owned(),
+        Some(state) => format!("This account is {}.", state.label()),
+    };
+    if object.kind == ObjectKind::Group {
+        page.sections
+            .extend(memberships::members(visit, &reading, &object, &allowed).await?);
+    }
+    let fields = fields::fields(
+        &reading,
+        &visit.zone,
+        &object,
+        &allowed.attributes,
+        given.as_ref(),
+    )?;
+    let has_form = !fields.is_empty();
+    if has_form {
+        page = page.section(PageSection::new("Details").form(PageForm {
+            to: path(object.kind, object.id),
+            hidden: vec![
+                ("version", object.version.etag()),
+                (fields::ZONE_FIELD, visit.zone.name().to_owned()),
+            ],
+            fields: fields::in_sections(reading.schema(), fields),
+            submit: "Save",
+            ..PageForm::default()
+        }));
+    }
+    let groups = memberships::groups(visit, &reading, &object)?;
+    let facts = facts(visit, &reading, &object, &allowed)?;
+    // The attributes precede the groups. Without a form, they are among the facts.
+    page.sections.extend(if has_form {
+        [groups, facts]
+    } else {
+        [facts, groups]
+    });
+    if object.kind.is_account() && allowed.password {
+        page = page.section(PageSection::new("New password").form(PageForm {
+            to: format!("{}/password", path(object.kind, object.id)),
+            username: object.login_name().to_owned(),
+            fields: vec![new_password::field(visit.service(), Some(&object.id))?],
+            submit: "Set password",
+            ..PageForm::default()
+        }));
+        page = page.section(links::section(visit, &object));
+    }
+    if allowed.factors && has_second_factor(&object) {
+        page = page.section(factor_reset::section(&object));
+    }
+    if allowed.delete {
+        page = page.section(delete_section(&path(object.kind, object.id), &object));
+    }
+    Ok(page)
+}
+
+/// Creates the "Delete" section for the page of an account or group. `at` is the URL path of that
+/// page.
+pub(super) fn delete_section(at: &str, object: &DirectoryObject) -> PageSection {
+    let lead = "For a while, you can restore it on the page Deleted.";
+    PageSection::new("Delete").lead(lead).form(PageForm {
+        to: format!("{at}/delete"),
+        hidden: vec![("version", object.version.etag())],
+        submit: "Delete",
+        is_danger: true,
+        ..PageForm::default()
+    })
+}
+
+/// Creates the page section with the attributes that the visitor can read but not change.
+fn facts(
+    visit: &LoggedInConsoleRequest,
+    reading: &AccessCheckedDirectoryReader,
+    object: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Result<PageSection, ServiceError> {
+    let mut section = PageSection::new("About");
+    for row in reading.schema().rows() {
+        let mut value = fields::shown(reading, row, object)?;
+        if row.syntax == AttributeSyntax::Time {
+            value = visit.zone.format_value(&value);
+        }
+        if !value.is_empty() && !allowed.attributes.contains(&row.number) {
+            section = section.fact(&fields::label(row), value);
+        }
+    }
+    if let Some(state) = AccountState::of(reading, object) {
+        section = section.fact("State", state.label());
+    }
+    if let Some(login) = reading.last_login(&object.id)? {
+        section = section.fact("Last login", day(login));
+    }
+    Ok(section
+        .fact("Created", visit.time(object.created.time))
+        .fact("Last change", visit.time(object.changed.time))
+        .setting("Id", object.id))
+}
+
+/// Version of the object from which the web console form was created.
+fn version(visit: &LoggedInConsoleRequest) -> Option<Revision> {
+    let digits = visit.form.get("version");
+    u64::from_str_radix(digits, 16).ok().map(Revision)
+}
+
+/// Changes attributes of an object, unless another client has changed it since the web console form was created.
+pub(super) async fn change(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let reading = visit.reading().await?;
+    let found = reading.find(named)?;
+    let object = found.ok_or_else(|| missing(&reading, named))?;
+    let again = |wrong, is_conflict| WebFormWithErrors {
+        form: &visit.form,
+        wrong,
+        is_conflict,
+    };
+    let expected = version(visit);
+    let refused = match fields::edits(&reading, Some(&object), object.kind, &visit.form)? {
+        _ if expected != Some(object.version) => None,
+        Err(wrong) => {
+            let page = page(visit, named, Some(again(wrong, false))).await?;
+            let text = "Nothing was saved: see the fields that are marked.";
+            return Ok(WebConsoleResponse::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+        Ok(edits) if edits.is_empty() => {
+            return Ok(WebConsoleResponse::To(path_here(visit, named)));
+        }
+        Ok(edits) => {
+            let service = visit.service();
+            let change = ObjectChangeRequest {
+                expected_version: expected,
+                ..ObjectChangeRequest::new(named.clone(), edits)
+            };
+            match service.modify(&visit.caller, change).await {
+                Ok(_) => {
+                    return Ok(WebConsoleResponse::To(format!(
+                        "{}?done=saved",
+                        path_here(visit, named)
+                    )));
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) if problem::is_conflict(&error) => None,
+                Err(error) => Some(error),
+            }
+        }
+    };
+    let page = page(
+        visit,
+        named,
+        Some(again(FormFieldErrors::new(), refused.is_none())),
+    )
+    .await?;
+    Ok(WebConsoleResponse::Page(match refused {
+        Some(error) => page.error(problem::status(&error), problem::text(&error)),
+        None => page.error(
+            StatusCode::CONFLICT,
+            "Nothing was saved, because somebody else has saved changes since you opened this page. Below are your \
+             values, with the current ones beside them. Save again to use your values. Fields that you have not edited \
+             stay as they are.",
+        ),
+    }))
+}
+
+/// Parses the URL path of an account's or group's web console page, without `/console/`.
+pub(super) fn selector(path: &str) -> Option<ObjectSelector> {
+    let (kind, id) = path.split_once('/')?;
+    match kind {
+        "accounts" => id.parse().ok().map(ObjectSelector::AccountId),
+        "groups" => id.parse().ok().map(ObjectSelector::GroupId),
+        _ => None,
+    }
+}
+
+/// Sets the password of an account other than the visitor's own.
+pub(super) async fn set_password(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    // Only operators can set an operator's password. Others must not learn from the rules who is one.
+    let account = visit
+        .reading()
+        .await?
+        .find(named)?
+        .filter(|_| visit.has(Role::Operator));
+    let refused = match new_password::parse(visit.service(), account.as_ref(), &visit.form)? {
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Ok(password) => {
+            let change = ObjectChangeRequest {
+                password: RequestedPasswordChange::Set(password),
+                ..ObjectChangeRequest::new(named.clone(), Vec::new())
+            };
+            match visit.service().modify(&visit.caller, change).await {
+                Ok(_) => {
+                    return Ok(WebConsoleResponse::To(format!(
+                        "{}?done=password",
+                        path_of(named)
+                    )));
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) => (problem::status(&error), problem::text(&error)),
+            }
+        }
+    };
+    let page = page(visit, named, None).await?;
+    Ok(WebConsoleResponse::Page(page.error(refused.0, refused.1)))
+}
+
+pub(super) async fn delete(
+    visit: &LoggedInConsoleRequest,
+    named: &ObjectSelector,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let removal = ObjectDeletionRequest {
+        target: named.clone(),
+        expected_version: version(visit),
+        current_password: None,
+        request: None,
+    };
+    visit.service().delete(&visit.caller, removal).await?;
+    let list = match named.kind() {
+        _ if is_app_page(visit) => "apps/all",
+        ObjectKind::Group => "groups",
+        ObjectKind::Person | ObjectKind::Service => "accounts",
+    };
+    Ok(WebConsoleResponse::To(format!(
+        "/console/{list}?done=deleted"
+    )))
+}
+
+/// Creates the web console form for a new account or group with its most important attributes. The other attributes can
+/// be set later on the page of the new object.
+pub(super) async fn new(
+    visit: &LoggedInConsoleRequest,
+    is_group: bool,
+) -> Result<WebConsoleResponse, ServiceError> {
+    Ok(WebConsoleResponse::Page(
+        new_page(visit, is_group, FormFieldErrors::new()).await?,
+    ))
+}
+
+async fn new_page(
+    visit: &LoggedInConsoleRequest,
+    is_group: bool,
+    wrong: FormFieldErrors,
+) -> Result<WebConsolePage, ServiceError> {
+    let reading = visit.reading().await?;
+    let names: &[&str] = match is_group {
+        true => &["group_name", "description"],
+        false => &["login_name", "real_name", "mail"],
+    };
+    let rows = names
+        .iter()
+        .filter_map(|name| reading.schema().by_name(name).ok());
+    let mut fields: Vec<_> = rows
+        .map(|row| {
+            let mut field = fields::field(row);
+            field.value = visit.form.get(&field.name).to_owned();
+            field.error = wrong.get(&row.number).cloned().unwrap_or_default();
+            // A real name is required for people, but not for service accounts, which this web console form can also
+            // create.
+            field.is_required &= row.kinds.contains(&ObjectKind::Service) || is_group;
+            if row.number == LOGIN_NAME {
+                field.autocomplete = "username";
+                field.legend = "Name";
+            }
+            field
+        })
+        .collect();
+    let (title, to) = match is_group {
+        true => ("New group", "/console/groups/new"),
+        false => ("New account", "/console/accounts/new"),
+    };
+    if is_group {
+        fields.push(HtmlFormField {
+            help: "Optional. Names of accounts and groups, one on each line.".to_owned(),
+            input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Members),
+            ..HtmlFormField::new("members", "Members", visit.form.get("members"))
+        });
+    } else {
+        let kinds = vec![("person", "a person"), ("service", "a service")];
+        fields.push(HtmlFormField {
+            legend: "Login",
+            input: FormInputType::choice(kinds),
+            ..HtmlFormField::new("kind", "For", visit.form.get("kind"))
+        });
+        fields.push(HtmlFormField {
+            help: "Optional. Without a password, nobody can log in to this account.".to_owned(),
+            is_required: false,
+            ..new_password::field(visit.service(), None)?
+        });
+        fields.push(HtmlFormField {
+            legend: "Memberships",
+            help: "Optional. One name on each line.".to_owned(),
+            input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Groups),
+            ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))
+        });
+    }
+    let form = PageForm {
+        to: to.to_owned(),
+        fields,
+        submit: "Create",
+        ..PageForm::default()
+    };
+    Ok(WebConsolePage::new(title).section(PageSection::default().form(form)))
+}
+
+pub(super) async fn create(
+    visit: &LoggedInConsoleRequest,
+    is_group: bool,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let kind = match visit.form.get("kind") {
+        _ if is_group => ObjectKind::Group,
+        "service" => ObjectKind::Service,
+        _ => ObjectKind::Person,
+    };
+    let reading = visit.reading().await?;
+    let edits = match fields::edits(&reading, None, kind, &visit.form)? {
+        Ok(edits) => edits,
+        Err(wrong) => {
+            let page = new_page(visit, is_group, wrong).await?;
+            let text = "Nothing was created: see the fields that are marked.";
+            return Ok(WebConsoleResponse::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+    };
+    let mut members = Vec::new();
+    let typed = visit.form.get("members").lines();
+    for name in typed.filter(|name| is_group && !name.trim().is_empty()) {
+        match memberships::find_member(&reading, name)? {
+            Ok(member) => members.push(member),
+            Err((status, why)) => {
+                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+                let text = format!("{why} Nothing was created.");
+                return Ok(WebConsoleResponse::Page(page.error(status, text)));
+            }
+        }
+    }
+    let mut groups = Vec::new();
+    for name in visit
+        .form
+        .get("groups")
+        .lines()
+        .filter(|name| !is_group && !name.trim().is_empty())
+    {
+        match memberships::find_changeable_group(visit, &reading, name).await? {
+            Ok(group) => groups.push(group),
+            Err((status, why)) => {
+                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+                return Ok(WebConsoleResponse::Page(
+                    page.error(status, format!("{why} Nothing was created.")),
+                ));
+            }
+        }
+    }
+    drop(reading);
+    let mut operator = None;
+    for group in &groups {
+        if let ObjectSelector::GroupId(id) = group
+            && visit.service().is_operator(id)?
+        {
+            operator = Some(visit.form.get("a-login_name").trim());
+        }
+    }
+    let password = match visit.form.get("new-password") {
+        "" => Ok(None),
+        _ => new_password::parse_for(visit.service(), operator, &visit.form).map(Some),
+    };
+    let refused = match password {
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Ok(password) => {
+            let service = visit.service();
+            let new = ObjectCreationRequest {
+                members,
+                password,
+                ..ObjectCreationRequest::new(kind, edits)
+            };
+            match service.create(&visit.caller, new).await {
+                Ok(created) => {
+                    let id = created.value.object.id;
+                    for group in groups {
+                        let join = ObjectChangeRequest::adding_member(
+                            group,
+                            ObjectSelector::AccountId(id),
+                        );
+                        if let Err(error) = service.modify(&visit.caller, join).await {
+                            let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
+                            let text = format!(
+                                "The account was created, but is not in all its groups. {}",
+                                problem::text(&error)
+                            );
+                            return Ok(WebConsoleResponse::Page(
+                                page.error(problem::status(&error), text),
+                            ));
+                        }
+                    }
+                    return Ok(WebConsoleResponse::To(format!(
+                        "{}?done=created",
+                        path(kind, id)
+                    )));
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) => (problem::status(&error), problem::text(&error)),
+            }
+        }
+    };
+    let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+    Ok(WebConsoleResponse::Page(page.error(refused.0, refused.1)))
+}

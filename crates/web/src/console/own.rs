@@ -1,0 +1,169 @@
+//! Web console pages for the visitor's own account: logout, password and sessions.
+
+use http::{HeaderMap, StatusCode};
+use quorid_directory::{ClearTextPassword, ObjectSelector, TokenId, TokenSelector};
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{
+    LoginCredentials, ObjectChangeRequest, RequestedPasswordChange, ServiceError,
+};
+
+use super::{
+    WebConsoleResponse,
+    login::LoginForms,
+    new_password,
+    page::{
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
+        WebConsolePage, duration,
+    },
+    problem,
+    visit::{LoggedInConsoleRequest, session},
+};
+
+/// URL path at which the browser continues after its visitor has set a new password.
+pub(super) const PASSWORD_CHANGED: &str = "/console?done=password";
+
+pub(super) async fn log_out(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    if let Some(LoginCredentials::Token { token, .. }) = &visit.caller.login {
+        visit.service().end_session(&visit.caller, token.id).await?;
+    }
+    Ok(WebConsoleResponse::LoggedOut)
+}
+
+pub(super) fn password_page(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsolePage, ServiceError> {
+    let form = PageForm {
+        to: "/console/password".to_owned(),
+        username: visit.visitor.account.login_name().to_owned(),
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::Password,
+                autocomplete: "current-password",
+                is_required: true,
+                ..HtmlFormField::new("password", "Current password", "")
+            },
+            new_password::field(visit.service(), Some(&visit.visitor.account.id))?,
+        ],
+        submit: "Change password",
+        ..PageForm::default()
+    };
+    let lead = "This ends all your other sessions.";
+    Ok(
+        WebConsolePage::new("Change password")
+            .section(PageSection::default().lead(lead).form(form)),
+    )
+}
+
+/// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
+/// the account at an unattended browser.
+pub(super) async fn change_password(
+    visit: &LoggedInConsoleRequest,
+    headers: &HeaderMap,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let form = &visit.form;
+    let new = match new_password::parse(visit.service(), Some(&visit.visitor.account), form)? {
+        Ok(new) => new,
+        Err(text) => {
+            let page = password_page(visit)?;
+            return Ok(WebConsoleResponse::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+    };
+    let account = &visit.visitor.account;
+    let changed = match ClearTextPassword::parse(form.get("password")) {
+        Ok(current) => {
+            let change = ObjectChangeRequest {
+                password: RequestedPasswordChange::Set(new.clone()),
+                current_password: Some(current),
+                ..ObjectChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
+            };
+            visit.service().modify(&visit.with(None), change).await
+        }
+        Err(_) => Err(AccessDenied::WrongPassword.into()),
+    };
+    if let Err(error) = changed {
+        let page = password_page(visit)?;
+        return Ok(WebConsoleResponse::Page(
+            page.error(problem::status(&error), problem::text(&error)),
+        ));
+    }
+    let forms = LoginForms::of_console(&visit.frontend, PASSWORD_CHANGED);
+    let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
+    Ok(match begun.await {
+        Ok(outcome) => outcome.console_response(PASSWORD_CHANGED),
+        // The password was changed, but no new session could be started, so the visitor has to log in.
+        Err(_) => WebConsoleResponse::LoggedOut,
+    })
+}
+
+pub(super) async fn sessions(
+    visit: &LoggedInConsoleRequest,
+    headers: &HeaderMap,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let sessions = visit.service().sessions(&visit.caller).await?;
+    let own = session(headers).map(|(token, _)| token.id);
+    let rows = sessions.into_iter().map(|session| {
+        let label = match session.label.as_str() {
+            "" => "a browser",
+            label => label,
+        };
+        let mut lines = vec![label.to_owned()];
+        lines.extend((Some(session.id) == own).then(|| "this one".to_owned()));
+        let began = session.created.time;
+        let end = ButtonForm {
+            name: "End",
+            about: format!("{label}, since {}", visit.time(began)),
+            to: "/console/sessions".to_owned(),
+            hidden: vec![("session", session.id.to_string())],
+        };
+        vec![
+            HtmlTableCell::lines(lines),
+            HtmlTableCell::text(session.created.client.to_string()),
+            HtmlTableCell::text(visit.time(began)),
+            HtmlTableCell::text(visit.time(session.used.unwrap_or(began).max(began))),
+            HtmlTableCell::button(Some(end)),
+        ]
+    });
+    let head = &["Browser", "Address", "Since", "Last use", "Action"];
+    let table = HtmlTable::new(head, "There are no sessions.", rows);
+    let limits = visit.service().session_time_limits()?;
+    let lead = format!(
+        "A session ends after {} without use, and after {} at the latest.",
+        duration(limits.idle_ms),
+        duration(limits.lifetime_ms)
+    );
+    let all = PageForm {
+        to: "/console/sessions".to_owned(),
+        submit: "End all sessions, including this one",
+        is_danger: true,
+        ..PageForm::default()
+    };
+    let page =
+        WebConsolePage::new("Sessions").section(PageSection::default().lead(lead).table(table));
+    Ok(WebConsoleResponse::Page(
+        page.section(PageSection::new("End all sessions").form(all)),
+    ))
+}
+
+/// Ends one web console session of the visitor, or all of them.
+pub(super) async fn end_sessions(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    match visit.form.get("session").parse::<TokenId>() {
+        Ok(id) => {
+            let which = TokenSelector::Id(id);
+            visit
+                .service()
+                .revoke_tokens(&visit.caller, which, None)
+                .await?;
+            Ok(WebConsoleResponse::To("/console/sessions".to_owned()))
+        }
+        Err(_) => {
+            visit.service().end_sessions(&visit.caller).await?;
+            Ok(WebConsoleResponse::LoggedOut)
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Web console page with the apps that the visitor may open, and those that have access to the visitor's data.
+
+use quorid_directory::{ObjectId, Role, TokenSelector};
+use quorid_oidc::OauthScopeSet;
+use quorid_service::{ActiveOauthGrant, ServiceError, SsoApp};
+
+use super::{
+    WebConsoleResponse,
+    page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
+    visit::LoggedInConsoleRequest,
+};
+use crate::sso::described_scope;
+
+/// Maximum number of apps on pages of the web console.
+pub(super) const APPS_MAX: usize = 500;
+
+pub(super) async fn show(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let own = visit.visitor.account.id;
+    let may_open = service.apps_to_open(caller, &own, APPS_MAX).await?;
+    let connected = service.connected_apps(caller).await?;
+    let mut page = WebConsolePage::new("Apps");
+    if visit.query.get("done") == "ended" {
+        page = page.done("The app has no access any more.");
+    }
+    if visit.has(Role::Operator) {
+        page = page
+            .link("All apps", "/console/apps/all")
+            .link("New app", "/console/apps/new");
+    }
+    let mut apps = PageSection::new("Your apps");
+    if may_open.is_empty() {
+        apps = apps.lead("There are none yet.");
+    }
+    let tiles = may_open.into_iter().map(|app| AppLinkTile {
+        name: app.registration.name,
+        to: app.address,
+    });
+    apps.tiles = tiles.collect();
+    let lead = "These apps may read data about you, because you have logged in to them. If you end the access of an app, \
+                it asks you to log in again. It can take some minutes until it notices.";
+    let head = &["App", "May read", "Since", "Action"];
+    let rows = connected.iter().map(|(app, grants)| row(app, grants));
+    let table = HtmlTable::new(head, "No app has access to your data.", rows);
+    let connected = PageSection::new("Connected apps").lead(lead).table(table);
+    Ok(WebConsoleResponse::Page(
+        page.section(apps).section(connected),
+    ))
+}
+
+fn row(app: &SsoApp, grants: &[ActiveOauthGrant]) -> Vec<HtmlTableCell> {
+    let name = &app.registration.name;
+    let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
+    let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
+    let may_read = may_read.map(|scope| described_scope(scope).to_owned());
+    let since = grants.iter().map(|it| it.grant.logged_in).min();
+    let end = ButtonForm {
+        name: "End access",
+        about: format!("of {name}"),
+        to: "/console/apps".to_owned(),
+        hidden: vec![("app", app.id.to_string())],
+    };
+    let mut lines = vec![name.clone(), app.address.clone()];
+    lines.retain(|line| !line.is_empty());
+    vec![
+        HtmlTableCell {
+            to: app.address.clone(),
+            ..HtmlTableCell::lines(lines)
+        },
+        HtmlTableCell::lines(may_read.collect()),
+        HtmlTableCell::text(since.map_or_else(String::new, time)),
+        HtmlTableCell::button(Some(end)),
+    ]
+}
+
+/// Ends the access of an app to the visitor's data.
+pub(super) async fn end_access(
+    visit: &LoggedInConsoleRequest,
+) -> Result<WebConsoleResponse, ServiceError> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let app = visit.form.get("app").parse::<ObjectId>().ok();
+    let connected = service.connected_apps(caller).await?.into_iter();
+    for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
+        for active in grants {
+            let which = TokenSelector::Id(active.token.id);
+            service.revoke_tokens(caller, which, None).await?;
+        }
+    }
+    Ok(WebConsoleResponse::To(
+        "/console/apps?done=ended".to_owned(),
+    ))
+}

@@ -1,0 +1,128 @@
+//! Web console page for forgotten passwords, which sends a link by mail. The response is the same whether or not the
+//! account exists, and does not wait for the mail, so that it does not reveal which accounts exist.
+
+use std::sync::Arc;
+
+use quorid_outbound::mail::{MailClient, MailError, PAUSES};
+use quorid_service::{PasswordResetLinkMail, RequestingClient};
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::{
+    WebConsoleResponse,
+    login::{self, LoginForms},
+    page::{HtmlFormField, PageForm, PageSection, WebConsolePage, time},
+    visit::{self, SubmittedFormValues},
+};
+use crate::Web;
+
+/// Returns the URL path of the page. After the next login, the browser continues at `next`.
+pub(super) fn path(next: &str) -> String {
+    format!("/console/forgotten?{}", login::query(next, false))
+}
+
+/// Creates the page for forgotten passwords with its form, or the response to the sent form.
+pub(super) fn answer(
+    frontend: &Arc<Web>,
+    caller: RequestingClient,
+    query: &SubmittedFormValues,
+    form: Option<&SubmittedFormValues>,
+) -> WebConsoleResponse {
+    let next = login::within(form.unwrap_or(query).get("next"));
+    let Some(form) = form else {
+        let lead = "You will get a mail with a link to set a new password.";
+        let section = PageSection::default().lead(lead).form(PageForm {
+            to: "/console/forgotten".to_owned(),
+            hidden: vec![("next", next.to_owned())],
+            fields: vec![HtmlFormField {
+                autocomplete: "username",
+                is_required: true,
+                ..HtmlFormField::new("name", "Login name or mail address", "")
+            }],
+            submit: "Send the link",
+            ..PageForm::default()
+        });
+        return WebConsoleResponse::Page(
+            WebConsolePage::new("Forgot your password?").section(section),
+        );
+    };
+    let named = form.get("name").trim().to_owned();
+    let login = LoginForms::of_console(frontend, next).first_page("");
+    let frontend = Arc::clone(frontend);
+    tokio::spawn(async move { send(&frontend, &caller, &named).await });
+    let page = login.done(
+        "If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get \
+         none, ask your administrator.",
+    );
+    // The way back is not in the link: an app accepts a login only in the browser that began it.
+    WebConsoleResponse::Page(page).with_cookies([visit::return_cookie(
+        Some(next).filter(|it| *it != "/console"),
+    )])
+}
+
+async fn send(frontend: &Web, caller: &RequestingClient, named: &str) {
+    let Some(mail) = &frontend.mail else {
+        return;
+    };
+    // The server sends no further mail if too many already wait for the mail server.
+    let Some(_place) = mail.place() else {
+        warn!(
+            event = "mail_failed",
+            "no mail was sent: too many wait for the mail server"
+        );
+        return;
+    };
+    let link = match frontend.service.forgotten(caller, named).await {
+        Ok(Some(link)) => link,
+        Ok(None) => return,
+        Err(why) => {
+            info!(event = "link_not_mailed", %why, "no password link sent: {why}");
+            return;
+        }
+    };
+    let mut pauses = PAUSES.into_iter();
+    while let Err(why) = post(frontend, mail, &link).await {
+        let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
+            return;
+        };
+        sleep(pause).await;
+    }
+}
+
+/// Sends a password link by mail and logs the result. There is no metric for such mails, because metrics are public and
+/// would reveal which accounts exist.
+pub(super) async fn post(
+    frontend: &Web,
+    mail: &MailClient,
+    link: &PasswordResetLinkMail,
+) -> Result<(), MailError> {
+    let text = text(frontend, link);
+    let sent = mail.send(&link.address, "A new password", text).await;
+    match &sent {
+        Ok(()) => {
+            info!(
+                event = "link_mailed",
+                account = link.login_name,
+                "a link for a new password was mailed for {:?}",
+                link.login_name
+            );
+        }
+        Err(why) => {
+            warn!(event = "mail_failed", account = link.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.login_name);
+        }
+    }
+    sent
+}
+
+fn text(frontend: &Web, link: &PasswordResetLinkMail) -> String {
+    format!(
+        "Hello {},\n\n\
+         open this link to set a new password for your account:\n\n\
+         {}\n\n\
+         The link works once, until {}. If you have not asked for it, do nothing:\n\
+         your password stays as it is.\n",
+        link.login_name,
+        frontend.mailed_link(&link.code),
+        time(link.expires),
+    )
+}

@@ -1,0 +1,83 @@
+//! Everything that browsers and apps reach: the web console, the login and single sign-on.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod console;
+mod cookies;
+mod sso;
+
+use std::{ops::Deref, sync::Arc};
+
+use axum::Router;
+use quorid_frontend::SharedFrontendServices;
+use quorid_net::ports::LogMessageRateLimiter;
+
+#[cfg(feature = "fuzzing")]
+pub use self::console::fuzzing;
+pub use self::console::is_plain_path;
+
+/// Settings of this server's endpoints for single sign-on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SsoSettings {
+    /// True if userinfo and introspection requests are answered from this server's own state while
+    /// it knows no leader. That state may be stale.
+    pub stale_reads: bool,
+}
+
+/// State of the web interface, on top of what all interfaces share.
+pub struct Web {
+    frontend: Arc<SharedFrontendServices>,
+    /// Whether the web console is enabled.
+    console: bool,
+    /// Settings of the endpoints for single sign-on.
+    sso: SsoSettings,
+    /// Limit for log messages about apps with a wrong client secret.
+    refused_apps: LogMessageRateLimiter,
+    /// Import files that were uploaded to this server's web console.
+    imports: console::WebConsoleImportsByAccount,
+    /// Counts of open web console pages that receive live updates.
+    live_pages: console::OpenLivePageCountsByAccount,
+}
+
+impl Web {
+    /// Creates the web interface. Without `console`, it serves single sign-on only.
+    #[must_use]
+    pub fn new(frontend: Arc<SharedFrontendServices>, console: bool, sso: SsoSettings) -> Self {
+        Self {
+            frontend,
+            console,
+            sso,
+            refused_apps: LogMessageRateLimiter::default(),
+            imports: console::WebConsoleImportsByAccount::default(),
+            live_pages: console::OpenLivePageCountsByAccount::default(),
+        }
+    }
+
+    /// Creates the routes of single sign-on and the console.
+    pub fn router(self: &Arc<Self>) -> Router {
+        sso::router(self).merge(if self.console {
+            console::router(self)
+        } else {
+            console::files_router(self)
+        })
+    }
+
+    /// Number of open pages that receive live updates.
+    #[must_use]
+    pub fn live_pages(&self) -> usize {
+        self.live_pages.pages()
+    }
+}
+
+impl Deref for Web {
+    type Target = SharedFrontendServices;
+
+    fn deref(&self) -> &Self::Target {
+        &self.frontend
+    }
+}
+
+/// HTTP methods and paths of all pages and endpoints.
+pub fn routes() -> impl Iterator<Item = (&'static str, String)> {
+    console::routes().into_iter().chain(sso::routes())
+}

@@ -1,0 +1,522 @@
+//! Single sign-on: OpenID Connect and OAuth 2.0 endpoints, and the login page, on the client port of every server.
+//!
+//! `quorid_oidc` parses requests and builds tokens, and the service decides who may open an app. A login in progress is
+//! stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
+
+mod apps;
+mod authorize;
+mod devices;
+mod forward_auth;
+mod login;
+mod logout;
+mod pages;
+
+use std::{borrow::Cow, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    body::{Body, to_bytes},
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+    routing::any,
+};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use quorid_frontend::{
+    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    metrics,
+    route_table::{HttpRouteError, HttpRouteTable},
+};
+use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_oidc::{
+    OauthAccessTokenClaims, OauthAuthorizationCodeContent, OauthError, discovery, key_set,
+};
+use quorid_runtime::traces;
+use quorid_service::{
+    DirectoryService, Fault, RequestingClient, ServerUnavailable, ServiceError, SsoAvailability,
+    SsoIssuerWithKeys,
+};
+use serde_json::{Value as Json, json};
+use tonic::Code;
+
+pub(super) use self::authorize::described as described_scope;
+use super::console::problem;
+use crate::Web;
+
+/// Time-out for a request to a single sign-on endpoint.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+/// Maximum size in bytes of a form from a browser or an app.
+const FORM_BYTES_MAX: usize = 64 * 1024;
+/// `Cache-Control` value for the discovery document and the public keys. Caching is safe because a
+/// new key is published two days before it signs tokens.
+const CACHED: &str = "public, max-age=3600";
+
+/// Endpoint of single sign-on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SsoEndpoint {
+    Discovery,
+    Keys,
+    Authorize,
+    /// Endpoint that resumes an app's authorization request after the user has logged in.
+    Resume,
+    /// Form with which a person allows an app to read their data.
+    Consent,
+    Token,
+    UserInfo,
+    Introspect,
+    Revoke,
+    LogOut,
+    LogIn,
+    /// Begins the login of a device without a browser.
+    Device,
+    /// Page on which a person allows the login of a device.
+    DevicePage,
+    /// Forward authentication: a reverse proxy asks whether a browser may access an application.
+    ForwardAuth,
+    /// Logo of the organisation on the login page.
+    Logo,
+    /// Style sheet with the colour of the organisation.
+    Color,
+}
+
+/// Single sign-on endpoints by URL path and HTTP method.
+const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
+    (
+        ".well-known/openid-configuration",
+        &[("GET", SsoEndpoint::Discovery)],
+    ),
+    (
+        ".well-known/oauth-authorization-server",
+        &[("GET", SsoEndpoint::Discovery)],
+    ),
+    ("oauth2/jwks", &[("GET", SsoEndpoint::Keys)]),
+    (
+        "oauth2/authorize",
+        &[
+            ("GET", SsoEndpoint::Authorize),
+            ("POST", SsoEndpoint::Authorize),
+        ],
+    ),
+    ("oauth2/resume", &[("GET", SsoEndpoint::Resume)]),
+    ("oauth2/consent", &[("POST", SsoEndpoint::Consent)]),
+    ("oauth2/token", &[("POST", SsoEndpoint::Token)]),
+    (
+        "oauth2/userinfo",
+        &[
+            ("GET", SsoEndpoint::UserInfo),
+            ("POST", SsoEndpoint::UserInfo),
+        ],
+    ),
+    ("oauth2/introspect", &[("POST", SsoEndpoint::Introspect)]),
+    ("oauth2/revoke", &[("POST", SsoEndpoint::Revoke)]),
+    (
+        "oauth2/logout",
+        &[("GET", SsoEndpoint::LogOut), ("POST", SsoEndpoint::LogOut)],
+    ),
+    ("oauth2/device", &[("POST", SsoEndpoint::Device)]),
+    (
+        "device",
+        &[
+            ("GET", SsoEndpoint::DevicePage),
+            ("POST", SsoEndpoint::DevicePage),
+        ],
+    ),
+    ("forward-auth", &[("GET", SsoEndpoint::ForwardAuth)]),
+    (
+        "login",
+        &[("GET", SsoEndpoint::LogIn), ("POST", SsoEndpoint::LogIn)],
+    ),
+    ("login/logo", &[("GET", SsoEndpoint::Logo)]),
+    ("login/color.css", &[("GET", SsoEndpoint::Color)]),
+]);
+
+impl SsoEndpoint {
+    /// Name of this single sign-on endpoint in metrics and traces.
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Discovery | Self::Keys => "sso/discovery",
+            Self::Authorize | Self::Resume | Self::Consent => "sso/authorize",
+            Self::Token => "sso/token",
+            Self::UserInfo => "sso/userinfo",
+            Self::Introspect => "sso/introspect",
+            Self::Revoke => "sso/revoke",
+            Self::LogOut => "sso/logout",
+            Self::Device | Self::DevicePage => "sso/device",
+            Self::ForwardAuth => "sso/forward_auth",
+            Self::LogIn | Self::Logo | Self::Color => "sso/login",
+        }
+    }
+
+    /// Whether scripts of web pages on other hosts may call the endpoint, as apps in the browser do. These endpoints use
+    /// no cookies.
+    const fn is_for_scripts(self) -> bool {
+        match self {
+            Self::Discovery | Self::Keys | Self::Token | Self::UserInfo | Self::Revoke => true,
+            Self::Authorize
+            | Self::Resume
+            | Self::Consent
+            | Self::Introspect
+            | Self::LogOut
+            | Self::Device
+            | Self::DevicePage
+            | Self::ForwardAuth
+            | Self::LogIn
+            | Self::Logo
+            | Self::Color => false,
+        }
+    }
+}
+
+/// Creates the HTTP routes of single sign-on.
+pub(super) fn router(frontend: &Arc<Web>) -> Router {
+    let paths = ROUTES.0.iter().map(|(path, _)| format!("/{path}"));
+    let router = paths.fold(Router::new(), |router, path| {
+        router.route(&path, any(answer))
+    });
+    router.with_state(Arc::clone(frontend))
+}
+
+/// HTTP methods and paths of all endpoints of single sign-on.
+pub(super) fn routes() -> Vec<(&'static str, String)> {
+    ROUTES.list("")
+}
+
+/// Request to an endpoint of single sign-on.
+struct SsoHttpRequest {
+    frontend: Arc<Web>,
+    sso: Arc<SsoIssuerWithKeys>,
+    caller: RequestingClient,
+    headers: HeaderMap,
+    uri: http::Uri,
+    is_post: bool,
+    /// URL-encoded request parameters: the query string for GET, the body for POST.
+    parameters: Vec<u8>,
+}
+
+impl SsoHttpRequest {
+    fn parameters(&self) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
+        form_urlencoded::parse(&self.parameters)
+    }
+
+    fn parameter(&self, name: &str) -> String {
+        let found = self.parameters().find(|(has, _)| has == name);
+        found
+            .map(|(_, value)| value.into_owned())
+            .unwrap_or_default()
+    }
+
+    fn authorization(&self) -> Option<&str> {
+        self.headers.get(header::AUTHORIZATION)?.to_str().ok()
+    }
+
+    fn service(&self) -> &DirectoryService {
+        &self.frontend.service
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.service().time().0
+    }
+
+    /// Encrypts content that a browser or an app will send back, with the cluster secret.
+    fn seal(&self, purpose: &str, content: &[u8]) -> String {
+        let salt = self.service().random_bytes();
+        self.sso.secret.seal(purpose, salt, content)
+    }
+
+    /// Checks the signature and the lifetime of an access token, and returns its claims.
+    fn verify_access_token(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
+        OauthAccessTokenClaims::verify(text, &self.sso.issuer, &self.sso.public_keys, self.now_ms())
+    }
+
+    /// Decrypts an authorization code. Fails if it has expired.
+    fn open_code(&self, text: &str) -> Result<OauthAuthorizationCodeContent, OauthError> {
+        Ok(OauthAuthorizationCodeContent::open(
+            &self.sso.secret,
+            text,
+            self.now_ms(),
+        )?)
+    }
+}
+
+/// Reason why an endpoint for apps refuses a request.
+enum OauthEndpointError {
+    /// The app's request is invalid or not allowed, and gets this OAuth error.
+    Oauth(OauthError),
+    /// The server could not execute the request.
+    Failed(ServiceError),
+}
+
+impl From<OauthError> for OauthEndpointError {
+    fn from(error: OauthError) -> Self {
+        Self::Oauth(error)
+    }
+}
+
+impl From<ServiceError> for OauthEndpointError {
+    fn from(error: ServiceError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// Handles a request of single sign-on: applies the limits, and records metrics and a trace.
+async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response {
+    let steps: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
+    let method = match *request.method() {
+        Method::HEAD => Method::GET.as_str(),
+        _ => request.method().as_str(),
+    };
+    let endpoint = match ROUTES.find(method, &steps) {
+        Ok((endpoint, _)) => endpoint,
+        Err(HttpRouteError::Method(allowed)) if request.method() == Method::OPTIONS => {
+            return preflight(&allowed);
+        }
+        Err(HttpRouteError::Method(allowed)) => {
+            let text = format!("This address supports only {allowed}.\n");
+            return (
+                StatusCode::METHOD_NOT_ALLOWED,
+                [(header::ALLOW, allowed)],
+                text,
+            )
+                .into_response();
+        }
+        Err(HttpRouteError::Path) => return StatusCode::NOT_FOUND.into_response(),
+    };
+    let remote = request
+        .extensions()
+        .get::<RemotePartyInfoAndLimits>()
+        .cloned();
+    let envelope = RequestEnvelope {
+        frontend: &frontend,
+        method: metrics::RequestMethodMetricLabel::named(endpoint.name()),
+        parent: traces::parent(request.headers()),
+        remote: remote.as_ref(),
+        deadline: ANSWERED_WITHIN,
+    };
+    let unanswered = |why| match why {
+        RequestRefusalOrTimeout::Refused => {
+            let text = "Too many requests from your address are still being processed.\n";
+            (StatusCode::TOO_MANY_REQUESTS, text).into_response()
+        }
+        RequestRefusalOrTimeout::TimedOut => {
+            (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
+        }
+    };
+    let answer = respond(&frontend, remote.as_ref(), endpoint, request);
+    let code = |response: &Response| code(response.status());
+    let (mut response, permit) = envelope.run(answer, unanswered, code).await;
+    let headers = response.headers_mut();
+    if endpoint.is_for_scripts() {
+        let anywhere = HeaderValue::from_static("*");
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, anywhere);
+        let exposed = HeaderValue::from_static("www-authenticate, retry-after");
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
+    }
+    if !headers.contains_key(header::CACHE_CONTROL) {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    }
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    response.map(|body| until_taken(body, permit))
+}
+
+/// Answers a CORS preflight request, allowing the HTTP methods in `allowed` from any origin.
+fn preflight(allowed: &str) -> Response {
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+        (header::ACCESS_CONTROL_ALLOW_METHODS, allowed),
+        // The wildcard does not cover `authorization`.
+        (
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            "authorization, content-type, *",
+        ),
+        (header::ACCESS_CONTROL_MAX_AGE, "3600"),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
+/// interfaces.
+fn code(status: StatusCode) -> Code {
+    match status {
+        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
+        StatusCode::FORBIDDEN => Code::PermissionDenied,
+        StatusCode::NOT_FOUND => Code::NotFound,
+        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
+        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
+        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
+        status if status.is_client_error() => Code::InvalidArgument,
+        status if status.is_server_error() => Code::Internal,
+        _ => Code::Ok,
+    }
+}
+
+async fn respond(
+    frontend: &Arc<Web>,
+    remote: Option<&RemotePartyInfoAndLimits>,
+    endpoint: SsoEndpoint,
+    request: Request,
+) -> Response {
+    let (parts, body) = request.into_parts();
+    let is_post = parts.method == Method::POST;
+    let parameters = match is_post {
+        true => match read(body).await {
+            Ok(form) => form,
+            Err(refused) => return refused,
+        },
+        false => parts.uri.query().unwrap_or_default().as_bytes().to_vec(),
+    };
+    let caller = remote.map(quorid_frontend::caller_without_certificate);
+    let no_connection = || Fault::new("reading a request", "it came without its connection").into();
+    let caller = caller.unwrap_or_else(|| Err(no_connection()));
+    let known = caller.and_then(|caller| Ok((caller, frontend.service.sso()?)));
+    let (caller, sso) = match known {
+        Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
+        Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && frontend.console => {
+            return pages::redirect("/console");
+        }
+        Ok((_, SsoAvailability::Off)) => {
+            let text =
+                "Single sign-on is not set up here. An operator does that with: quorid sso init\n";
+            return (StatusCode::NOT_FOUND, text).into_response();
+        }
+        Ok((_, SsoAvailability::SecretMissing)) => {
+            let text = "This server is still waiting for the keys of single sign-on.\n";
+            let again = [(header::RETRY_AFTER, "1")];
+            return (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response();
+        }
+        Err(error) => return pages::failed(&error, frontend),
+    };
+    let request = SsoHttpRequest {
+        frontend: Arc::clone(frontend),
+        sso,
+        caller,
+        headers: parts.headers,
+        uri: parts.uri,
+        is_post,
+        parameters,
+    };
+    let page = match endpoint {
+        SsoEndpoint::Discovery => {
+            return cached(discovery(&request.sso.issuer, &request.sso.public_keys));
+        }
+        SsoEndpoint::Keys => return cached(key_set(&request.sso.public_keys)),
+        SsoEndpoint::Logo => return pages::logo(&request.sso.appearance.logo),
+        SsoEndpoint::Color => return pages::color(&request.sso.appearance.color),
+        SsoEndpoint::Token => return for_app(apps::token(&request).await),
+        SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),
+        SsoEndpoint::Introspect => return for_app(apps::introspect(&request).await),
+        SsoEndpoint::Revoke => return for_app(apps::revoke(&request).await),
+        SsoEndpoint::Device => return for_app(devices::begin(&request).await),
+        SsoEndpoint::DevicePage => devices::page(&request).await,
+        SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
+        SsoEndpoint::Authorize => authorize::begin(&request).await,
+        SsoEndpoint::Resume => authorize::resume(&request).await,
+        SsoEndpoint::Consent => authorize::consent(&request).await,
+        SsoEndpoint::LogIn => login::answer(&request).await,
+        SsoEndpoint::LogOut => logout::answer(&request).await,
+    };
+    match page {
+        Ok(page) => page.into_response(&request),
+        Err(error) => pages::failed(&error, frontend),
+    }
+}
+
+async fn read(body: Body) -> Result<Vec<u8>, Response> {
+    let read = to_bytes(body, FORM_BYTES_MAX).await;
+    read.map(Into::into).map_err(|_| {
+        let text = "The request is incomplete or larger than 64 KiB.\n";
+        (StatusCode::PAYLOAD_TOO_LARGE, text).into_response()
+    })
+}
+
+fn cached(document: Json) -> Response {
+    (
+        [(header::CACHE_CONTROL, CACHED)],
+        document_response(StatusCode::OK, &document),
+    )
+        .into_response()
+}
+
+/// Converts the result of an endpoint that apps call to an HTTP response with JSON.
+fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
+    let (status, text) = match answer {
+        // RFC 7009: a successful revocation has no content.
+        Ok(Json::Null) => return StatusCode::OK.into_response(),
+        Ok(document) => return document_response(StatusCode::OK, &document),
+        Err(OauthEndpointError::Oauth(error)) => {
+            let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
+            let mut response = document_response(status, &error.to_json());
+            let challenge = error.www_authenticate();
+            let challenge = challenge.and_then(|it| HeaderValue::from_str(&it).ok());
+            if let Some(challenge) = challenge {
+                response
+                    .headers_mut()
+                    .insert(header::WWW_AUTHENTICATE, challenge);
+            }
+            return response;
+        }
+        Err(OauthEndpointError::Failed(error)) => {
+            // An app can safely repeat a request with an unknown outcome: the request id is derived
+            // from the authorization code, so the retry returns the first outcome.
+            let is_unknown = matches!(
+                error,
+                ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
+            );
+            let text = match is_unknown {
+                true => "The outcome is not known yet. Send the same request again to learn it."
+                    .to_owned(),
+                false => error.to_string(),
+            };
+            (problem::status(&error), text)
+        }
+    };
+    // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is
+    // borrowed from the authorization endpoint.
+    let error = match status.is_server_error() {
+        true => "temporarily_unavailable",
+        false => "invalid_request",
+    };
+    let document = json!({ "error": error, "error_description": text });
+    (
+        [(header::RETRY_AFTER, "1")],
+        document_response(status, &document),
+    )
+        .into_response()
+}
+
+fn document_response(status: StatusCode, document: &Json) -> Response {
+    let kind = [(header::CONTENT_TYPE, "application/json")];
+    (status, kind, document.to_string()).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_oidc::{
+        AUTHORIZE_PATH, DEVICE_PAGE_PATH, DEVICE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH,
+        OAUTH_METADATA_PATH, OPENID_CONFIGURATION_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+    };
+
+    use super::*;
+
+    #[test]
+    fn the_endpoints_have_the_paths_that_the_discovery_document_names() {
+        for (path, endpoint) in [
+            (OPENID_CONFIGURATION_PATH, SsoEndpoint::Discovery),
+            (OAUTH_METADATA_PATH, SsoEndpoint::Discovery),
+            (JWKS_PATH, SsoEndpoint::Keys),
+            (AUTHORIZE_PATH, SsoEndpoint::Authorize),
+            (TOKEN_PATH, SsoEndpoint::Token),
+            (USERINFO_PATH, SsoEndpoint::UserInfo),
+            (INTROSPECT_PATH, SsoEndpoint::Introspect),
+            (REVOKE_PATH, SsoEndpoint::Revoke),
+            (LOGOUT_PATH, SsoEndpoint::LogOut),
+            (DEVICE_PATH, SsoEndpoint::Device),
+            (DEVICE_PAGE_PATH, SsoEndpoint::DevicePage),
+        ] {
+            let steps: Vec<_> = path.trim_matches('/').split('/').collect();
+            let found = ["GET", "POST"].map(|method| ROUTES.find(method, &steps).ok());
+            assert!(found.contains(&Some((endpoint, ""))), "{path}");
+        }
+    }
+}

@@ -1,0 +1,501 @@
+//! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
+
+use http::StatusCode;
+use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
+use quorid_oidc::{
+    IdTokenHintClaims, NonRedirectableOauthError, OauthAuthorizationCodeContent,
+    OauthAuthorizationError, OauthAuthorizationRequest, OauthAuthorizationResponse, OauthError,
+    OauthErrorCode, OauthRequestAwaitingLogin, OauthScope, OauthScopeSet, OidcPromptParameter,
+};
+use quorid_service::{ServiceError, SsoApp};
+
+use super::{
+    SsoHttpRequest,
+    login::{self, LoggedInBrowserUser},
+    pages::SsoBrowserResponse,
+};
+use crate::console::{
+    factors,
+    page::{PageForm, PageSection, WebConsolePage},
+    problem, visit,
+};
+
+/// Handles a new authorization request, with which an app sends the user's browser to log in.
+pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+    let parsed = match OauthAuthorizationRequest::parse(request.parameters()) {
+        Ok(parsed) => parsed,
+        Err(fault) => return Ok(refused(&fault)),
+    };
+    // The read barrier makes an app visible that was just registered at another server.
+    request.service().read_barrier(&request.caller).await?;
+    let Some(app) = request.service().app(parsed.client_id())? else {
+        let client_id = parsed.client_id().to_owned();
+        return Ok(refused(&NonRedirectableOauthError::UnknownClient {
+            client_id,
+        }));
+    };
+    let valid = match parsed.check(&app.registration) {
+        Ok(valid) => valid,
+        Err(OauthAuthorizationError::Page(fault)) => {
+            return refused_with_advice(request, &app, &fault).await;
+        }
+        Err(OauthAuthorizationError::Redirect { target, error }) => {
+            return Ok(SsoBrowserResponse::response(
+                target.failure(&request.sso.issuer, &error),
+            ));
+        }
+    };
+    let pending = OauthRequestAwaitingLogin {
+        request: valid,
+        received_at_ms: request.now_ms(),
+    };
+    match request.is_post {
+        // Browsers send no session cookie with a cross-site POST, so the authorization request
+        // continues by GET.
+        true => Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
+        false => proceed(request, &pending, &app).await,
+    }
+}
+
+/// Resumes an app's authorization request after the user has logged in.
+pub(super) async fn resume(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+    match pending(request)? {
+        // The app would refuse the answer to a request that it has forgotten. Its start page makes a new one.
+        Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
+            Ok(SsoBrowserResponse::To(app.address))
+        }
+        Ok((pending, app)) => proceed(request, &pending, &app).await,
+        Err(page) => Ok(page),
+    }
+}
+
+/// Handles the form with which a person allows an app to read their data, or refuses it.
+pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+    let (pending, app) = match pending(request)? {
+        Ok(known) => known,
+        Err(page) => return Ok(page),
+    };
+    let visitor = match accepted_visitor(request, &pending, &app).await? {
+        Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
+        Ok(_) | Err(_) => return Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
+    };
+    let response = match request.parameter("answer").as_str() {
+        "allow" => grant(request, &pending, &app, &visitor)?,
+        _ => {
+            let error = OauthError::new(OauthErrorCode::AccessDenied, "The person refused access.");
+            pending.request.target.failure(&request.sso.issuer, &error)
+        }
+    };
+    Ok(SsoBrowserResponse::after_form(response))
+}
+
+/// Returns the URL path that resumes an authorization request, with the encrypted request as its
+/// query.
+pub(super) fn resume_path(request: &SsoHttpRequest, pending: &OauthRequestAwaitingLogin) -> String {
+    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
+    format!("/oauth2/resume?request={sealed}")
+}
+
+/// Decrypts the pending authorization request in the parameter `request`, and finds its app. The
+/// inner `Err` is the error page for an invalid request.
+pub(super) fn pending(
+    request: &SsoHttpRequest,
+) -> Result<Result<(OauthRequestAwaitingLogin, SsoApp), SsoBrowserResponse>, ServiceError> {
+    let sealed = request.parameter("request");
+    let opened = OauthRequestAwaitingLogin::open(&request.sso.secret, &sealed, request.now_ms());
+    let Ok(pending) = opened else {
+        let text = "This login can no longer be continued. Open the application again.";
+        let mut page =
+            WebConsolePage::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
+        if request.frontend.console {
+            page = page.link("Show my applications", "/console/apps");
+        }
+        return Ok(Err(SsoBrowserResponse::Page(page)));
+    };
+    let app = request.service().app(&pending.request.client_id)?;
+    let app = app.filter(|app| pending.is_allowed_by(&app.registration));
+    Ok(app.map(|app| (pending, app)).ok_or_else(|| {
+        let text = "The application was removed, disabled or changed.";
+        let page = WebConsolePage::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
+        SsoBrowserResponse::Page(page)
+    }))
+}
+
+fn failure(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    code: OauthErrorCode,
+    text: &str,
+) -> SsoBrowserResponse {
+    let error = OauthError::new(code, text);
+    SsoBrowserResponse::response(pending.request.target.failure(&request.sso.issuer, &error))
+}
+
+/// Returns the logged-in user, if the login is recent enough for the app and is that of the user
+/// whom the app expects. Otherwise the inner `Err` is the response for the browser.
+pub(super) async fn accepted_visitor(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+) -> Result<Result<LoggedInBrowserUser, SsoBrowserResponse>, ServiceError> {
+    let fails = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
+    let accepts = |visitor: &LoggedInBrowserUser| {
+        pending.accepts_login(visitor.logged_in_ms(), request.now_ms())
+    };
+    let visitor = login::visitor(request).await?.filter(accepts);
+    let unmet = match &visitor {
+        Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
+        None => None,
+    };
+    let visitor = visitor.filter(|_| unmet != Some(LoginRequirement::FreshLogin));
+    let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
+    Ok(match visitor {
+        Some(visitor) if is_expected(request, pending, &visitor) => match unmet {
+            None => Ok(visitor),
+            Some(_) if is_silent => Err(fails("The person must add a second factor.")),
+            Some(_) => Err(second_factor_needed(request, pending, app, &visitor)?),
+        },
+        // The user has just logged in with another account than the app expects, so showing the
+        // login page again would not help.
+        Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
+            let text = "The person who logged in is not the one that the id_token_hint names.";
+            Err(fails(text))
+        }
+        Some(_) | None if is_silent => Err(fails("The person must log in.")),
+        Some(_) | None => Err(SsoBrowserResponse::To(login::path(request, pending, false))),
+    })
+}
+
+/// Returns a requirement that the person's login does not meet: of the app, of the person, or of this request.
+fn unmet_requirement(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<Option<LoginRequirement>, ServiceError> {
+    let (service, user) = (request.service(), &visitor.user);
+    // A person who may not open the app is told so, instead of being asked for more.
+    if !service.may_open(app, &user.account.id)? {
+        return Ok(None);
+    }
+    if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
+        return Ok(Some(LoginRequirement::FreshLogin));
+    }
+    let lacks_factor = pending.request.wants_second_factor()
+        && !(user.login.is_multi_factor() && service.factors_count(app, &user.account.id)?);
+    let unmet = service.unmet_login_requirement(app, user)?;
+    Ok(unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)))
+}
+
+/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
+/// one that counts.
+fn second_factor_needed(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<SsoBrowserResponse, ServiceError> {
+    let (service, account) = (request.service(), &visitor.user.account);
+    let next = resume_path(request, pending);
+    let may_enrol = visitor.user.must_add_factor
+        || service.factors_count(app, &account.id)?
+        || !has_second_factor(account)
+            && service.is_receipt_of(visit::receipt(&request.headers), &account.id)?;
+    if may_enrol || !request.frontend.console {
+        return Ok(login::add_second_factor(request, &next));
+    }
+    let text = format!(
+        "{} needs a confirmed second factor, and your account has none.",
+        app.registration.name
+    );
+    let page = WebConsolePage::new("Second factor needed")
+        .error(StatusCode::FORBIDDEN, text)
+        .section(factors::how_to_confirm(
+            &request.frontend,
+            &visitor.user,
+            &next,
+        ));
+    let error = OauthError::new(
+        OauthErrorCode::UnmetAuthenticationRequirements,
+        "The person has no confirmed second factor.",
+    );
+    Ok(with_exits(page, request, pending, app, &error))
+}
+
+/// Whether the logged-in user is the one in the app's `id_token_hint`. A hint that cannot be
+/// verified, for example after a key rotation, is ignored unless the request has `prompt=none`.
+fn is_expected(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    visitor: &LoggedInBrowserUser,
+) -> bool {
+    let Some(text) = &pending.request.id_token_hint else {
+        return true;
+    };
+    match IdTokenHintClaims::verify(text, &request.sso.issuer, &request.sso.public_keys) {
+        Some(hint) => hint.account_id == visitor.user.account.id.to_string(),
+        None => !pending.request.prompt.contains(&OidcPromptParameter::None),
+    }
+}
+
+async fn proceed(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+) -> Result<SsoBrowserResponse, ServiceError> {
+    let service = request.service();
+    let asked = &pending.request;
+    let is_silent = asked.prompt.contains(&OidcPromptParameter::None);
+    let fails = |code, text| failure(request, pending, code, text);
+    let visitor = match accepted_visitor(request, pending, app).await? {
+        Ok(visitor) => visitor,
+        Err(page) => return Ok(page),
+    };
+    if !service.may_open(app, &visitor.user.account.id)? {
+        return Ok(match is_silent {
+            true => fails(
+                OauthErrorCode::AccessDenied,
+                "The person may not open this app.",
+            ),
+            false => not_open(request, pending, app, &visitor),
+        });
+    }
+    let covers = |granted: &str| asked.scopes.is_subset(OauthScopeSet::parse(granted));
+    let must_ask = asked.prompt.contains(&OidcPromptParameter::Consent)
+        || app.registration.asks_consent
+            && !service.has_consented(app, &visitor.user.account.id, covers)?;
+    if must_ask {
+        return Ok(match is_silent {
+            true => fails(
+                OauthErrorCode::ConsentRequired,
+                "The person must allow access.",
+            ),
+            false => consent_page(request, pending, app, &visitor),
+        });
+    }
+    Ok(SsoBrowserResponse::response(grant(
+        request, pending, app, &visitor,
+    )?))
+}
+
+/// Creates the authorization response with a code, which the app redeems for tokens.
+fn grant(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<OauthAuthorizationResponse, ServiceError> {
+    let service = request.service();
+    let asked = &pending.request;
+    if !service.may_open(app, &visitor.user.account.id)? {
+        let error = OauthError::new(
+            OauthErrorCode::AccessDenied,
+            "The person may not open this app.",
+        );
+        return Ok(asked.target.failure(&request.sso.issuer, &error));
+    }
+    let code = OauthAuthorizationCodeContent::new(
+        asked,
+        *service.request_id_of_code().as_bytes(),
+        visitor.user.account.id.to_string(),
+        visitor.user.session.to_string(),
+        visitor.logged_in_ms(),
+        request.now_ms(),
+    );
+    let code = code.seal(&request.sso.secret, service.random_bytes());
+    Ok(asked.target.success(&request.sso.issuer, &code))
+}
+
+fn consent_page(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> SsoBrowserResponse {
+    let name = &app.registration.name;
+    let login_name = visitor.user.account.login_name();
+    let mut section = PageSection::default().lead(format!("{name} will get:"));
+    for scope in pending.request.scopes.iter() {
+        section = section.item(described(scope));
+    }
+    let form = |answer: &str, submit, is_quiet| PageForm {
+        to: "/oauth2/consent".to_owned(),
+        hidden: vec![
+            ("seal", visitor.form_token.clone()),
+            ("answer", answer.to_owned()),
+            (
+                "request",
+                pending.seal(&request.sso.secret, request.service().random_bytes()),
+            ),
+        ],
+        submit,
+        is_quiet,
+        ..PageForm::default()
+    };
+    let page = WebConsolePage::new(format!("Allow {name}?"))
+        .lead(format!("You are logged in as {login_name}."))
+        .section(section.form(form("allow", "Allow", false)))
+        .section(PageSection::default().form(form("deny", "Cancel", true)));
+    SsoBrowserResponse::Page(page)
+}
+
+/// Describes the data that an app gets by a scope.
+pub(crate) fn described(scope: OauthScope) -> &'static str {
+    match scope {
+        OauthScope::Openid => "Who you are at this organisation",
+        OauthScope::Profile => "Your name, login name, language and time zone",
+        OauthScope::Email => "Your mail address",
+        OauthScope::Phone => "Your phone number",
+        OauthScope::Groups => "The groups that you are in",
+        OauthScope::OfflineAccess => {
+            "Access to this data until you end it, also when you are logged out"
+        }
+    }
+}
+
+/// Page for a person who is logged in but has no access to the app.
+fn not_open(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> SsoBrowserResponse {
+    let name = &app.registration.name;
+    let reason = if visitor.user.account.is_vouched == Some(false) {
+        ", because it was created or got its password without a login"
+    } else {
+        ""
+    };
+    let text = format!(
+        "Your account {} has no access to {name}{reason}. If you need it, ask your administrator.",
+        visitor.user.account.login_name()
+    );
+    let error = OauthError::new(
+        OauthErrorCode::AccessDenied,
+        "The person may not open this app.",
+    );
+    let page = WebConsolePage::new("No access").error(StatusCode::FORBIDDEN, text);
+    with_exits(page, request, pending, app, &error)
+}
+
+/// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
+fn with_exits(
+    page: WebConsolePage,
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    app: &SsoApp,
+    error: &OauthError,
+) -> SsoBrowserResponse {
+    let mut page = page.link(
+        "Log in with another account",
+        login::path(request, pending, true),
+    );
+    let back = pending.request.target.failure(&request.sso.issuer, error);
+    if let OauthAuthorizationResponse::Redirect { location } = back {
+        page = page.link(&format!("Back to {}", app.registration.name), location);
+    }
+    SsoBrowserResponse::Page(page)
+}
+
+/// Error page for an authorization request whose redirect URI cannot be trusted.
+fn refused(fault: &NonRedirectableOauthError) -> SsoBrowserResponse {
+    let advice = "Go back to the application and try again. If that does not help, tell its administrator what this page \
+                  says.";
+    SsoBrowserResponse::Page(refusal(fault).section(PageSection::default().lead(advice)))
+}
+
+fn refusal(fault: &NonRedirectableOauthError) -> WebConsolePage {
+    WebConsolePage::new("The application sent an invalid request").error(
+        StatusCode::BAD_REQUEST,
+        problem::sentence(&fault.to_string()),
+    )
+}
+
+/// Error page for a refused authorization request. If the visitor is an operator, the page also
+/// says how to fix the app's registration, most often a slightly different redirect URI.
+async fn refused_with_advice(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    fault: &NonRedirectableOauthError,
+) -> Result<SsoBrowserResponse, ServiceError> {
+    let mut page = refusal(fault);
+    let visitor = login::visitor(request).await?;
+    let is_operator = visitor
+        .as_ref()
+        .is_some_and(LoggedInBrowserUser::is_operator);
+    if is_operator {
+        let client_id = &app.registration.client_id;
+        let mut section = PageSection::new("For operators");
+        section = section.fact("App", client_id);
+        for uri in &app.registration.redirect_uris {
+            section = section.fact("Registered", uri);
+        }
+        if let NonRedirectableOauthError::UnregisteredRedirectUri { sent, .. } = fault {
+            section = section.fact("Sent", sent);
+            if let Some(difference) = fault.difference() {
+                section = section.fact("Difference", difference);
+            }
+            let command = format!("quorid modify {client_id} --add redirect_uri={sent}");
+            section = section.setting("To allow it", command);
+            if let Some(visitor) = visitor.filter(|_| is_own_host(app, sent)) {
+                section = section.form(PageForm {
+                    to: format!("/console/apps/{}/redirect-uris", app.id),
+                    hidden: vec![("seal", visitor.form_token), ("add", sent.clone())],
+                    submit: "Allow this address",
+                    ..PageForm::default()
+                });
+            }
+        }
+        page = page.section(section);
+    } else {
+        let text = "If you look after this application: an operator who is logged in here sees which addresses are \
+                    registered for it.";
+        page = page.section(PageSection::default().lead(text));
+    }
+    Ok(SsoBrowserResponse::Page(page))
+}
+
+/// Whether a URL has the same host as one of the app's registered redirect URIs. Only such a URL
+/// can be registered by one click, so that an attacker's link cannot trick an operator into sending
+/// logins to another host.
+fn is_own_host(app: &SsoApp, address: &str) -> bool {
+    let sent = host(address);
+    let mut registered = app.registration.redirect_uris.iter();
+    !sent.is_empty() && registered.any(|it| host(it).eq_ignore_ascii_case(sent))
+}
+
+/// Host of a web address, without its port. Empty if the address has none.
+fn host(address: &str) -> &str {
+    let (_, rest) = address.split_once("://").unwrap_or_default();
+    let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
+    match authority.rsplit_once(':') {
+        _ if authority.contains('@') => "",
+        Some((host, port)) if port.bytes().all(|it| it.is_ascii_digit()) => host,
+        Some(_) | None => authority,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::host;
+
+    #[test]
+    fn hosts_are_compared_without_scheme_port_and_path() {
+        for (address, expected) in [
+            ("https://git.example.org/callback", "git.example.org"),
+            ("http://git.example.org:8080", "git.example.org"),
+            (
+                "https://git.example.org?a=https://evil.example",
+                "git.example.org",
+            ),
+            ("https://git.example.org@evil.example/", ""),
+            ("https://evil.example\\git.example.org", "evil.example"),
+            ("http://[::1]:8000/", "[::1]"),
+            ("app.immich:///oauth-callback", ""),
+            ("org.example.app:/callback", ""),
+            ("", ""),
+        ] {
+            assert_eq!(host(address), expected, "{address}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Forward authentication, for applications without OpenID Connect. Their reverse proxy asks here before each request
+//! whether the browser may pass, and gives the application the name, mail address and groups of the person.
+//!
+//! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address with status 401. The
+//! browser logs in like at any other app, and returns to a path of the application that the proxy sends here too.
+
+mod state;
+mod target;
+
+use axum::response::{AppendHeaders, IntoResponse as _, Response};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use quorid_directory::TokenId;
+use quorid_oidc::AUTHORIZE_PATH;
+use quorid_runtime::hex;
+use quorid_service::{ActiveOauthGrant, ServiceError, SsoApp};
+
+use self::target::Target;
+use super::{OauthEndpointError, SsoHttpRequest, apps};
+use crate::{console::problem, cookies};
+
+/// Cookie on the application's host with the encrypted id of the latest grant. Servers of version 0.2 know only this
+/// one. Apps may share a host, so each also has its own: [`app_cookie`].
+const HOST_COOKIE: &str = "__Host-quorid-app";
+/// Cookie with a random secret of the browser, to which its logins are bound.
+const LOGIN_COOKIE: &str = "__Host-quorid-login";
+const SECRET_BYTES: usize = 16;
+/// Label of the key that encrypts the id of a grant.
+const GRANT: &str = "forward authentication";
+
+/// Handles a reverse proxy's forward authentication request. Responds with status 200 and the
+/// user's identity in headers, or with the URL of the login.
+pub(super) async fn answer(request: &SsoHttpRequest) -> Response {
+    match decide(request).await {
+        Ok(response) => response,
+        Err(error) => (problem::status(&error), format!("{error}\n")).into_response(),
+    }
+}
+
+async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
+    let service = request.service();
+    service.read_barrier(&request.caller).await?;
+    let Some(app) = service.app(&request.parameter("app"))? else {
+        let text = "The proxy must name a registered app, as in /forward-auth?app=wiki\n";
+        return Ok((StatusCode::BAD_REQUEST, text).into_response());
+    };
+    let Some(mut target) = Target::read(&request.headers) else {
+        let text = "The proxy must send X-Forwarded-Proto, X-Forwarded-Host and X-Forwarded-Uri, or X-Original-URL.\n\
+            A Traefik in front of Quorid removes them, unless the proxy is in its forwardedHeaders.trustedIPs.\n";
+        return Ok((StatusCode::BAD_REQUEST, text).into_response());
+    };
+    let redirect_uris = &app.registration.redirect_uris;
+    target.restore_host(&request.sso.issuer.url("/"), redirect_uris);
+    let Some(callback) = target.callback(redirect_uris) else {
+        let (client_id, callback) = (&app.registration.client_id, target.root_callback());
+        return Ok(refused(&format!(
+            "Register this host first: quorid modify {client_id} --add redirect_uri={callback}"
+        )));
+    };
+    if target.is_callback() {
+        return finish(request, &app, callback, &target).await;
+    }
+    let Some(active) = logged_in(request, &app)? else {
+        return Ok(begin(request, &app, callback, &target));
+    };
+    service.grant_used(&request.caller, &active)?;
+    Ok(person(&active))
+}
+
+/// Finds the app's active grant that a cookie of the browser refers to.
+fn logged_in(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+    for name in [app_cookie(app).as_str(), HOST_COOKIE] {
+        if let Some(sealed) = cookies::get(&request.headers, name)
+            && let Some(id) = request.sso.secret.open(GRANT, sealed)
+            && let Ok(id) = id.as_slice().try_into()
+            && let Some(active) = request.service().grant(&TokenId::from_bytes(id))?
+            && active.grant.app == app.id
+        {
+            return Ok(Some(active));
+        }
+    }
+    Ok(None)
+}
+
+/// Name of the cookie with the encrypted id of this app's grant.
+fn app_cookie(app: &SsoApp) -> String {
+    format!("{HOST_COOKIE}-{}", app.id)
+}
+
+/// Creates the response that lets the reverse proxy admit a request, with the user's identity in
+/// headers for the application.
+fn person(active: &ActiveOauthGrant) -> Response {
+    let user = &active.user;
+    let groups = groups_header(&user.groups);
+    let mut response = StatusCode::OK.into_response();
+    for (name, value) in [
+        ("remote-user", user.preferred_username.as_str()),
+        ("remote-name", user.name.as_deref().unwrap_or_default()),
+        ("remote-email", user.email.as_deref().unwrap_or_default()),
+        ("remote-groups", groups.as_str()),
+    ] {
+        // The header values are raw UTF-8, as applications expect. They are always valid, because
+        // the directory stores no control characters.
+        if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
+            response
+                .headers_mut()
+                .insert(HeaderName::from_static(name), value);
+        }
+    }
+    response
+}
+
+/// Joins group names with commas. A comma within a name becomes `%2C`: otherwise the members of `x,admins` would look
+/// like members of `admins` to the application.
+fn groups_header(groups: &[String]) -> String {
+    let escaped: Vec<_> = groups.iter().map(|it| it.replace(',', "%2C")).collect();
+    escaped.join(",")
+}
+
+/// Sends a browser that opens a page to the login. Other requests get only the status 401.
+fn begin(request: &SsoHttpRequest, app: &SsoApp, callback: &str, target: &Target) -> Response {
+    // Lines for nginx without this parameter turn every 401 into a redirect, so they always need an address.
+    let passes_refusals = target.passes_redirects || request.parameter("scripts") == "401";
+    if passes_refusals && !is_navigation(&request.headers) {
+        return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
+    }
+    // A new secret would end the logins of other tabs.
+    let browser = browser_secret(&request.headers).map_or_else(
+        || hex::encode(&request.service().random_bytes::<SECRET_BYTES>()),
+        str::to_owned,
+    );
+    // Without a state, the login ends at the app's start page.
+    let state = state::seal(request, target.url(), &browser).unwrap_or_default();
+    let query = form_urlencoded::Serializer::new(String::new())
+        .append_pair("client_id", &app.registration.client_id)
+        .append_pair("response_type", "code")
+        .append_pair("scope", "openid profile email groups")
+        .append_pair("redirect_uri", callback)
+        .append_pair("nonce", &nonce(request, &browser, &state))
+        .append_pair("state", &state)
+        .finish();
+    let location = format!("{}?{query}", request.sso.issuer.url(AUTHORIZE_PATH));
+    let status = if target.passes_redirects {
+        StatusCode::FOUND
+    } else {
+        StatusCode::UNAUTHORIZED
+    };
+    let headers = [
+        (header::LOCATION, location),
+        (header::SET_COOKIE, cookies::set(LOGIN_COOKIE, &browser)),
+    ];
+    (status, headers).into_response()
+}
+
+/// Whether a browser opens a page, so that a person can log in. Scripts, images and sockets cannot follow a login.
+fn is_navigation(headers: &HeaderMap) -> bool {
+    let text = |name| headers.get(name)?.to_str().ok();
+    let accept = text("accept").unwrap_or("*/*");
+    match text("sec-fetch-mode") {
+        Some("navigate") => true,
+        // A service worker may pass a navigation on in this mode.
+        Some("same-origin") => accept.contains("text/html"),
+        Some(_) => false,
+        None if headers.contains_key(header::SEC_WEBSOCKET_VERSION) => false,
+        None => accept.contains("text/html") || accept == "*/*",
+    }
+}
+
+/// Completes a login: the browser has returned to the application with a code.
+async fn finish(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    callback: &str,
+    target: &Target,
+) -> Result<Response, ServiceError> {
+    if !target.parameter("error").is_empty() {
+        return Ok(refused("You have no access to this application."));
+    }
+    let Some(browser) = browser_secret(&request.headers) else {
+        return Ok(refused(
+            "This login was started in another browser, or cookies are blocked. Open the application again.",
+        ));
+    };
+    let state = target.parameter("state");
+    let address = state::open(request, &state).unwrap_or_else(|| target::home(callback));
+    let onward = (StatusCode::FOUND, [(header::LOCATION, address)]);
+    let client_id = &app.registration.client_id;
+    let expected =
+        (!state::is_legacy(request, &state, browser)).then(|| nonce(request, browser, &state));
+    let code = request
+        .open_code(&target.parameter("code"))
+        .ok()
+        .filter(|code| {
+            code.nonce == expected
+                && code
+                    .check_redemption(client_id, Some(callback), None)
+                    .is_ok()
+        });
+    let Some(code) = code else {
+        // The page begins a new login. Tabs that open at the same moment get here, since each is given another secret.
+        return Ok(onward.into_response());
+    };
+    // Another tab was faster, or the person went back. Redeeming a code again would revoke its grant.
+    if logged_in(request, app)?.is_some_and(|it| it.grant.session.to_string() == code.session_id) {
+        return Ok(onward.into_response());
+    }
+    let active = match apps::grant(request, app, &code).await {
+        Ok((active, _)) => active,
+        Err(OauthEndpointError::Oauth(error)) => return Ok(refused(error.description())),
+        Err(OauthEndpointError::Failed(error)) => return Err(error),
+    };
+    let sealed = request.seal(GRANT, active.token.id.as_bytes());
+    let headers = [app_cookie(app).as_str(), HOST_COOKIE]
+        .map(|name| (header::SET_COOKIE, cookies::set(name, &sealed)));
+    Ok((AppendHeaders(headers), onward).into_response())
+}
+
+fn browser_secret(headers: &HeaderMap) -> Option<&str> {
+    cookies::get(headers, LOGIN_COOKIE).filter(|it| it.len() == 2 * SECRET_BYTES)
+}
+
+/// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2). PKCE would do the
+/// same, but servers of version 0.2 could not complete the login during an upgrade.
+fn nonce(request: &SsoHttpRequest, browser: &str, state: &str) -> String {
+    let login = format!("{browser}{state}");
+    let secret = &request.sso.secret;
+    hex::encode(&secret.derive("forward authentication nonce", login.as_bytes())[..16])
+}
+
+fn refused(text: &str) -> Response {
+    (StatusCode::FORBIDDEN, format!("{text}\n")).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comma_in_a_group_name_does_not_separate_groups() {
+        let groups = ["staff".to_owned(), "x,admins".to_owned()];
+        assert_eq!(groups_header(&groups), "staff,x%2Cadmins");
+    }
+}

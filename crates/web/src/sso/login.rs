@@ -1,0 +1,167 @@
+//! Login page: the same for apps and for the web console.
+
+use http::StatusCode;
+use quorid_directory::Role;
+use quorid_oidc::{DEVICE_PAGE_PATH, OauthRequestAwaitingLogin};
+use quorid_service::{RequestingClient, ServiceError, WebConsoleUser};
+use subtle::ConstantTimeEq as _;
+
+use super::{SsoHttpRequest, authorize, pages::SsoBrowserResponse};
+use crate::console::{
+    factors,
+    login::{AGAIN, LoginFormOutcome, LoginForms, query},
+    page::WebConsolePage,
+    visit::{self, SubmittedFormValues},
+};
+
+/// Person who is logged in at this browser.
+pub(super) struct LoggedInBrowserUser {
+    pub(super) user: WebConsoleUser,
+    /// Client of the request, authenticated by the browser's session.
+    pub(super) caller: RequestingClient,
+    /// CSRF token, which every form of the session contains. Pages of other web sites cannot read
+    /// it.
+    pub(super) form_token: String,
+}
+
+impl LoggedInBrowserUser {
+    pub(super) fn logged_in_ms(&self) -> u64 {
+        self.user.logged_in.0
+    }
+
+    pub(super) fn is_operator(&self) -> bool {
+        self.user.roles.contains(&Role::Operator)
+    }
+}
+
+/// CSRF check: whether the submitted form has the session's token and comes from the same origin.
+pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool {
+    let sent = request.parameter("seal");
+    let fits: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
+    fits && visit::is_same_origin(&request.headers, &request.uri)
+}
+
+/// Finds the person who is logged in at this browser.
+pub(super) async fn visitor(
+    request: &SsoHttpRequest,
+) -> Result<Option<LoggedInBrowserUser>, ServiceError> {
+    let Some((token, text)) = visit::session(&request.headers) else {
+        return Ok(None);
+    };
+    let service = request.service();
+    let visitor = service.visitor(&request.caller, token).await?;
+    Ok(visitor.map(|(caller, user)| LoggedInBrowserUser {
+        user,
+        caller,
+        form_token: visit::form_token(text),
+    }))
+}
+
+/// Returns the path of the login page for a person who opens an app. With `again`, a browser that has a session gets
+/// the page too.
+pub(super) fn path(
+    request: &SsoHttpRequest,
+    pending: &OauthRequestAwaitingLogin,
+    again: bool,
+) -> String {
+    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
+    let path = format!("/login?request={sealed}");
+    if again {
+        format!("{path}&{AGAIN}=")
+    } else {
+        path
+    }
+}
+
+/// Shows the login page, or logs a person in.
+pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+    let has_console = request.frontend.console;
+    let parameters = SubmittedFormValues::parse(&request.parameters);
+    // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
+    let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
+    if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
+        let forms = LoginForms {
+            to: "/login",
+            ..LoginForms::of_parameters(&request.frontend, &parameters)
+        };
+        if may_skip && visitor(request).await?.is_some() {
+            return Ok(SsoBrowserResponse::To(forms.next));
+        }
+        return Ok(page_or_login(request, forms, &parameters, "").await);
+    }
+    if request.parameter("request").is_empty() {
+        let text =
+            "Open the application that you want to use. It leads you here, and you can log in.";
+        return Ok(match has_console {
+            true => SsoBrowserResponse::To("/console/login".to_owned()),
+            false => SsoBrowserResponse::Page(WebConsolePage::new("Log in").lead(text)),
+        });
+    }
+    let (pending, app) = match authorize::pending(request)? {
+        Ok(known) => known,
+        Err(page) => return Ok(page),
+    };
+    let next = authorize::resume_path(request, &pending);
+    if may_skip
+        && authorize::accepted_visitor(request, &pending, &app)
+            .await?
+            .is_ok()
+    {
+        return Ok(SsoBrowserResponse::To(next));
+    }
+    let mut hidden = vec![("request", request.parameter("request"))];
+    hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
+    let asked = &pending.request;
+    let forms = LoginForms {
+        frontend: &request.frontend,
+        to: "/login",
+        hidden,
+        next,
+        lead: format!("to continue to {}", app.registration.name),
+        ignores_devices: app.needs_fresh_login || asked.wants_fresh_second_factor(),
+    };
+    let hint = asked.login_hint.as_deref().unwrap_or_default();
+    Ok(page_or_login(request, forms, &parameters, hint).await)
+}
+
+/// Shows the login page with `login_name` filled in, or handles its form.
+async fn page_or_login(
+    request: &SsoHttpRequest,
+    forms: LoginForms<'_>,
+    form: &SubmittedFormValues,
+    login_name: &str,
+) -> SsoBrowserResponse {
+    if !request.is_post {
+        return SsoBrowserResponse::Page(forms.first_page(login_name));
+    }
+    if !visit::is_same_origin(&request.headers, &request.uri) {
+        let text = "The form came from another site. Log in here.";
+        let page = forms.first_page("");
+        return SsoBrowserResponse::Page(page.error(StatusCode::FORBIDDEN, text));
+    }
+    match forms.submit(&request.caller, &request.headers, form).await {
+        LoginFormOutcome::Page(page) => SsoBrowserResponse::Page(*page),
+        LoginFormOutcome::LoggedIn(session) => SsoBrowserResponse::LoggedIn {
+            session,
+            next: forms.next,
+        },
+    }
+}
+
+/// Returns the path of the login page for a person who approves the login of a device at the path `next`. With `again`,
+/// a remembered browser does not skip the second factor.
+pub(super) fn path_for_device(next: &str, again: bool) -> String {
+    format!("/login?{}", query(next, again))
+}
+
+/// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
+pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> SsoBrowserResponse {
+    if request.frontend.console {
+        return SsoBrowserResponse::To(factors::path(next));
+    }
+    let text = "This login needs a second factor, and your account has none. They are added in the web console, which is \
+                switched off at this server. Ask your administrator.";
+    SsoBrowserResponse::Page(
+        WebConsolePage::new("Second factor needed").error(StatusCode::FORBIDDEN, text),
+    )
+}

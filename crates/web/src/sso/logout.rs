@@ -1,0 +1,114 @@
+//! Logout that an app begins (OpenID Connect RP-Initiated Logout).
+
+use quorid_directory::TokenId;
+use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
+use quorid_service::{ServiceError, SsoApp};
+
+use super::{SsoHttpRequest, login, pages::SsoBrowserResponse};
+use crate::console::{
+    page::{PageForm, PageSection, WebConsolePage},
+    visit,
+};
+
+/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A person who is logged in
+/// by another session than that must confirm, because any web site can link to this endpoint.
+pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+    let refused = |text: &str| {
+        let page = WebConsolePage::new("The application sent an invalid request");
+        SsoBrowserResponse::Page(page.error(http::StatusCode::BAD_REQUEST, text))
+    };
+    let asked = match OidcLogoutRequest::parse(request.parameters()) {
+        Ok(asked) => asked,
+        Err(error) => return Ok(refused(error.description())),
+    };
+    let hint = asked.id_token_hint.as_ref().and_then(|text| {
+        IdTokenHintClaims::verify(text, &request.sso.issuer, &request.sso.public_keys)
+    });
+    let of_hint = hint.as_ref().map(|hint| hint.client_id.as_str());
+    let named = asked.client_id.as_deref();
+    if of_hint.is_some() && named.is_some() && of_hint != named {
+        let text =
+            "The id_token_hint was issued to an app other than the one that client_id names.";
+        return Ok(refused(text));
+    }
+    let client_id = of_hint.or(named);
+    let app = match client_id {
+        Some(client_id) => request.service().app(client_id)?,
+        None => None,
+    };
+    let next = app
+        .as_ref()
+        .and_then(|app| asked.location(&app.registration));
+    if request.is_post && visit::session(&request.headers).is_none() {
+        // Browsers send no session cookie with a cross-site POST, so the logout request continues
+        // by GET.
+        let parameters = String::from_utf8_lossy(&request.parameters);
+        return Ok(SsoBrowserResponse::Next(format!(
+            "{LOGOUT_PATH}?{parameters}"
+        )));
+    }
+    // The ID tokens of an app that was disabled or deleted prove nothing.
+    let hint = hint.filter(|_| app.is_some());
+    let hinted: Option<TokenId> = hint.and_then(|it| it.session_id?.parse().ok());
+    let cookie = visit::session(&request.headers);
+    if cookie.is_none() && hinted.is_none() {
+        return Ok(gone("This browser is not logged in", next, app.as_ref()));
+    }
+    let (service, caller) = (request.service(), &request.caller);
+    service.read_barrier(caller).await?;
+    if let Some((cookie, text)) = cookie
+        && let Some(session) = service.cookie_session(&cookie)?
+    {
+        let form_token = visit::form_token(text);
+        if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
+            let lead = match (&app, service.visitor_by_own_state(&cookie)?) {
+                (Some(app), _) => {
+                    format!("{} asks to log you out everywhere.", app.registration.name)
+                }
+                (None, Some(user)) => {
+                    format!("You are logged in as {}.", user.account.login_name())
+                }
+                (None, None) => "You may still be logged in to apps.".to_owned(),
+            };
+            return Ok(SsoBrowserResponse::Page(question(
+                request, lead, form_token,
+            )));
+        }
+        service.end_login(caller, &session).await?;
+    }
+    if let Some(id) = hinted
+        && let Some(session) = service.stored_session(&id)?
+    {
+        service.end_login(caller, &session).await?;
+    }
+    Ok(gone("You are logged out", next, app.as_ref()))
+}
+
+fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> WebConsolePage {
+    let kept = [
+        "id_token_hint",
+        "client_id",
+        "post_logout_redirect_uri",
+        "state",
+    ];
+    let kept = kept.map(|name| (name, request.parameter(name)));
+    let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
+    let form = PageForm {
+        to: "/oauth2/logout".to_owned(),
+        hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
+        submit: "Log out",
+        ..PageForm::default()
+    };
+    WebConsolePage::new("Log out?").section(PageSection::default().lead(lead).form(form))
+}
+
+/// Creates the response after a logout. It deletes the session cookie, and returns the browser to
+/// the app if `next` has a registered URL.
+fn gone(title: &str, next: Option<String>, app: Option<&SsoApp>) -> SsoBrowserResponse {
+    let page = WebConsolePage::new(title);
+    let page = match app.filter(|app| !app.address.is_empty()) {
+        Some(app) => page.link(&format!("Back to {}", app.registration.name), &app.address),
+        None => page.link("Log in again", "/login"),
+    };
+    SsoBrowserResponse::LoggedOut { next, page }
+}

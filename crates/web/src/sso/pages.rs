@@ -1,0 +1,291 @@
+//! Answers to browsers: pages, redirects and cookies.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderName, HeaderValue, StatusCode, header};
+use quorid_oidc::OauthAuthorizationResponse;
+use quorid_service::{NewBrowserSession, ServiceError};
+
+use super::SsoHttpRequest;
+use crate::{
+    Web,
+    console::{
+        login::moving,
+        page::{PageForm, PageSection, WebConsolePage},
+        problem, visit,
+    },
+};
+
+/// Directive of the Content Security Policy with which a page sends forms to this server only.
+const OWN_FORMS: &str = "form-action 'self'; ";
+
+/// Response of a single sign-on endpoint to a browser.
+pub(super) enum SsoBrowserResponse {
+    Page(WebConsolePage),
+    /// HTTP redirect to a URL. Not usable for sending the browser to an app after a form
+    /// submission: the CSP directive `form-action` would block the redirect.
+    To(String),
+    /// Page that forwards the browser to this URL. It replaces an HTTP redirect after a form
+    /// submission.
+    Next(String),
+    /// Page whose form the browser posts to an app automatically (`response_mode=form_post`).
+    AppForm {
+        action: String,
+        fields: Vec<(&'static str, String)>,
+    },
+    /// Sets the cookie of a new session, and sends the browser on to a URL.
+    LoggedIn {
+        session: NewBrowserSession,
+        next: String,
+    },
+    /// Deletes the session cookie. Then sends the browser on to a URL if there is one, or else
+    /// shows a page.
+    LoggedOut {
+        next: Option<String>,
+        page: WebConsolePage,
+    },
+}
+
+impl SsoBrowserResponse {
+    /// Delivers an authorization response to the app, in reply to a browser's GET request.
+    pub(super) fn response(response: OauthAuthorizationResponse) -> Self {
+        match response {
+            OauthAuthorizationResponse::Redirect { location } => Self::To(location),
+            OauthAuthorizationResponse::FormPost { action, fields } => {
+                Self::AppForm { action, fields }
+            }
+        }
+    }
+
+    /// Delivers an authorization response to the app, in reply to a form that the user submitted.
+    pub(super) fn after_form(response: OauthAuthorizationResponse) -> Self {
+        match response {
+            OauthAuthorizationResponse::Redirect { location } => Self::Next(location),
+            OauthAuthorizationResponse::FormPost { action, fields } => {
+                Self::AppForm { action, fields }
+            }
+        }
+    }
+
+    pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
+        let frontend = &request.frontend;
+        match self {
+            Self::Page(page) => shown(page, frontend, OWN_FORMS),
+            Self::To(address) => redirect(&address),
+            Self::Next(address) => shown(moving(address), frontend, OWN_FORMS),
+            Self::AppForm { action, fields } => {
+                let form = PageForm {
+                    to: action,
+                    hidden: fields,
+                    submit: "Continue",
+                    is_automatic: true,
+                    ..PageForm::default()
+                };
+                let section = PageSection::default().form(form);
+                // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
+                shown(
+                    WebConsolePage::new("One moment").section(section),
+                    frontend,
+                    "",
+                )
+            }
+            Self::LoggedIn { session, next } => {
+                let response = shown(moving(next), frontend, OWN_FORMS);
+                visit::with_cookies(response, visit::login_cookies(&session))
+            }
+            Self::LoggedOut { next, page } => {
+                let page = next.map_or(page, moving);
+                visit::with_cookies(shown(page, frontend, OWN_FORMS), [visit::no_cookie()])
+            }
+        }
+    }
+}
+
+/// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
+fn shown(page: WebConsolePage, frontend: &Web, form_policy: &str) -> Response {
+    let page = page.branded(frontend);
+    let html = match page.html(None) {
+        Ok(html) => html,
+        Err(error) => {
+            return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response();
+        }
+    };
+    let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
+    let mut response = (page.status, kind, html).into_response();
+    // Login pages have no `cross-origin-opener-policy` header, because some apps open the login in
+    // a pop-up window and wait for its result.
+    let policy = format!(
+        "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; {form_policy}\
+         base-uri 'none'; frame-ancestors 'none'"
+    );
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, policy.as_str()),
+        (header::X_FRAME_OPTIONS, "DENY"),
+        // `strict-origin` hides the page's path from apps. With `no-referrer`, older browsers would
+        // also omit the origin when they submit forms.
+        (header::REFERRER_POLICY, "strict-origin"),
+        (
+            HeaderName::from_static("cross-origin-resource-policy"),
+            "same-origin",
+        ),
+    ] {
+        if let Ok(value) = HeaderValue::from_str(value) {
+            response.headers_mut().insert(name, value);
+        }
+    }
+    response
+}
+
+/// Creates a redirect with status 303, which browsers follow by GET.
+pub(super) fn redirect(address: &str) -> Response {
+    let Ok(location) = HeaderValue::from_str(address) else {
+        return StatusCode::BAD_REQUEST.into_response();
+    };
+    (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response()
+}
+
+/// Creates the page for a request that the server could not execute.
+pub(super) fn failed(error: &ServiceError, frontend: &Arc<Web>) -> Response {
+    let page = WebConsolePage::new("This did not work")
+        .error(problem::status(error), problem::text(error));
+    shown(page, frontend, OWN_FORMS)
+}
+
+/// Returns the HTTP response with the organisation's logo. Its content type follows from the file's first bytes.
+pub(super) fn logo(file: &[u8]) -> Response {
+    let kind = match file {
+        [] => return StatusCode::NOT_FOUND.into_response(),
+        [0x89, b'P', b'N', b'G', ..] => "image/png",
+        [0xff, 0xd8, ..] => "image/jpeg",
+        [b'R', b'I', b'F', b'F', ..] => "image/webp",
+        _ => "image/svg+xml",
+    };
+    let headers = [
+        (header::CONTENT_TYPE, kind),
+        (header::CACHE_CONTROL, "public, max-age=300"),
+        // An SVG file can contain scripts. They must not run if somebody opens the file itself.
+        (
+            header::CONTENT_SECURITY_POLICY,
+            "default-src 'none'; style-src 'unsafe-inline'; sandbox",
+        ),
+    ];
+    (headers, file.to_vec()).into_response()
+}
+
+/// Style sheet that sets the colour of buttons, and a similar colour for links that is readable on light and on dark
+/// pages.
+pub(super) fn color(color: &str) -> Response {
+    let style = RgbColor::parse(color).map_or_else(String::new, |accent| {
+        let on_accent = match accent.contrast(RgbColor::BLACK) > accent.contrast(RgbColor::WHITE) {
+            true => RgbColor::BLACK,
+            false => RgbColor::WHITE,
+        };
+        let on_light = accent.readable_on(LIGHT_GROUND, RgbColor::BLACK);
+        let on_dark = accent.readable_on(DARK_GROUND, RgbColor::WHITE);
+        format!(
+            ":root {{ --accent: {accent}; --on-accent: {on_accent}; --link: {on_light}; }}\n\
+             @media (prefers-color-scheme: dark) {{ :root {{ --link: {on_dark}; }} }}\n"
+        )
+    });
+    let headers = [
+        (header::CONTENT_TYPE, "text/css; charset=utf-8"),
+        (header::CACHE_CONTROL, "public, max-age=300"),
+    ];
+    (headers, style).into_response()
+}
+
+/// Darkest background behind links in the light theme, as in `console/style.css`.
+const LIGHT_GROUND: RgbColor = RgbColor([0xe9, 0xf3, 0xff]);
+/// Lightest background behind links in the dark theme.
+const DARK_GROUND: RgbColor = RgbColor([0x1b, 0x2c, 0x42]);
+
+/// Colour with its red, green and blue parts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct RgbColor([u8; 3]);
+
+impl RgbColor {
+    const BLACK: Self = Self([0; 3]);
+    const WHITE: Self = Self([255; 3]);
+    /// Minimum contrast of text (WCAG 2.2, level AA).
+    const CONTRAST_MIN: f64 = 4.5;
+
+    /// Parses a colour such as `#1f5fa8`.
+    fn parse(text: &str) -> Option<Self> {
+        let digits = text.strip_prefix('#')?;
+        if digits.len() != 6 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+            return None;
+        }
+        let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok()?.to_be_bytes();
+        Some(Self([red, green, blue]))
+    }
+
+    /// Relative luminance by WCAG 2.2: 0 for black, 1 for white.
+    fn luminance(self) -> f64 {
+        let [red, green, blue] = self.0.map(|part| {
+            let value = f64::from(part) / 255.0;
+            match value <= 0.04045 {
+                true => value / 12.92,
+                false => ((value + 0.055) / 1.055).powf(2.4),
+            }
+        });
+        0.2126 * red + 0.7152 * green + 0.0722 * blue
+    }
+
+    fn contrast(self, other: Self) -> f64 {
+        let (a, b) = (self.luminance(), other.luminance());
+        (a.max(b) + 0.05) / (a.min(b) + 0.05)
+    }
+
+    /// Mixes black or white (`with`) into this text colour until it has enough contrast on the
+    /// background `ground`.
+    fn readable_on(self, ground: Self, with: Self) -> Self {
+        let mixed = (0..=20_u16).map(|share| {
+            let mut parts = self.0;
+            for (part, other) in parts.iter_mut().zip(with.0) {
+                let sum = u16::from(*part) * (20 - share) + u16::from(other) * share;
+                *part = u8::try_from(sum / 20).unwrap_or(u8::MAX);
+            }
+            Self(parts)
+        });
+        let mut readable = mixed.filter(|it| it.contrast(ground) >= Self::CONTRAST_MIN);
+        readable.next().unwrap_or(with)
+    }
+}
+
+impl std::fmt::Display for RgbColor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let [red, green, blue] = self.0;
+        write!(f, "#{red:02x}{green:02x}{blue:02x}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_are_readable_in_every_color() {
+        for text in [
+            "#000000", "#ffffff", "#1f5fa8", "#8ab8f0", "#ffcc00", "#e30613",
+        ] {
+            let color = RgbColor::parse(text).expect("a colour");
+            assert_eq!(color.to_string(), text);
+            for (ground, with) in [
+                (LIGHT_GROUND, RgbColor::BLACK),
+                (DARK_GROUND, RgbColor::WHITE),
+            ] {
+                let link = color.readable_on(ground, with);
+                assert!(
+                    link.contrast(ground) >= RgbColor::CONTRAST_MIN,
+                    "{text}: {link}"
+                );
+            }
+        }
+        let kept = RgbColor([0x1f, 0x5f, 0xa8]);
+        assert_eq!(kept.readable_on(LIGHT_GROUND, RgbColor::BLACK), kept);
+        for wrong in ["", "red", "#12345", "#12345g", "#+12345", "#ffffff; }"] {
+            assert_eq!(RgbColor::parse(wrong), None, "{wrong}");
+        }
+    }
+}
