@@ -66,6 +66,11 @@ OPTIONAL = {"create_kib"}
 
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {
+    "README.md": [
+        "**{leader_killed_pause_ms} ms** without writes after `kill -9` of the leader, and {loaded_kill_ms} ms at full",
+        "**{failed_logins} of {logins_during_kills} logins failed** while {login_kills} leaders were killed",
+        "**{memory_mib} MiB** of memory for all three servers",
+    ],
     "docs/whitepaper.md": [
         "look up {stale_lookups.others.linearizable} accounts a second, and {stale_lookups} by stale reads",
         "{stale_p50_ms} ms in the median, {stale_p99_ms} ms in the 99th percentile, {stale_max_ms} ms at most",
