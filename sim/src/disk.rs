@@ -11,8 +11,8 @@ use std::{
 };
 
 use quorid_storage::{
-    DAMAGED_STATE, DIFFERING_STATE, DurableRaftLog, RaftLogStorageOptions, RandomAccessStateFile,
-    ServerIdentityFileContent, ServerStorageBackend,
+    DAMAGED_STATE, DIFFERING_STATE, Disk, DurableRaftLog, LogOptions, RandomAccessStateFile,
+    ServerIdentity,
 };
 
 use self::{
@@ -76,7 +76,7 @@ struct SimDiskState {
 /// Content of a simulated disk: the server's identity, the cluster secrets, the Raft log, and the files of the state.
 #[derive(Default)]
 struct SimDiskContent {
-    identity: Option<ServerIdentityFileContent>,
+    identity: Option<ServerIdentity>,
     cluster_secrets: Vec<[u8; 32]>,
     log: SimRaftLog,
     names: BTreeMap<String, u64>,
@@ -428,8 +428,8 @@ impl PoweredOnSimDisk {
     }
 }
 
-impl ServerStorageBackend for PoweredOnSimDisk {
-    fn open_log(&self, _: &RaftLogStorageOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
+impl Disk for PoweredOnSimDisk {
+    fn open_log(&self, _: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
         let platter = self.platter()?;
         platter
             .stored
@@ -502,11 +502,11 @@ impl ServerStorageBackend for PoweredOnSimDisk {
         Ok(())
     }
 
-    fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>> {
+    fn identity(&self) -> io::Result<Option<ServerIdentity>> {
         Ok(self.platter()?.stored.identity.clone())
     }
 
-    fn save_identity(&self, identity: &ServerIdentityFileContent) -> io::Result<()> {
+    fn save_identity(&self, identity: &ServerIdentity) -> io::Result<()> {
         let mut platter = self.platter()?;
         platter.operate(self.power)?;
         platter.stored.identity = Some(identity.clone());

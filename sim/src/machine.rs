@@ -7,14 +7,14 @@ use std::sync::{
 
 use quorid_directory::FeatureLevel;
 use quorid_history::chance::SeededRandomGenerator;
-use quorid_net::{named_server::ServerNameAndAddresses, tls::ServerTls};
+use quorid_net::{named_server::NamedServer, tls::ServerTls};
 use quorid_runtime::{
-    access::AnonymousAccessMode,
-    seams::{CallerThreadExecutor, InjectedServerDependencies},
+    access::AccessMode,
+    seams::{CallerThreadExecutor, Seams},
 };
 use quorid_server::{
     config::{PasswordConfigSection, ServerSettings, TlsConfigSection, ValidatedServerConfig},
-    serve::RunningQuoridServer,
+    serve::RunningServer,
 };
 
 use crate::{
@@ -51,14 +51,11 @@ impl SimMachine {
         middlebox: &SimNetworkMiddlebox,
     ) -> anyhow::Result<Self> {
         let file = |name: String| Some(settings.certificates.join(name));
-        let initial_servers = settings
-            .servers
-            .iter()
-            .map(|server| ServerNameAndAddresses {
-                name: (*server).to_owned(),
-                peer_address: format!("{server}:{PEER_PORT}"),
-                client_address: format!("{server}:{CLIENT_PORT}"),
-            });
+        let initial_servers = settings.servers.iter().map(|server| NamedServer {
+            name: (*server).to_owned(),
+            peer_address: format!("{server}:{PEER_PORT}"),
+            client_address: format!("{server}:{CLIENT_PORT}"),
+        });
         let is_spare = settings.spares().contains(&name);
         let config = ValidatedServerConfig::from_settings(ServerSettings {
             name: Some(name.to_owned()),
@@ -78,8 +75,8 @@ impl SimMachine {
                 ..TlsConfigSection::default()
             },
             access: Some(match settings.closed {
-                true => AnonymousAccessMode::Closed,
-                false => AnonymousAccessMode::Open,
+                true => AccessMode::Closed,
+                false => AccessMode::Open,
             }),
             log_keep_entries: Some(settings.log_keep_entries),
             snapshot_after_entries: Some(settings.snapshot_after_entries),
@@ -127,7 +124,7 @@ impl SimMachine {
         };
         note!("{} starts, level {}", self.name, self.config.supports);
         self.is_running.store(true, Ordering::Relaxed);
-        let outside = InjectedServerDependencies {
+        let outside = Seams {
             disk: Arc::new(disk),
             network: Arc::new(SimServerNetwork {
                 own: self.name,
@@ -138,7 +135,7 @@ impl SimMachine {
             threads: Arc::new(CallerThreadExecutor),
             public_authorities: Vec::new(),
         };
-        let ended = match RunningQuoridServer::start(self.config, &self.tls, outside, || {}).await {
+        let ended = match RunningServer::start(self.config, &self.tls, outside, || {}).await {
             Ok(mut server) => server.failed().await,
             Err(error) => error,
         };

@@ -10,7 +10,7 @@ use quorid_history::{
     ChangesReceivedBySubscriber, RecordedClientOperation, witness::CommittedRaftLog,
 };
 use quorid_state::MembershipServerIds;
-use quorid_storage::{RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
+use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
 
 use crate::{seams::true_time_ms, trace::note};
 
@@ -109,7 +109,7 @@ impl SimulationRunRecorder {
     }
 
     /// Records that a server appends an entry to its log.
-    pub(crate) fn appended(&self, at: RaftLogPosition, payload: &RaftLogEntryPayload) {
+    pub(crate) fn appended(&self, at: RaftLogPosition, payload: &LogPayload) {
         if membership_of(payload).is_some_and(|it| it.voters.len() > 1) {
             let mut seen = self.lock();
             seen.last_joint_index = seen.last_joint_index.max(at.index);
@@ -138,7 +138,7 @@ impl SimulationRunRecorder {
     pub(crate) fn committed<'a>(
         &self,
         server: &str,
-        entries: impl Iterator<Item = (RaftLogPosition, &'a RaftLogEntryPayload)>,
+        entries: impl Iterator<Item = (RaftLogPosition, &'a LogPayload)>,
     ) {
         for (at, payload) in entries {
             let mut seen = self.lock();
@@ -165,8 +165,8 @@ impl SimulationRunRecorder {
     }
 }
 
-fn membership_of(payload: &RaftLogEntryPayload) -> Option<MembershipServerIds> {
-    let RaftLogEntryPayload::Membership(bytes) = payload else {
+fn membership_of(payload: &LogPayload) -> Option<MembershipServerIds> {
+    let LogPayload::Membership(bytes) = payload else {
         return None;
     };
     MembershipServerIds::decode(bytes).ok()

@@ -16,8 +16,7 @@ use quorid_api::{Connector, Endpoint};
 use quorid_directory::Time;
 use quorid_history::chance::SeededRandomGenerator;
 use quorid_runtime::seams::{
-    AcceptedSocketToStreamFn, BoxFuture, BoxedIo, Clock, ConnectionListener, Network,
-    RandomByteSource,
+    AcceptedSocket, BoxFuture, BoxedIo, Clock, ConnectionListener, Network, RandomByteSource,
 };
 use tokio::time::sleep;
 use turmoil::net::{TcpListener, TcpStream};
@@ -91,11 +90,11 @@ impl SimServerNetwork {
 struct SimTcpListener(TcpListener);
 
 impl ConnectionListener for SimTcpListener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>> {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocket, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.0.accept().await?;
             let open = move || Ok(Box::new(stream) as BoxedIo);
-            Ok((Box::new(open) as AcceptedSocketToStreamFn, from))
+            Ok((Box::new(open) as AcceptedSocket, from))
         })
     }
 

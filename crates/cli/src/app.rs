@@ -21,14 +21,13 @@ use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
 
 use super::{
-    ClusterClientCommandArgs, builtin::Names, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, delete::deleted, errors::CommandResult,
-    options::ClusterConnectionCliOptions, record::if_empty,
+    ClientArgs, builtin::Names, client, consistency::ConsistencyOptions, context::Context,
+    delete::deleted, errors::CommandResult, options::ConnectionOptions, record::if_empty,
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
 use record::{AllowedGroupsByApp, SsoAppCliOutput, find};
-use secret::AppClientSecretCommandArgs;
+use secret::SecretArgs;
 use show::ShowAppArgs;
 
 const ADD_EXAMPLES: &str = "\
@@ -82,22 +81,22 @@ To replace a client secret without an interruption: add one, put it into the app
 pub(crate) enum SsoAppSubcommand {
     /// Registers an app, and prints the settings to paste into it
     #[command(after_help = ADD_EXAMPLES)]
-    Add(Box<ClusterClientCommandArgs<AddAppArgs>>),
+    Add(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
-    Apply(ClusterClientCommandArgs<ApplyAppsArgs>),
+    Apply(ClientArgs<ApplyAppsArgs>),
     /// Lists all apps with the groups that may open them
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
+    List(ClientArgs<ConsistencyOptions>),
     /// Shows an app, the settings to paste into it, and its client secrets without their values
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClusterClientCommandArgs<ShowAppArgs>),
+    Show(ClientArgs<ShowAppArgs>),
     /// Deletes an app with its service account
     #[command(after_help = REMOVE_EXAMPLES)]
-    Remove(ClusterClientCommandArgs<RemoveAppArgs>),
+    Remove(ClientArgs<RemoveAppArgs>),
     /// Adds a client secret to an app, or revokes one
     #[command(after_help = SECRET_EXAMPLES)]
-    Secret(ClusterClientCommandArgs<AppClientSecretCommandArgs>),
+    Secret(ClientArgs<SecretArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -110,7 +109,7 @@ pub(crate) struct RemoveAppArgs {
 }
 
 impl SsoAppSubcommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Add(c) => client(outer, *c, add::run),
             Self::Apply(c) => client(outer, c, apply::run),
@@ -130,7 +129,7 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
     ("open to", SsoAppCliOutput::open_to),
 ];
 
-async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> CommandResult {
+async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
     let access = AllowedGroupsByApp::read(context, read).await?;
     let names = Names::read(&context.client, read).await?;
@@ -145,7 +144,7 @@ async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> 
     context.out.table(apps, COLUMNS).await
 }
 
-async fn remove(args: RemoveAppArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
     let account = find(&args.name, Read::Linearizable, context).await?;
     let client = context.client(args.dry_run);
     let removal = DeleteAccount::of(record::account_name(&account));

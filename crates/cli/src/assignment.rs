@@ -45,7 +45,7 @@ pub(crate) fn looks_like_assignment(text: &str) -> bool {
 
 /// Options that set attributes of a new account or group.
 #[derive(Args, Debug)]
-pub(crate) struct InitialAttributeCliOptions {
+pub(crate) struct InitialAttributes {
     /// Set an attribute of the new account or group; may be given more than once
     #[arg(long = "set", value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     set: Vec<AttributeAssignment>,
@@ -54,7 +54,7 @@ pub(crate) struct InitialAttributeCliOptions {
     pub(crate) posix: bool,
 }
 
-impl InitialAttributeCliOptions {
+impl InitialAttributes {
     pub(crate) fn values(self) -> Vec<Attribute> {
         let attribute = |given: AttributeAssignment| Attribute {
             name: given.attribute,

@@ -16,18 +16,18 @@ use quorid_server::backup::{
     BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
     check,
 };
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use super::{
-    ClusterClientCommandArgs, OfflineCommandArgs, client,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    ClientArgs, OfflineCommandArgs, client,
+    consistency::ConsistencyOptions,
+    context::Context,
     destination::{CliOutputDestination, not_written},
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     offline,
-    options::ClusterConnectionCliOptions,
+    options::ConnectionOptions,
     record::time_of_ms,
     terminal::{CliOutputWriter, escape},
 };
@@ -61,15 +61,15 @@ pub(crate) struct BackupCliCommand {
     #[command(flatten)]
     pub(crate) args: CreateBackupArgs,
     #[command(flatten)]
-    pub(crate) options: ClusterConnectionCliOptions,
+    pub(crate) options: ConnectionOptions,
 }
 
 impl BackupCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         let (args, options) = (self.args, self.options);
         match self.task {
             Some(OfflineBackupSubcommand::Verify(c)) => offline(&outer, c, verify),
-            None => client(outer, ClusterClientCommandArgs { args, options }, run),
+            None => client(outer, ClientArgs { args, options }, run),
         }
     }
 }
@@ -97,7 +97,7 @@ pub(crate) struct CreateBackupArgs {
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -133,7 +133,7 @@ impl BackupDecryptionOptions {
     }
 }
 
-pub(crate) async fn run(args: CreateBackupArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandResult {
     let file = args.file.filter(|file| file != Path::new("-"));
     let read = args.read.read(context)?;
     let failed = |error| not_written(file.as_deref(), error);
@@ -152,9 +152,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &CliClientAndOutput) ->
         match part.part {
             Some(Part::Head(head)) => lacks_secret = wants_secret && head.cluster_secret.is_none(),
             // A server of version 0.2.0 does not refuse by itself.
-            Some(Part::Rows(more))
-                if lacks_secret && DirectoryStateStore::names_secret(more.table) =>
-            {
+            Some(Part::Rows(more)) if lacks_secret && DirectoryStore::names_secret(more.table) => {
                 return Err(CommandFailure::from(Rejected {
                     code: Code::FailedPrecondition,
                     reason: Reason::SecretMissing,
@@ -171,9 +169,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &CliClientAndOutput) ->
     }
     if !ended {
         let message = format!("server {} ended the backup early", backup.server());
-        return Err(
-            CommandFailure::unavailable(CliFailureReasonCode::Unavailable, message).hint("again"),
-        );
+        return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut to = writer.finish().map_err(failed)?;
     let checked = match &mut to {

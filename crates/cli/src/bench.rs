@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use quorid_lab::{
-    compare::{self, BenchmarkComparisonKind, ComparisonBenchmarkOptions},
+    compare::{self, ComparisonBenchmarkOptions, ComparisonKind},
     load::{
         LoadTestConnections, LoadTestLookupOptions, LoadTestOptions, LoadTestRequestKind,
         PreparedLoadTest,
@@ -16,9 +16,9 @@ use quorid_lab::{
 use quorid_server::serve::allow_open_files;
 
 use super::{
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
     options::{parse_duration, value_name},
 };
 
@@ -92,7 +92,7 @@ pub(crate) struct BenchArgs {
         value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     names: u32,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 /// Number of benchmark clients that share a connection, unless `--connections` is given.
@@ -112,7 +112,7 @@ impl BenchArgs {
     }
 }
 
-pub(crate) async fn run(args: BenchArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
     allow_open_files();
     let connections = (0..args.connections())
         .map(|_| context.another_client())
@@ -124,10 +124,10 @@ pub(crate) async fn run(args: BenchArgs, context: &CliClientAndOutput) -> Comman
         BenchmarkWorkloadKind::Create => run_load(LoadTestRequestKind::Create).await,
         BenchmarkWorkloadKind::Lookup => run_load(LoadTestRequestKind::Lookup).await,
         BenchmarkWorkloadKind::Mixed => run_load(LoadTestRequestKind::Mixed).await,
-        BenchmarkWorkloadKind::Member => run_comparison(BenchmarkComparisonKind::Member).await,
-        BenchmarkWorkloadKind::Groups => run_comparison(BenchmarkComparisonKind::Groups).await,
-        BenchmarkWorkloadKind::Mail => run_comparison(BenchmarkComparisonKind::Mail).await,
-        BenchmarkWorkloadKind::Title => run_comparison(BenchmarkComparisonKind::Title).await,
+        BenchmarkWorkloadKind::Member => run_comparison(ComparisonKind::Member).await,
+        BenchmarkWorkloadKind::Groups => run_comparison(ComparisonKind::Groups).await,
+        BenchmarkWorkloadKind::Mail => run_comparison(ComparisonKind::Mail).await,
+        BenchmarkWorkloadKind::Title => run_comparison(ComparisonKind::Title).await,
     }
 }
 
@@ -135,7 +135,7 @@ async fn load(
     args: &BenchArgs,
     kind: LoadTestRequestKind,
     connections: &LoadTestConnections,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     if args.rounds.is_some() {
         return Err(CommandFailure::usage(
@@ -154,7 +154,7 @@ async fn load(
     let reading = LoadTestLookupOptions {
         read: args.read.read(context)?,
         names_max: args.names as usize,
-        name_error: |error| CliFailureReasonCode::of(error).to_string(),
+        name_error: |error| Cause::of(error).to_string(),
     };
     let load = PreparedLoadTest::prepare(options, reading, &context.client, connections).await?;
     let progress = report::progress(context.out);
@@ -179,9 +179,9 @@ async fn load(
 
 async fn compare(
     args: &BenchArgs,
-    pair: BenchmarkComparisonKind,
+    pair: ComparisonKind,
     connections: &LoadTestConnections,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     if args.seconds.is_some() {
         return Err(CommandFailure::usage(format!(

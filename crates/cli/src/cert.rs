@@ -8,8 +8,8 @@ use std::{
 
 use clap::{Args, Subcommand};
 use quorid_net::certs::{
-    self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, CertificateDetails,
-    CertificateFileError, DAYS_MAX, LEAF_DAYS,
+    self, AUTHORITY_DAYS, CertError, CertOptions, CertPaths, CertificateDetails, DAYS_MAX,
+    LEAF_DAYS,
 };
 use serde_json::{Value, json};
 
@@ -17,11 +17,11 @@ use super::{
     OfflineCommandArgs,
     errors::{CommandFailure, CommandResult},
     offline,
-    options::ClusterConnectionCliOptions,
+    options::ConnectionOptions,
     settings,
     terminal::CliOutputWriter,
 };
-use crate::record::{NameValueTextTable, now_ms, time_of_seconds};
+use crate::record::{Fields, now_ms, time_of_seconds};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertCliCommand {
@@ -30,10 +30,10 @@ pub(crate) enum CertCliCommand {
     Ca(OfflineCommandArgs<CreateCaCertificateArgs>),
     /// Creates a server's certificate
     #[command(after_help = SERVER_EXAMPLES)]
-    Server(OfflineCommandArgs<CreateServerCertificateArgs>),
+    Server(OfflineCommandArgs<ServerCertArgs>),
     /// Creates an operator's certificate
     #[command(after_help = OPERATOR_EXAMPLES)]
-    Operator(OfflineCommandArgs<CreateOperatorCertificateArgs>),
+    Operator(OfflineCommandArgs<OperatorCertArgs>),
     /// Shows the names, role, expiry and fingerprint in a certificate
     #[command(after_help = SHOW_EXAMPLES)]
     Show(OfflineCommandArgs<ShowCertificateArgs>),
@@ -87,7 +87,7 @@ pub(crate) struct SharedLeafCertificateArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct CreateServerCertificateArgs {
+pub(crate) struct ServerCertArgs {
     /// Name of the server, as given to `quorid serve`
     name: String,
     /// A host name or IP address under which clients reach the server; may be given more than once [default with
@@ -99,7 +99,7 @@ pub(crate) struct CreateServerCertificateArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct CreateOperatorCertificateArgs {
+pub(crate) struct OperatorCertArgs {
     /// Name of the operator, which appears in logs
     name: String,
     #[command(flatten)]
@@ -113,7 +113,7 @@ pub(crate) struct ShowCertificateArgs {
 }
 
 impl CertCliCommand {
-    pub(crate) fn run(self, outer: &ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: &ConnectionOptions) -> ExitCode {
         match self {
             Self::Ca(c) => offline(outer, c, |args, out| {
                 made(&certs::make_ca(&args.out, args.days)?, out)
@@ -139,9 +139,7 @@ impl SharedLeafCertificateArgs {
     fn create(
         &self,
         out: CliOutputWriter,
-        sign: impl FnOnce(
-            &CertificateCreationOptions,
-        ) -> Result<CertificateAndKeyPaths, CertificateFileError>,
+        sign: impl FnOnce(&CertOptions) -> Result<CertPaths, CertError>,
     ) -> CommandResult {
         let own = own_authority_dir();
         let ca_dir = match &self.ca {
@@ -150,7 +148,7 @@ impl SharedLeafCertificateArgs {
             Some(dir) => dir.clone(),
             None => own.clone().unwrap_or_else(|| ".".into()),
         };
-        let options = CertificateCreationOptions {
+        let options = CertOptions {
             out_dir: self.out.as_ref().unwrap_or(&ca_dir).clone(),
             ca_dir,
             days: self.days,
@@ -158,7 +156,7 @@ impl SharedLeafCertificateArgs {
         };
         match sign(&options) {
             Ok(files) => made(&files, out),
-            Err(error @ CertificateFileError::Authority { .. }) => {
+            Err(error @ CertError::Authority { .. }) => {
                 Err(CommandFailure::from(error)
                     .hint(authority_hint(&options.ca_dir, own.as_deref())))
             }
@@ -176,7 +174,7 @@ fn own_authority_dir() -> Option<PathBuf> {
 }
 
 fn has_authority(dir: &Path) -> bool {
-    CertificateAndKeyPaths::authority(dir).certificate.exists()
+    CertPaths::authority(dir).certificate.exists()
 }
 
 /// The directory that contains a file.
@@ -202,7 +200,7 @@ fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
     )
 }
 
-fn made(files: &CertificateAndKeyPaths, out: CliOutputWriter) -> CommandResult {
+fn made(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
     let json = json!({ "certificate": files.certificate, "key": files.key });
     let text = format!("{}\n{}", files.certificate.display(), files.key.display());
     out.result(&json, text)
@@ -237,7 +235,7 @@ fn to_text(facts: &CertificateDetails, now: i64) -> String {
         format!("{} days left", left / 86_400)
     };
     let valid_to = time_of_seconds(facts.not_after);
-    let mut rows = NameValueTextTable::default();
+    let mut rows = Fields::default();
     rows.push("name", &facts.name);
     rows.push("role", facts.purpose.as_str());
     rows.push("hosts", &facts.hosts.join(", "));

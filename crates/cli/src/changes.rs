@@ -15,8 +15,8 @@ use serde::Serialize;
 
 use super::{
     cluster::settings::span,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     record::{author, if_empty, time, with_remark},
     terminal::{STRONG, escape},
@@ -50,7 +50,7 @@ pub(crate) struct ListChangesArgs {
     #[arg(long)]
     follow: bool,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -62,7 +62,7 @@ pub(crate) struct ShowObjectHistoryArgs {
     #[arg(long, value_name = "NUMBER")]
     limit: Option<usize>,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -71,13 +71,13 @@ pub(crate) struct RevertChangeArgs {
     revision: u64,
 }
 
-pub(crate) async fn revert(args: RevertChangeArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
     let made = context.client.revert_change(args.revision, None).await?;
     let json = DirectoryChangeJson::of(&made);
     context.out.result(&json, block(&made))
 }
 
-pub(crate) async fn changes(args: ListChangesArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     if args.follow {
         if read != Read::Linearizable {
@@ -101,7 +101,7 @@ pub(crate) async fn changes(args: ListChangesArgs, context: &CliClientAndOutput)
     }
 }
 
-async fn follow(since: Option<u64>, context: &CliClientAndOutput) -> CommandResult {
+async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
     let since = since.map_or(Since::Now, Since::Revision);
     let mut batches = pin!(context.client.watch_changes(since));
     while let Some(batch) = batches.next().await {
@@ -113,10 +113,7 @@ async fn follow(since: Option<u64>, context: &CliClientAndOutput) -> CommandResu
     Ok(())
 }
 
-pub(crate) async fn history(
-    args: ShowObjectHistoryArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let mut left = args.limit.unwrap_or(usize::MAX);
     let mut of = parse_object_name(&args.of);
@@ -294,7 +291,7 @@ fn done(change: &Change) -> &'static str {
 }
 
 /// Prints a change of the directory on one line, as text or JSON.
-pub(crate) fn line(change: &Change, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&DirectoryChangeJson::of(change));
     }

@@ -7,7 +7,7 @@ use quorid_server::check::{DataDirectoryCheckReport, RaftLogPosition, check};
 use serde_json::{Value, json};
 
 use super::{
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
+    errors::{Cause, CommandFailure, CommandResult},
     terminal::{CliOutputWriter, escape},
 };
 
@@ -34,10 +34,8 @@ pub(crate) fn run(args: &CheckDataDirectoryArgs, out: CliOutputWriter) -> Comman
         None => Ok(()),
         Some(first) => {
             let message = format!("the data directory is damaged: {}", first.what);
-            Err(
-                CommandFailure::check_failed(CliFailureReasonCode::CheckFailed, message)
-                    .hint(first.remedy.clone()),
-            )
+            Err(CommandFailure::check_failed(Cause::CheckFailed, message)
+                .hint(first.remedy.clone()))
         }
     }
 }

@@ -4,8 +4,8 @@ use clap::Args;
 use quorid_api::AccountName;
 
 use super::{
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     errors::CommandResult,
     modify::read_current_password,
     password::{PasswordInputCliOptions, PasswordInputSource},
@@ -25,10 +25,10 @@ pub(crate) struct CheckPasswordArgs {
     #[command(flatten)]
     password: PasswordInputCliOptions,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
-pub(crate) async fn run(args: CheckPasswordArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandResult {
     let source = args.password.source().unwrap_or(PasswordInputSource::Ask);
     let password = read_current_password(source, &args.login_name, context)?;
     let account = context

@@ -14,52 +14,50 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
-use super::{
-    ClusterClientCommandArgs, NoArgs, client, invite, options::ClusterConnectionCliOptions,
-};
+use super::{ClientArgs, NoArgs, client, invite, options::ConnectionOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCliCommand {
     /// Shows the status of every server
     #[command(after_help = status::EXAMPLES)]
-    Status(ClusterClientCommandArgs<status::ClusterStatusArgs>),
+    Status(ClientArgs<status::ClusterStatusArgs>),
     /// Shows the leader of the cluster; with --watch, also each change of leader
     #[command(after_help = leader::EXAMPLES)]
-    Leader(ClusterClientCommandArgs<leader::ShowLeaderArgs>),
+    Leader(ClientArgs<leader::ShowLeaderArgs>),
     /// Adds a server to the cluster, after it was started with --join
     #[command(after_help = members::ADD_EXAMPLES)]
-    Add(ClusterClientCommandArgs<members::AddServerArgs>),
+    Add(ClientArgs<members::AddServerArgs>),
     /// Invites a new server to the cluster, and prints the `join` command for it
     #[command(after_help = invite::SERVER_EXAMPLES)]
-    Invite(ClusterClientCommandArgs<invite::InviteServerArgs>),
+    Invite(ClientArgs<invite::InviteServerArgs>),
     /// Permanently removes a server from the cluster
     #[command(after_help = members::REMOVE_EXAMPLES)]
-    Remove(ClusterClientCommandArgs<members::RemoveServerArgs>),
+    Remove(ClientArgs<members::RemoveServerArgs>),
     /// Replaces a lost server by a new one
     #[command(after_help = members::REPLACE_EXAMPLES)]
-    Replace(ClusterClientCommandArgs<members::ReplaceServerArgs>),
+    Replace(ClientArgs<members::ReplaceServerArgs>),
     /// Records new addresses of a server that has moved to another host or port
     #[command(after_help = members::MOVE_EXAMPLES)]
-    Move(ClusterClientCommandArgs<members::ChangeServerAddressesArgs>),
+    Move(ClientArgs<members::ChangeServerAddressesArgs>),
     /// Makes another server the leader of the cluster
     #[command(after_help = members::TRANSFER_EXAMPLES)]
-    Transfer(ClusterClientCommandArgs<members::TransferLeadershipArgs>),
+    Transfer(ClientArgs<members::TransferLeadershipArgs>),
     /// Checks every server's copy of the directory, and compares them
     #[command(after_help = verify::EXAMPLES)]
-    Verify(ClusterClientCommandArgs<NoArgs>),
+    Verify(ClientArgs<NoArgs>),
     /// Shows and changes the settings of the directory, which apply to all servers
     #[command(after_help = settings::EXAMPLES)]
-    Settings(ClusterClientCommandArgs<settings::ClusterSettingsCommandArgs>),
+    Settings(ClientArgs<settings::SettingsArgs>),
     /// Revokes certificates of servers and operators, and shows which ones are revoked
     #[command(after_help = revoke::EXAMPLES)]
-    Revoke(ClusterClientCommandArgs<revoke::RevokeCertificatesArgs>),
+    Revoke(ClientArgs<revoke::RevokeCertificatesArgs>),
     /// Raises the feature level after an upgrade, which enables the new version's features
     #[command(after_help = level::EXAMPLES)]
-    RaiseLevel(ClusterClientCommandArgs<level::RaiseFeatureLevelArgs>),
+    RaiseLevel(ClientArgs<level::RaiseFeatureLevelArgs>),
 }
 
 impl ClusterCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Status(c) => client(outer, c, status::run),
             Self::Leader(c) => client(outer, c, leader::run),

@@ -25,12 +25,12 @@ const BYTES_MAX: u64 = 64 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct ClientClusterCacheFile {
     path: Option<PathBuf>,
-    content: CachedServersAndRevision,
+    content: CacheEntry,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct CachedServersAndRevision {
+struct CacheEntry {
     servers: Vec<String>,
     revision: u64,
 }
@@ -49,7 +49,7 @@ impl ClientClusterCacheFile {
             if error.kind() != io::ErrorKind::NotFound {
                 tracing::info!(path = %path.display(), %error, "cannot use the stored list of servers");
             }
-            CachedServersAndRevision::default()
+            CacheEntry::default()
         });
         Self {
             path: Some(path),
@@ -77,7 +77,7 @@ impl ClientClusterCacheFile {
     /// Stores the server addresses and the highest revision in the client's cache, for later runs.
     pub(crate) fn store(self, mut servers: Vec<String>, revision: u64) {
         servers.truncate(SERVERS_MAX);
-        let content = CachedServersAndRevision { servers, revision };
+        let content = CacheEntry { servers, revision };
         let Some(path) = self.path else { return };
         if content == self.content {
             return;
@@ -111,7 +111,7 @@ fn key(servers: &[String], ca: &[u8]) -> String {
     hex::encode(&hash.finalize()[..16])
 }
 
-fn read(path: &Path) -> io::Result<CachedServersAndRevision> {
+fn read(path: &Path) -> io::Result<CacheEntry> {
     if fs::metadata(path)?.len() > BYTES_MAX {
         return Err(io::Error::other("the file is too big"));
     }
@@ -119,7 +119,7 @@ fn read(path: &Path) -> io::Result<CachedServersAndRevision> {
 }
 
 /// Writes the client's cache file atomically. If two processes write it at the same time, the last one wins.
-fn write(path: &Path, content: &CachedServersAndRevision) -> io::Result<()> {
+fn write(path: &Path, content: &CacheEntry) -> io::Result<()> {
     let dir = path.parent().expect("the file is in a directory");
     fs::create_dir_all(dir)?;
     let mut file = tempfile::NamedTempFile::new_in(dir)?;

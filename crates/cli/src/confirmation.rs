@@ -6,7 +6,7 @@ use quorid_api::Error;
 use quorid_directory::DirectorySetting;
 
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::CommandResult,
     password::can_ask,
     terminal::{ask_interruptibly, require_confirmation},
@@ -24,11 +24,7 @@ impl ConfirmationOption {
     /// Asks at the terminal, unless `--yes` is given. `consequence` is a clause that says what the command does.
     ///
     /// Without a terminal it only warns, or fails if an operator has set `confirmations`.
-    pub(crate) async fn require(
-        &self,
-        consequence: &str,
-        context: &CliClientAndOutput,
-    ) -> CommandResult {
+    pub(crate) async fn require(&self, consequence: &str, context: &Context) -> CommandResult {
         if self.yes {
             return Ok(());
         }

@@ -4,14 +4,14 @@ use clap::{Args, ValueEnum};
 use quorid_api::Read;
 
 use super::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
 };
 
 /// Consistency options of every command that only reads the directory.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Reading options")]
-pub(crate) struct ReadConsistencyCliOptions {
+pub(crate) struct ConsistencyOptions {
     /// Consistency of the answer: how recent its data must be [default: linearizable]
     #[arg(long, value_enum, value_name = "LEVEL")]
     consistency: Option<ReadConsistencyCliValue>,
@@ -31,10 +31,10 @@ enum ReadConsistencyCliValue {
     Stale,
 }
 
-impl ReadConsistencyCliOptions {
+impl ConsistencyOptions {
     /// Returns the consistency for the reads of a command. If they need a minimum revision, all later requests of the
     /// client need that revision too.
-    pub(crate) fn read(&self, context: &CliClientAndOutput) -> CommandResult<Read> {
+    pub(crate) fn read(&self, context: &Context) -> CommandResult<Read> {
         let read = self.level(context.kept_revision())?;
         if let Read::AtLeast(revision) = read {
             context.client.raise_session_revision(revision);
@@ -82,7 +82,7 @@ mod tests {
             (Some(Stale), Some(7), None),
             (Some(Linearizable), Some(7), None),
         ] {
-            let options = ReadConsistencyCliOptions {
+            let options = ConsistencyOptions {
                 consistency,
                 min_revision,
             };

@@ -27,7 +27,7 @@ use super::{
 };
 
 /// Client of the cluster, settings and output of a client command.
-pub(crate) struct CliClientAndOutput {
+pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) out: CliOutputWriter,
     /// File with the certificates of the cluster's authorities.
@@ -47,7 +47,7 @@ struct RecordWithRevision<T> {
     revision: u64,
 }
 
-impl CliClientAndOutput {
+impl Context {
     /// Reads the certificate files, asks for a password if one is needed, and creates the client. Does not connect to
     /// the cluster yet.
     pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {

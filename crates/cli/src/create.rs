@@ -4,8 +4,8 @@ use clap::Args;
 use quorid_api::NewAccount;
 
 use super::{
-    assignment::{InitialAttributeCliOptions, looks_like_assignment},
-    context::CliClientAndOutput,
+    assignment::{InitialAttributes, looks_like_assignment},
+    context::Context,
     errors::{CommandFailure, CommandResult},
     operating_user,
     password::{self, PasswordInputCliOptions, PasswordPrompt},
@@ -35,7 +35,7 @@ pub(crate) struct CreateAccountArgs {
     #[command(flatten)]
     password: PasswordInputCliOptions,
     #[command(flatten)]
-    attributes: InitialAttributeCliOptions,
+    attributes: InitialAttributes,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
@@ -46,7 +46,7 @@ impl CreateAccountArgs {
     pub(crate) fn service(
         login_name: String,
         password: PasswordInputCliOptions,
-        attributes: InitialAttributeCliOptions,
+        attributes: InitialAttributes,
     ) -> Self {
         Self {
             login_name,
@@ -59,7 +59,7 @@ impl CreateAccountArgs {
     }
 }
 
-pub(crate) async fn run(args: CreateAccountArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandResult {
     if let Some(given) = args
         .real_name
         .as_ref()

@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::{AccountName, DeleteAccount};
 
 use super::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::CommandResult,
     modify::{read_current_password, with_current_password},
     password::PasswordInputCliOptions,
@@ -43,7 +43,7 @@ impl DeleteAccountArgs {
     }
 }
 
-pub(crate) async fn run(args: DeleteAccountArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandResult {
     let (name, client) = (&args.login_name, context.client(args.dry_run));
     let source = args.password.source();
     let password = source.map(|source| read_current_password(source, name, context));
@@ -58,7 +58,7 @@ pub(crate) async fn run(args: DeleteAccountArgs, context: &CliClientAndOutput) -
 }
 
 /// Prints that an account or a group was deleted, or would be deleted.
-pub(crate) fn deleted(name: &str, dry_run: bool, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) fn deleted(name: &str, dry_run: bool, context: &Context) -> CommandResult {
     let (key, done) = match dry_run {
         true => ("would_delete", "would delete"),
         false => ("deleted", "deleted"),

@@ -13,11 +13,11 @@ use serde::Serialize;
 
 use super::{
     changes::parse_object_name,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     group::{self, GroupCliOutput},
     record::{AccountCliOutput, author, time},
-    restore::RestoreTargetServerOptions,
+    restore::TargetOptions,
     terminal::{ask_yes_no, escape, require_confirmation},
 };
 
@@ -51,13 +51,13 @@ Examples:
   quorid free-name ana                       any account can use the name from now on";
 
 #[derive(Args, Debug)]
-pub(crate) struct RestoreObjectOrBackupArgs {
+pub(crate) struct RestoreArgs {
     /// Deleted account or group: a login name, `group:` with the name of a group, or a UUID; with --server-config or
     /// --data-dir, a backup or a data directory of format version 1
     #[arg(value_name = "NAME")]
     pub(crate) of: String,
     #[command(flatten)]
-    pub(crate) server: RestoreTargetServerOptions,
+    pub(crate) server: TargetOptions,
 }
 
 #[derive(Args, Debug)]
@@ -71,15 +71,12 @@ pub(crate) struct PurgeObjectArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct ReleaseReservedLoginNameArgs {
+pub(crate) struct ReleaseArgs {
     /// Reserved login name that becomes available again
     login_name: String,
 }
 
-pub(crate) async fn restore(
-    args: RestoreObjectOrBackupArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResult {
     let restored = with_account_or_group(&args.of, &context.client, async |client, of| {
         client.restore(of, None).await
     })
@@ -100,7 +97,7 @@ pub(crate) async fn restore(
     }
 }
 
-pub(crate) async fn purge(args: PurgeObjectArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn purge(args: PurgeObjectArgs, context: &Context) -> CommandResult {
     if !args.yes {
         let question = format!("Permanently erase {}?", args.of);
         let refusal = "nothing was erased: this cannot be undone, so it needs a confirmation";
@@ -116,10 +113,7 @@ pub(crate) async fn purge(args: PurgeObjectArgs, context: &CliClientAndOutput) -
     context.report("purged", &args.of, format!("purged {}", escape(&args.of)))
 }
 
-pub(crate) async fn free_name(
-    args: ReleaseReservedLoginNameArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn free_name(args: ReleaseArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
     context.client.free_name(name, None).await?;
     context.report("freed", name, format!("freed {}", escape(name)))
@@ -145,13 +139,13 @@ async fn with_account_or_group<T>(
 }
 
 /// Prints the deleted accounts and groups that can be restored, one per line.
-pub(crate) async fn list(read: Read, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
     let objects = context.client.deleted(read).map_ok(DeletedObjectJson::from);
     context.out.list(objects, DeletedObjectJson::to_text).await
 }
 
 /// Prints the reserved login names, one per line.
-pub(crate) async fn list_reserved(read: Read, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn list_reserved(read: Read, context: &Context) -> CommandResult {
     let names = context.client.reserved_names(read);
     let names = names.map_ok(ReservedLoginNameJson::from);
     context
@@ -166,7 +160,7 @@ struct DeletedObjectJson {
     /// Kind of the deleted object: `account` or `group`.
     object_kind: &'static str,
     #[serde(flatten)]
-    object: AccountOrGroupOutput,
+    object: ObjectOutput,
     delete_time: String,
     delete_actor: String,
     delete_address: String,
@@ -180,7 +174,7 @@ struct DeletedObjectJson {
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-enum AccountOrGroupOutput {
+enum ObjectOutput {
     Account(Box<AccountCliOutput>),
     Group(Box<GroupCliOutput>),
 }
@@ -192,17 +186,13 @@ impl From<DeletedObject> for DeletedObjectJson {
             (
                 "account",
                 name,
-                AccountOrGroupOutput::Account(Box::new(account.into())),
+                ObjectOutput::Account(Box::new(account.into())),
             )
         };
         let (object_kind, name, object) = match deleted.object {
             Some(deleted_object::Object::Group(group)) => {
                 let name = group.group_name.clone();
-                (
-                    "group",
-                    name,
-                    AccountOrGroupOutput::Group(Box::new(group.into())),
-                )
+                ("group", name, ObjectOutput::Group(Box::new(group.into())))
             }
             Some(deleted_object::Object::Account(account)) => of_account(account),
             None => of_account(Account::default()),

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{
     builtin::Names,
-    context::CliClientAndOutput,
+    context::Context,
     errors::CommandResult,
     record::{time_of_ms, values},
     terminal::escape,
@@ -31,7 +31,7 @@ Examples:
   quorid enable ana                          ana can log in again, with the same password";
 
 #[derive(Args, Debug)]
-pub(crate) struct DisableOrEnableAccountArgs {
+pub(crate) struct ActivationArgs {
     /// Login name or UUID of the account
     login_name: String,
 }
@@ -68,10 +68,7 @@ fn longest_token_lifetime_ms(apps: &[AppLogoutStatusOutput]) -> u64 {
 
 /// Disables an account. Prints from when its logins are refused, and which apps may still treat it
 /// as logged in.
-pub(crate) async fn disable(
-    args: DisableOrEnableAccountArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn disable(args: ActivationArgs, context: &Context) -> CommandResult {
     let name = AccountName::meant_by(&args.login_name);
     let apps = connected_apps(&name, context).await?;
     let account = set_disabled(name, "true", context).await?;
@@ -105,10 +102,7 @@ pub(crate) async fn disable(
 }
 
 /// Lets an account log in again.
-pub(crate) async fn enable(
-    args: DisableOrEnableAccountArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandResult {
     let account = set_disabled(AccountName::meant_by(&args.login_name), "false", context).await?;
     let text = format!("{} can log in again", escape(&account.login_name));
     context.report("enabled", &account.login_name, text)
@@ -117,7 +111,7 @@ pub(crate) async fn enable(
 pub(crate) async fn set_disabled(
     name: AccountName,
     value: &str,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult<Account> {
     let mut change = UpdateAccount::of(name);
     change.edits = vec![AttributeEdit::replace("disabled", [value.to_owned()])];
@@ -127,7 +121,7 @@ pub(crate) async fn set_disabled(
 /// Returns the apps to which an account is logged in by single sign-on, or may still be.
 async fn connected_apps(
     name: &AccountName,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult<Vec<AppLogoutStatusOutput>> {
     let mut client_ids = BTreeSet::new();
     let mut grants = pin!(context.client.app_grants(Some(name), Read::Linearizable));

@@ -7,13 +7,13 @@ use std::{collections::BTreeMap, fmt, io};
 
 use quorid_api::{Code, Error, InvalidServer, Reason, Rejected, TlsError, Unavailable};
 use quorid_frontend::metrics::code_name;
-use quorid_lab::{DemoOrLoadTestError, testbed::TestbedError};
-use quorid_net::certs::CertificateFileError;
+use quorid_lab::{LabError, testbed::TestbedError};
+use quorid_net::certs::CertError;
 use quorid_server::config::ServerConfigError;
 use serde_json::{Value, json};
 
 use super::terminal;
-pub(crate) use cause::CliFailureReasonCode;
+pub(crate) use cause::Cause;
 
 /// Exit codes of the `quorid` process. docs/reference/command-line.md lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub(crate) struct CommandFailure {
     /// gRPC status code of the failure. The JSON output has its name, such as `ALREADY_EXISTS`.
     code: Code,
     /// Reason of the failure, which programs match on, such as `NO_LEADER`.
-    pub(crate) cause: CliFailureReasonCode,
+    pub(crate) cause: Cause,
     /// Error message for people: what happened, and to which object.
     pub(crate) message: String,
     /// Suggestions for the user after a failed command, such as the next command to run.
@@ -82,11 +82,7 @@ pub(crate) struct CommandFailure {
 }
 
 impl CommandFailure {
-    fn new(
-        exit: CliExitCode,
-        cause: impl Into<CliFailureReasonCode>,
-        message: impl Into<String>,
-    ) -> Self {
+    fn new(exit: CliExitCode, cause: impl Into<Cause>, message: impl Into<String>) -> Self {
         Self {
             exit,
             code: exit.status_code(),
@@ -101,17 +97,17 @@ impl CommandFailure {
 
     /// A failure of a command with invalid options, arguments or settings.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(CliExitCode::Usage, CliFailureReasonCode::Usage, message)
+        Self::new(CliExitCode::Usage, Cause::Usage, message)
     }
 
     /// A failure to read or write a file or the terminal.
     pub(crate) fn io(message: impl Into<String>) -> Self {
-        Self::new(CliExitCode::Fault, CliFailureReasonCode::Io, message)
+        Self::new(CliExitCode::Fault, Cause::Io, message)
     }
 
     /// A failure to read an input file, which the user has to correct.
     pub(crate) fn input(message: impl Into<String>) -> Self {
-        Self::new(CliExitCode::Usage, CliFailureReasonCode::Input, message)
+        Self::new(CliExitCode::Usage, Cause::Input, message)
     }
 
     /// A failure to write a file. If the path is wrong or the user has no permission to write there, it counts as wrong
@@ -130,28 +126,22 @@ impl CommandFailure {
     }
 
     /// A failure of a command that did only a part of its work, such as an import with rejected lines.
-    pub(crate) fn partly_done(cause: CliFailureReasonCode, message: impl Into<String>) -> Self {
+    pub(crate) fn partly_done(cause: Cause, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::PartlyDone, cause, message)
     }
 
     /// A check with a negative result, for example because two servers have different digests.
-    pub(crate) fn check_failed(cause: CliFailureReasonCode, message: impl Into<String>) -> Self {
+    pub(crate) fn check_failed(cause: Cause, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::Rejected, cause, message)
     }
 
     /// A failure because the requested item, such as an account or a client secret, does not exist.
-    pub(crate) fn not_found(
-        cause: impl Into<CliFailureReasonCode>,
-        message: impl Into<String>,
-    ) -> Self {
+    pub(crate) fn not_found(cause: impl Into<Cause>, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::NotFound, cause, message)
     }
 
     /// A temporary failure: the cluster cannot execute the request at the moment.
-    pub(crate) fn unavailable(
-        cause: impl Into<CliFailureReasonCode>,
-        message: impl Into<String>,
-    ) -> Self {
+    pub(crate) fn unavailable(cause: impl Into<Cause>, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::Unavailable, cause, message)
     }
 
@@ -167,13 +157,13 @@ impl CommandFailure {
 
     /// A failure of a command that the user has interrupted.
     pub(crate) fn interrupted() -> Self {
-        let cause = CliFailureReasonCode::Interrupted;
+        let cause = Cause::Interrupted;
         Self::new(CliExitCode::Interrupted, cause, "interrupted")
     }
 
     /// A failure to write because the process that reads standard output has ended. No message is shown for it.
     pub(crate) fn closed_pipe() -> Self {
-        let cause = CliFailureReasonCode::ClosedPipe;
+        let cause = Cause::ClosedPipe;
         Self::new(CliExitCode::ClosedPipe, cause, "output closed")
     }
 
@@ -198,7 +188,7 @@ impl CommandFailure {
         self.message = format!("{done}: {}", self.message);
         // After Ctrl-C, show the error message, so that the user learns which work was completed.
         // After a closed output pipe, stay quiet.
-        self.quiet &= self.cause == CliFailureReasonCode::ClosedPipe;
+        self.quiet &= self.cause == Cause::ClosedPipe;
         self
     }
 
@@ -270,7 +260,7 @@ impl From<Rejected> for CommandFailure {
             exit: exit_of(rejected.code, &rejected.reason),
             code: rejected.code,
             hints: hints::of_refusal(&rejected).into_iter().collect(),
-            cause: CliFailureReasonCode::of_refusal(&rejected),
+            cause: Cause::of_refusal(&rejected),
             message: rejected.message,
             metadata: rejected.metadata,
             outcome_unknown: false,
@@ -281,7 +271,7 @@ impl From<Rejected> for CommandFailure {
 
 impl From<Unavailable> for CommandFailure {
     fn from(unavailable: Unavailable) -> Self {
-        let cause = CliFailureReasonCode::of_unavailable(&unavailable);
+        let cause = Cause::of_unavailable(&unavailable);
         let mut failure = Self::unavailable(cause, unavailable.to_string());
         failure.outcome_unknown = unavailable.outcome_unknown;
         if failure.outcome_unknown {
@@ -301,7 +291,7 @@ impl From<TlsError> for CommandFailure {
             TlsError::File(_) | TlsError::Incomplete { .. } => CliExitCode::Usage,
             TlsError::Handshake { .. } => CliExitCode::NotAllowed,
         };
-        Self::new(exit, CliFailureReasonCode::Tls, error.to_string()).hint(hints::of_tls(&error))
+        Self::new(exit, Cause::Tls, error.to_string()).hint(hints::of_tls(&error))
     }
 }
 
@@ -312,24 +302,22 @@ impl From<InvalidServer> for CommandFailure {
     }
 }
 
-impl From<CertificateFileError> for CommandFailure {
-    fn from(error: CertificateFileError) -> Self {
+impl From<CertError> for CommandFailure {
+    fn from(error: CertError) -> Self {
         let exit = match &error {
-            CertificateFileError::Write { .. } | CertificateFileError::Sign(_) => {
-                CliExitCode::Fault
-            }
-            CertificateFileError::Exists { .. }
-            | CertificateFileError::ServerName(_)
-            | CertificateFileError::CommonName(_)
-            | CertificateFileError::Host(_)
-            | CertificateFileError::PeerName(_)
-            | CertificateFileError::NoHost(_)
-            | CertificateFileError::AuthorityExpired(_)
-            | CertificateFileError::AuthorityMismatch { .. }
-            | CertificateFileError::File(_)
-            | CertificateFileError::Authority { .. } => CliExitCode::Usage,
+            CertError::Write { .. } | CertError::Sign(_) => CliExitCode::Fault,
+            CertError::Exists { .. }
+            | CertError::ServerName(_)
+            | CertError::CommonName(_)
+            | CertError::Host(_)
+            | CertError::PeerName(_)
+            | CertError::NoHost(_)
+            | CertError::AuthorityExpired(_)
+            | CertError::AuthorityMismatch { .. }
+            | CertError::File(_)
+            | CertError::Authority { .. } => CliExitCode::Usage,
         };
-        Self::new(exit, CliFailureReasonCode::Certificate, error.to_string())
+        Self::new(exit, Cause::Certificate, error.to_string())
     }
 }
 
@@ -345,49 +333,36 @@ impl From<TestbedError> for CommandFailure {
             TestbedError::TimedOut { .. }
             | TestbedError::Driver { .. }
             | TestbedError::NotRunning(_)
-            | TestbedError::Running(_) => Self::unavailable(CliFailureReasonCode::Servers, message),
+            | TestbedError::Running(_) => Self::unavailable(Cause::Servers, message),
             TestbedError::Ended { .. } | TestbedError::Io { .. } => Self::fault(message),
         }
     }
 }
 
-impl From<DemoOrLoadTestError> for CommandFailure {
-    fn from(error: DemoOrLoadTestError) -> Self {
+impl From<LabError> for CommandFailure {
+    fn from(error: LabError) -> Self {
         let closed = error.is_closed_pipe();
         let message = error.to_string();
         match error {
-            DemoOrLoadTestError::Testbed(error) => error.into(),
-            DemoOrLoadTestError::Client(error) => error.into(),
-            DemoOrLoadTestError::Interrupted => Self::interrupted(),
-            DemoOrLoadTestError::Output(_) if closed => Self::closed_pipe(),
-            DemoOrLoadTestError::Output(_) | DemoOrLoadTestError::Io { .. } => Self::io(message),
-            DemoOrLoadTestError::Fault(_) => Self::fault(message),
-            DemoOrLoadTestError::DirectoryInUse(_) => {
-                Self::usage(message).hint("another --dir, or none")
+            LabError::Testbed(error) => error.into(),
+            LabError::Client(error) => error.into(),
+            LabError::Interrupted => Self::interrupted(),
+            LabError::Output(_) if closed => Self::closed_pipe(),
+            LabError::Output(_) | LabError::Io { .. } => Self::io(message),
+            LabError::Fault(_) => Self::fault(message),
+            LabError::DirectoryInUse(_) => Self::usage(message).hint("another --dir, or none"),
+            LabError::NoSample => Self::usage(message),
+            LabError::NoAccounts => {
+                Self::check_failed(Cause::NothingToLookUp, message).hint(hints::ACCOUNTS)
             }
-            DemoOrLoadTestError::NoSample => Self::usage(message),
-            DemoOrLoadTestError::NoAccounts => {
-                Self::check_failed(CliFailureReasonCode::NothingToLookUp, message)
-                    .hint(hints::ACCOUNTS)
-            }
-            DemoOrLoadTestError::WritesStandStill(_) => {
-                Self::unavailable(CliFailureReasonCode::WritesStandStill, message)
-            }
-            DemoOrLoadTestError::NoLeaderReported(_) => {
-                Self::unavailable(CliFailureReasonCode::NotTold, message)
-            }
-            DemoOrLoadTestError::LogNotPurged { .. } => {
-                Self::unavailable(CliFailureReasonCode::LogNotCut, message)
-            }
-            DemoOrLoadTestError::ChecksFailed { .. } => {
-                Self::check_failed(CliFailureReasonCode::CheckFailed, message)
-            }
-            DemoOrLoadTestError::TourFailed { error, directory } => {
-                Self::from(*error).hint(format!(
-                    "the servers' logs, which are kept: {}/s1.log and so on",
-                    directory.display()
-                ))
-            }
+            LabError::WritesStandStill(_) => Self::unavailable(Cause::WritesStandStill, message),
+            LabError::NoLeaderReported(_) => Self::unavailable(Cause::NotTold, message),
+            LabError::LogNotPurged { .. } => Self::unavailable(Cause::LogNotCut, message),
+            LabError::ChecksFailed { .. } => Self::check_failed(Cause::CheckFailed, message),
+            LabError::TourFailed { error, directory } => Self::from(*error).hint(format!(
+                "the servers' logs, which are kept: {}/s1.log and so on",
+                directory.display()
+            )),
         }
     }
 }

@@ -15,9 +15,9 @@ use quorid_formats::{is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput,
-    destination::CliOutputDestination, errors::CommandFailure, import::AccountFileFormat,
-    record::AccountCliOutput, schema, terminal::to_json,
+    consistency::ConsistencyOptions, context::Context, destination::CliOutputDestination,
+    errors::CommandFailure, import::AccountFileFormat, record::AccountCliOutput, schema,
+    terminal::to_json,
 };
 use entries::LdifExporter;
 
@@ -46,7 +46,7 @@ pub(crate) struct ExportFileCliOptions {
     #[arg(long)]
     for_spreadsheet: bool,
     #[command(flatten)]
-    pub(crate) read: ReadConsistencyCliOptions,
+    pub(crate) read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -97,10 +97,7 @@ fn is_spreadsheet(file: &Path) -> bool {
         .any(|it| extension.eq_ignore_ascii_case(it))
 }
 
-pub(crate) async fn run(
-    args: ExportAccountsArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
     let ExportAccountsArgs { file: args, base } = args;
     let usual = if context.out.is_json() {
         AccountFileFormat::Jsonl

@@ -11,16 +11,16 @@ use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
 use super::{
-    ClusterClientCommandArgs, client,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    ClientArgs, client,
+    consistency::ConsistencyOptions,
+    context::Context,
     errors::CommandResult,
-    options::ClusterConnectionCliOptions,
-    record::{NameValueTextTable, if_empty, time, yes_or_no},
+    options::ConnectionOptions,
+    record::{Fields, if_empty, time, yes_or_no},
     terminal::escape,
 };
 pub(crate) use affected_persons::{LoginRequirementScope, LoginRequirementWarnings};
-use require::{LoginRequirementCliOptions, RequireLoginArgs};
+use require::{RequireLoginArgs, RequirementOptions};
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -58,16 +58,16 @@ Requirements of other groups, apps and roles stay. People keep their second fact
 pub(crate) enum FactorCliCommand {
     /// Lists the second factors and remembered devices of a person
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ListFactorsArgs>),
+    List(ClientArgs<ListFactorsArgs>),
     /// Removes all second factors of a person who has lost them
     #[command(after_help = RESET_EXAMPLES)]
-    Reset(ClusterClientCommandArgs<ResetFactorsArgs>),
+    Reset(ClientArgs<ResetFactorsArgs>),
     /// Requires a second factor or a fresh login for a group, an app or all roles
     #[command(after_help = REQUIRE_EXAMPLES)]
-    Require(ClusterClientCommandArgs<RequireLoginArgs>),
+    Require(ClientArgs<RequireLoginArgs>),
     /// Ends a requirement for a second factor or a fresh login
     #[command(after_help = WAIVE_EXAMPLES)]
-    Waive(ClusterClientCommandArgs<LoginRequirementCliOptions>),
+    Waive(ClientArgs<RequirementOptions>),
 }
 
 #[derive(Args, Debug)]
@@ -75,7 +75,7 @@ pub(crate) struct ListFactorsArgs {
     /// Login name or UUID of the person whose second factors are listed
     account: String,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -88,7 +88,7 @@ pub(crate) struct ResetFactorsArgs {
 }
 
 impl FactorCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::List(c) => client(outer, c, list),
             Self::Reset(c) => client(outer, c, reset),
@@ -98,7 +98,7 @@ impl FactorCliCommand {
     }
 }
 
-async fn list(args: ListFactorsArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = AccountName::meant_by(&args.account);
     let listed = context.client.list_factors(&account, read).await?;
@@ -141,7 +141,7 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
         number => number.to_string(),
     };
     let codes_left = format!("{} left", listed.recovery_codes_left);
-    let mut rows = NameValueTextTable::default();
+    let mut rows = Fields::default();
     rows.push("login name", &listed.login_name);
     rows.push("second factors", &factor_count);
     rows.push("required", yes_or_no(listed.required));
@@ -168,7 +168,7 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
     format!("{}\n\n{table}", rows.to_text())
 }
 
-async fn reset(args: ResetFactorsArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     let (client, account) = (
         context.client(args.dry_run),
         AccountName::meant_by(&args.account),

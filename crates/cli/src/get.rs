@@ -7,8 +7,8 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use quorid_api::{Account, AccountKinds, Error, Read};
 
 use super::{
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     deleted,
     errors::{CommandFailure, CommandResult},
     group::GroupCliOutput,
@@ -36,12 +36,12 @@ pub(crate) struct ListObjectsArgs {
     #[arg(long = "where", value_name = "CONDITION")]
     filter: Option<String>,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 impl ListObjectsArgs {
     /// Arguments of `quorid get` that list the login names of the service accounts that match a condition.
-    pub(crate) fn services(filter: Option<String>, read: ReadConsistencyCliOptions) -> Self {
+    pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
             what: ListedObjectKind::Services,
             filter,
@@ -68,7 +68,7 @@ enum ListedObjectKind {
     Reserved,
 }
 
-pub(crate) async fn run(args: ListObjectsArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
     let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
@@ -95,7 +95,7 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &CliClientAndOutput) -> 
 /// Prints one field of each account, such as its login name.
 async fn fields(
     found: impl Stream<Item = Result<Account, Error>>,
-    context: &CliClientAndOutput,
+    context: &Context,
     field: fn(Account) -> String,
     name: &str,
 ) -> CommandResult {
@@ -106,7 +106,7 @@ async fn fields(
 
 async fn records(
     found: impl Stream<Item = Result<Account, Error>>,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     let out = context.out;
     let mut accounts = pin!(found);
@@ -119,7 +119,7 @@ async fn records(
     out.flush()
 }
 
-async fn groups(read: Read, context: &CliClientAndOutput) -> CommandResult {
+async fn groups(read: Read, context: &Context) -> CommandResult {
     let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
     let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
     context.out.list(groups, name).await

@@ -13,18 +13,18 @@ use quorid_api::{
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs,
-    assignment::{AttributeChangeCliOptions, InitialAttributeCliOptions},
+    ClientArgs,
+    assignment::{AttributeChangeCliOptions, InitialAttributes},
     client,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     delete::deleted,
     errors::{CommandFailure, CommandResult},
     export::ExportFileCliOptions,
     factor::{LoginRequirementScope, LoginRequirementWarnings},
     import::{ImportGroupsArgs, import_groups},
-    options::ClusterConnectionCliOptions,
-    record::{self, NameValueTextTable},
+    options::ConnectionOptions,
+    record::{self, Fields},
     terminal::escape,
 };
 
@@ -67,31 +67,31 @@ Examples:
 pub(crate) enum GroupCliCommand {
     /// Creates a group and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
-    Create(ClusterClientCommandArgs<CreateGroupArgs>),
+    Create(ClientArgs<CreateGroupArgs>),
     /// Renames a group; its UUID and its members stay
     #[command(after_help = RENAME_EXAMPLES)]
-    Rename(ClusterClientCommandArgs<RenameGroupArgs>),
+    Rename(ClientArgs<RenameGroupArgs>),
     /// Changes a group's attributes and members atomically
     #[command(after_help = MODIFY_EXAMPLES)]
-    Modify(ClusterClientCommandArgs<ModifyGroupArgs>),
+    Modify(ClientArgs<ModifyGroupArgs>),
     /// Deletes a group, but not its members
     #[command(after_help = DELETE_EXAMPLES)]
-    Delete(ClusterClientCommandArgs<DeleteGroupArgs>),
+    Delete(ClientArgs<DeleteGroupArgs>),
     /// Shows a group and its members
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClusterClientCommandArgs<ShowGroupArgs>),
+    Show(ClientArgs<ShowGroupArgs>),
     /// Adds members to a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
-    Add(ClusterClientCommandArgs<AddOrRemoveGroupMembersArgs>),
+    Add(ClientArgs<MembershipArgs>),
     /// Removes members from a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
-    Remove(ClusterClientCommandArgs<AddOrRemoveGroupMembersArgs>),
+    Remove(ClientArgs<MembershipArgs>),
     /// Writes all groups and their members to a CSV or JSON lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
-    Export(ClusterClientCommandArgs<ExportFileCliOptions>),
+    Export(ClientArgs<ExportFileCliOptions>),
     /// Creates the groups of a CSV or JSON lines file and adds their members
     #[command(after_help = files::IMPORT_EXAMPLES)]
-    Import(ClusterClientCommandArgs<ImportGroupsArgs>),
+    Import(ClientArgs<ImportGroupsArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -99,7 +99,7 @@ pub(crate) struct CreateGroupArgs {
     /// Name of the group, unique without regard to case
     group_name: String,
     #[command(flatten)]
-    attributes: InitialAttributeCliOptions,
+    attributes: InitialAttributes,
     /// Login name of a member, or `group:` and the name of a group; may be given more than once
     #[arg(long = "member", value_name = "NAME", value_parser = member_name)]
     members: Vec<MemberName>,
@@ -115,7 +115,7 @@ pub(crate) struct RenameGroupArgs {
     /// New name of the group
     new_group_name: String,
     #[command(flatten)]
-    only: GroupEtagAndDryRunOptions,
+    only: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -131,7 +131,7 @@ pub(crate) struct ModifyGroupArgs {
     #[arg(long = "remove-member", value_name = "NAME", value_parser = member_name)]
     remove_members: Vec<MemberName>,
     #[command(flatten)]
-    only: GroupEtagAndDryRunOptions,
+    only: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -139,7 +139,7 @@ pub(crate) struct DeleteGroupArgs {
     /// The group's name
     group_name: String,
     #[command(flatten)]
-    only: GroupEtagAndDryRunOptions,
+    only: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -147,11 +147,11 @@ pub(crate) struct ShowGroupArgs {
     /// The group's name
     group_name: String,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct AddOrRemoveGroupMembersArgs {
+pub(crate) struct MembershipArgs {
     /// The group's name or UUID
     group_name: String,
     /// Login names or UUIDs of accounts
@@ -161,12 +161,12 @@ pub(crate) struct AddOrRemoveGroupMembersArgs {
     #[arg(long = "group", value_name = "GROUP_NAME")]
     groups: Vec<String>,
     #[command(flatten)]
-    only: GroupEtagAndDryRunOptions,
+    only: GroupChangeOptions,
 }
 
 /// Options of the commands that change an existing group.
 #[derive(Args, Debug)]
-struct GroupEtagAndDryRunOptions {
+struct GroupChangeOptions {
     /// Change the group only if it still has this etag, as `group show` shows it
     #[arg(long)]
     etag: Option<String>,
@@ -176,7 +176,7 @@ struct GroupEtagAndDryRunOptions {
 }
 
 impl GroupCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, c, create),
             Self::Rename(c) => client(outer, c, rename),
@@ -197,13 +197,13 @@ impl GroupCliCommand {
     }
 }
 
-async fn rename(args: RenameGroupArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn rename(args: RenameGroupArgs, context: &Context) -> CommandResult {
     let name = AttributeEdit::replace("group_name", [args.new_group_name]);
     let members = MemberChanges::default();
     update(args.old_group_name, vec![name], members, args.only, context).await
 }
 
-async fn modify(args: ModifyGroupArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
     let edits = args.attributes.edits();
     let members = MemberChanges {
         add: args.add_members,
@@ -216,7 +216,7 @@ async fn modify(args: ModifyGroupArgs, context: &CliClientAndOutput) -> CommandR
     update(args.group_name, edits, members, args.only, context).await
 }
 
-impl AddOrRemoveGroupMembersArgs {
+impl MembershipArgs {
     fn members(&self) -> Vec<MemberName> {
         let accounts = self.accounts.iter().map(|it| AccountName::meant_by(it));
         let groups = self.groups.iter().map(|it| GroupName::meant_by(it));
@@ -234,7 +234,7 @@ fn member_name(text: &str) -> Result<MemberName, Infallible> {
     })
 }
 
-async fn create(args: CreateGroupArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
     let new = NewGroup {
         group_name: args.group_name,
         assign_posix_number: args.attributes.posix,
@@ -263,8 +263,8 @@ async fn update(
     group_name: String,
     edits: Vec<AttributeEdit>,
     members: MemberChanges,
-    only: GroupEtagAndDryRunOptions,
-    context: &CliClientAndOutput,
+    only: GroupChangeOptions,
+    context: &Context,
 ) -> CommandResult {
     let change = UpdateGroup {
         group: GroupName::Name(group_name),
@@ -281,10 +281,10 @@ async fn update(
 }
 
 async fn change(
-    args: AddOrRemoveGroupMembersArgs,
+    args: MembershipArgs,
     add: Vec<MemberName>,
     remove: Vec<MemberName>,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     let change = ChangeMembers {
         group: GroupName::meant_by(&args.group_name),
@@ -306,7 +306,7 @@ async fn change(
     }
 }
 
-async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
     let removal = DeleteGroup {
         group: GroupName::Name(args.group_name.clone()),
         etag: args.only.etag,
@@ -319,7 +319,7 @@ async fn delete(args: DeleteGroupArgs, context: &CliClientAndOutput) -> CommandR
 
 /// Shows a group and its members. The members are read after the group, page by page, so they may include changes that
 /// were made meanwhile.
-async fn show(args: ShowGroupArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn show(args: ShowGroupArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let name = GroupName::Name(args.group_name);
     let group = context.client.get_group(&name, read).await?;
@@ -328,15 +328,11 @@ async fn show(args: ShowGroupArgs, context: &CliClientAndOutput) -> CommandResul
 }
 
 /// Shows a group after a change, without its members, because there may be many.
-pub(crate) fn shown(group: Group, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) fn shown(group: Group, context: &Context) -> CommandResult {
     show_with(group, None, context)
 }
 
-fn show_with(
-    group: Group,
-    members: Option<&[Member]>,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> CommandResult {
     let record = &GroupCliOutput::from(group);
     let text = record.to_text(members);
     let members = members.map(|members| members.iter().map(GroupMemberJson::of).collect());
@@ -419,7 +415,7 @@ impl From<Group> for GroupCliOutput {
 impl GroupCliOutput {
     /// Describes the group in a block of text, with one line for each of the given members.
     pub(crate) fn to_text(&self, members: Option<&[Member]>) -> String {
-        let mut rows = NameValueTextTable::default();
+        let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("group name", &self.group_name);
         rows.attributes(&self.attributes, &self.referenced);

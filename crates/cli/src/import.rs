@@ -31,9 +31,7 @@ use std::{
 use clap::Args;
 use futures_util::{Stream, StreamExt as _};
 use quorid_directory::{LoginName, Schema};
-pub(crate) use quorid_formats::{
-    AccountFileFormat, FileLineAndOffset, lines::AccountImportFileReader,
-};
+pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
 use quorid_formats::{
     columns::{ImportColumnMapping, ImportColumnRules, mapping},
     lines::{ImportReadError, ParsedImportLine},
@@ -41,9 +39,9 @@ use quorid_formats::{
 use tokio::sync::{Mutex, mpsc};
 
 use super::{
-    context::CliClientAndOutput,
+    context::Context,
     destination::{CliOutputDestination, check_not_overwritten},
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{Cause, CommandFailure, IntoCommandFailure as _},
     interrupted, schema,
 };
 use dry_run::DryRunCreatedObjects;
@@ -53,7 +51,7 @@ use importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect};
 use memberships::ImportedMemberships;
 use references::DeferredReferences;
 pub(crate) use report::ENTRIES;
-use report::{ImportProgressReporter, LINES, SingularAndPluralNoun};
+use report::{ImportProgressReporter, LINES, Noun};
 pub(crate) use spool::EncryptedSpool;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -139,13 +137,13 @@ pub(crate) struct AccountImportOptions {
 }
 
 /// Description of an import's source, for messages and the progress bar.
-pub(crate) struct ImportSourceNameAndSize {
+pub(crate) struct SourceInfo {
     /// Name of the imported file or LDAP server in messages.
     pub(crate) name: String,
     /// Size of the imported file in bytes. None if it is unknown.
     pub(crate) bytes: Option<u64>,
     /// Name of an imported item in messages: a line of a file, or an entry of an LDAP server.
-    pub(crate) unit: SingularAndPluralNoun,
+    pub(crate) unit: Noun,
 }
 
 impl AccountImportOptions {
@@ -163,10 +161,7 @@ impl AccountImportOptions {
     }
 }
 
-pub(crate) async fn run(
-    args: ImportAccountsArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
     if let Some(rejected) = &args.how.rejected {
         check_not_overwritten(&args.file, rejected, "--rejected")?;
     }
@@ -180,7 +175,7 @@ pub(crate) async fn run(
         EncryptedSpool::new(),
     )
     .or_failure(CommandFailure::usage, &source.name)?;
-    let origin = ImportSourceNameAndSize {
+    let origin = SourceInfo {
         name: source.name,
         bytes: source.bytes,
         unit: LINES,
@@ -191,10 +186,10 @@ pub(crate) async fn run(
 /// Imports all accounts of a source, then its groups, and prints the summary.
 pub(crate) async fn import_lines(
     mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
-    origin: ImportSourceNameAndSize,
+    origin: SourceInfo,
     how: AccountImportOptions,
     columns: &ImportColumnRules<'static>,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<(), CommandFailure> {
     let (schema, update) = (columns.schema, columns.update);
     let in_flight = usize::from(how.in_flight);
@@ -269,7 +264,7 @@ pub(crate) async fn import_lines(
 /// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
 /// which are set when all accounts exist.
 async fn report_lines(
-    outcomes: impl Stream<Item = (FileLineAndOffset, ImportLineOutcome)>,
+    outcomes: impl Stream<Item = (FilePosition, ImportLineOutcome)>,
     schema: &Schema,
     report: &mut ImportProgressReporter,
 ) -> Result<(Vec<DeferredReferences>, ImportedMemberships), CommandFailure> {
@@ -361,23 +356,23 @@ async fn process(
     turns: &LocksByLoginName,
     importer: Arc<AccountImporter>,
     item: Result<ParsedImportLine, ImportReadError>,
-) -> (FileLineAndOffset, ImportLineOutcome) {
+) -> (FilePosition, ImportLineOutcome) {
     let line = match item {
         Ok(line) => line,
         Err(error) => {
-            let position = FileLineAndOffset {
+            let position = FilePosition {
                 line: error.line,
                 bytes: 0,
             };
             let cause = match error.is_truncated {
-                true => CliFailureReasonCode::TruncatedFile,
-                false => CliFailureReasonCode::Io,
+                true => Cause::TruncatedFile,
+                false => Cause::Io,
             };
             let failure = CommandFailure::partly_done(cause, error.to_string());
             return (position, ImportLineOutcome::Stopped(failure));
         }
     };
-    let position = FileLineAndOffset {
+    let position = FilePosition {
         line: line.number,
         bytes: line.bytes,
     };

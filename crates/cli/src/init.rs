@@ -3,20 +3,16 @@
 use clap::Args;
 use quorid_api::{Client, ClientConfig, ClientTlsFiles, proto::SharedSettings, tls};
 use quorid_ldap::LdapTreeLayout;
-use quorid_net::certs::{
-    self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, LEAF_DAYS,
-};
+use quorid_net::certs::{self, AUTHORITY_DAYS, CertOptions, CertPaths, LEAF_DAYS};
 use quorid_node::RaftTimingPreset;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_server::first_server::begin_cluster;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use crate::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    installation::{
-        LocalServerInstallation, ServerInstallOptions, operator::OperatorConfigFolderOption,
-    },
+    installation::{LocalServerInstallation, ServerInstallOptions, operator::ClientDirOption},
     record::time,
     terminal::{CliOutputWriter, escape},
 };
@@ -43,7 +39,7 @@ pub(crate) struct InitClusterArgs {
     hosts: Vec<String>,
     /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in
     #[arg(long, value_enum, default_value_t)]
-    access: AnonymousAccessMode,
+    access: AccessMode,
     /// Raft time-outs for servers at one site (lan), in several regions (wan), or on overloaded machines (busy)
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
@@ -54,7 +50,7 @@ pub(crate) struct InitClusterArgs {
     #[command(flatten)]
     place: ServerInstallOptions,
     #[command(flatten)]
-    operator: OperatorConfigFolderOption,
+    operator: ClientDirOption,
 }
 
 pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult {
@@ -74,13 +70,13 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         .check()
         .or_failure(CommandFailure::usage, "cannot set up this server")?;
 
-    let authority = CertificateAndKeyPaths::authority(&operator.dir);
+    let authority = CertPaths::authority(&operator.dir);
     if !authority.key.exists() {
         certs::make_ca(&operator.dir, AUTHORITY_DAYS)?;
     }
-    let shown = CertificateCreationOptions {
+    let shown = CertOptions {
         force: true,
-        ..CertificateCreationOptions::in_dir(&operator.dir)
+        ..CertOptions::in_dir(&operator.dir)
     };
     certs::make_operator(OPERATOR, &shown)?;
     let public_key = certs::key_of(&installed.certificate().key)?;

@@ -16,13 +16,13 @@ use std::{
 
 use clap::Args;
 use quorid_net::{
-    certs::{CertificateAndKeyPaths, write_file},
-    named_server::ServerNameAndAddresses,
+    certs::{CertPaths, write_file},
+    named_server::NamedServer,
 };
 use quorid_server::first_server::is_in_use;
 
-pub(crate) use self::start::InstalledServerLaunchMethod;
-use self::user::UnixUidAndGid;
+pub(crate) use self::start::LaunchMethod;
+use self::user::UnixUser;
 use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const SYSTEM_DIR: &str = "/etc/quorid";
@@ -60,7 +60,7 @@ pub(crate) struct LocalServerInstallation {
     place: ServerInstallOptions,
     name: String,
     /// User of the operating system that the server runs as. None for the user who runs this command.
-    user: Option<UnixUidAndGid>,
+    user: Option<UnixUser>,
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
     runs: bool,
 }
@@ -176,17 +176,17 @@ impl LocalServerInstallation {
     }
 
     /// Paths of the server's certificate and private key.
-    pub(crate) fn certificate(&self) -> CertificateAndKeyPaths {
-        CertificateAndKeyPaths::named(&self.tls_dir(), &self.name)
+    pub(crate) fn certificate(&self) -> CertPaths {
+        CertPaths::named(&self.tls_dir(), &self.name)
     }
 
     /// Name and addresses of the installed server, if clients and other servers reach this machine at `host`.
-    pub(crate) fn server(&self, host: &str) -> ServerNameAndAddresses {
+    pub(crate) fn server(&self, host: &str) -> NamedServer {
         let at = |port| match host.contains(':') {
             true => format!("[{host}]:{port}"),
             false => format!("{host}:{port}"),
         };
-        ServerNameAndAddresses {
+        NamedServer {
             name: self.name.clone(),
             client_address: at(self.place.client_port),
             peer_address: at(self.place.peer_port),
@@ -258,7 +258,7 @@ impl ServerInstallOptions {
         if !config.exists() {
             return Ok(());
         }
-        remove(&CertificateAndKeyPaths::named(&self.dir.join("tls"), name).key)?;
+        remove(&CertPaths::named(&self.dir.join("tls"), name).key)?;
         remove(&config)
     }
 
@@ -288,7 +288,7 @@ fn remove(file: &Path) -> CommandResult {
     }
 }
 
-fn give_all(path: &Path, user: &UnixUidAndGid) -> io::Result<()> {
+fn give_all(path: &Path, user: &UnixUser) -> io::Result<()> {
     chown(path, Some(user.id), Some(user.group))?;
     if path.is_dir() {
         for entry in fs::read_dir(path)? {

@@ -19,10 +19,10 @@ use serde_json::json;
 pub(crate) use self::inviter::host_of;
 use self::inviter::{InviterSession, refused};
 use crate::{
-    ClusterClientCommandArgs,
+    ClientArgs,
     cluster::{catch_up, members},
     confirmation::ConfirmationOption,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     options::parse_duration,
     terminal::escape,
@@ -44,7 +44,7 @@ Needs an operator's certificate, and the key of the cluster's authority, which s
 pub(crate) enum OperatorCliCommand {
     /// Invites somebody to be an operator, and prints the `join` command
     #[command(after_help = OPERATOR_EXAMPLES)]
-    Invite(ClusterClientCommandArgs<InviteOperatorArgs>),
+    Invite(ClientArgs<InviteOperatorArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -87,12 +87,12 @@ pub(crate) struct InviteCommandOptions {
 }
 
 /// How an invited server becomes a member of the cluster: as an additional server, or in place of a lost one.
-enum AddOrReplaceServerMode {
+enum JoinMode {
     Added { learner: bool },
     InPlaceOf(String),
 }
 
-impl AddOrReplaceServerMode {
+impl JoinMode {
     fn of(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
         let is_there = |name: &str| view.servers.iter().any(|it| it.name == name);
         let name = &args.name;
@@ -129,9 +129,9 @@ fn taken(name: &str) -> CommandFailure {
     ))
 }
 
-pub(crate) async fn server(args: InviteServerArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let place = AddOrReplaceServerMode::of(&args, &view)?;
+    let place = JoinMode::of(&args, &view)?;
     // An unsuitable server name is refused before the invitation is printed.
     let hosts = ["localhost".to_owned()];
     certs::check_applicant(&NewCertificateSubject::Server {
@@ -144,7 +144,7 @@ pub(crate) async fn server(args: InviteServerArgs, context: &CliClientAndOutput)
     let name = args.name.clone();
     let mut inviter =
         InviterSession::new(Invited::Server(args.name), &args.invitation, &view, context)?;
-    if let AddOrReplaceServerMode::InPlaceOf(lost) = &place {
+    if let JoinMode::InPlaceOf(lost) = &place {
         inviter.allow_hosts_of(lost);
     }
     loop {
@@ -179,10 +179,7 @@ pub(crate) async fn server(args: InviteServerArgs, context: &CliClientAndOutput)
     }
 }
 
-pub(crate) async fn operator(
-    args: InviteOperatorArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn operator(args: InviteOperatorArgs, context: &Context) -> CommandResult {
     certs::check_applicant(&NewCertificateSubject::Operator(&args.name))?;
     let view = context.client.cluster().await?;
     let name = args.name.clone();
@@ -196,15 +193,15 @@ pub(crate) async fn operator(
 
 /// Adds a running server to the cluster. Returns when the server has received the whole directory.
 async fn join(
-    place: &AddOrReplaceServerMode,
+    place: &JoinMode,
     name: &str,
     request: &InvitedRequest,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<ClusterView, Error> {
     let (client_address, peer_address) =
         (request.client_address.clone(), request.peer_address.clone());
     match place {
-        AddOrReplaceServerMode::Added { learner } => {
+        JoinMode::Added { learner } => {
             let request = AddServerRequest {
                 server_name: name.to_owned(),
                 client_address,
@@ -216,7 +213,7 @@ async fn join(
                 added => added,
             }
         }
-        AddOrReplaceServerMode::InPlaceOf(lost) => {
+        JoinMode::InPlaceOf(lost) => {
             let request = ReplaceServerRequest {
                 server_name: lost.clone(),
                 new_server_name: name.to_owned(),

@@ -18,8 +18,8 @@ use quorid_api::{
 };
 use quorid_lab::interrupted;
 use quorid_net::{
-    certs::{self, CertificateFileError, NewCertificateSubject, write_file},
-    named_server::ServerNameAndAddresses,
+    certs::{self, CertError, NewCertificateSubject, write_file},
+    named_server::NamedServer,
 };
 use serde_json::json;
 use tokio::{
@@ -28,11 +28,10 @@ use tokio::{
 };
 
 use crate::{
-    errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _},
+    errors::{Cause, CommandFailure, IntoCommandFailure as _},
     health::is_ready,
     installation::{
-        InstalledServerLaunchMethod, LocalServerInstallation, ServerInstallOptions,
-        operator::OperatorConfigFolderOption,
+        LaunchMethod, LocalServerInstallation, ServerInstallOptions, operator::ClientDirOption,
     },
     terminal::{CliOutputWriter, escape},
 };
@@ -63,7 +62,7 @@ pub(crate) struct JoinClusterArgs {
     #[command(flatten)]
     place: ServerInstallOptions,
     #[command(flatten)]
-    operator: OperatorConfigFolderOption,
+    operator: ClientDirOption,
 }
 
 pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
@@ -96,7 +95,7 @@ fn read_token() -> Result<String, CommandFailure> {
 
 /// Fails if the name of the invited server or operator cannot be in a certificate. This is checked before any file is
 /// written, because file names contain the name.
-pub(crate) fn check_invited(invited: &Invited) -> Result<(), CertificateFileError> {
+pub(crate) fn check_invited(invited: &Invited) -> Result<(), CertError> {
     match invited {
         Invited::Server(name) => certs::check_server_name(name),
         Invited::Operator(name) => certs::check_applicant(&NewCertificateSubject::Operator(name)),
@@ -149,7 +148,7 @@ async fn join_as_server(
     // An earlier run of `quorid join` may have been interrupted when the server was already a member of the cluster.
     // Then only the final output of that run is missing.
     let started = match installed.runs() && is_ready(&installed.config()).await {
-        true => Some(InstalledServerLaunchMethod::Before),
+        true => Some(LaunchMethod::Before),
         false => become_member(guest, &installed, &server, hosts, args.place.no_start).await?,
     };
     installed.finish()?;
@@ -181,10 +180,10 @@ async fn join_as_server(
 async fn become_member(
     guest: &InvitedMachineClient<'_>,
     installed: &LocalServerInstallation,
-    server: &ServerNameAndAddresses,
+    server: &NamedServer,
     hosts: Vec<String>,
     starts_later: bool,
-) -> Result<Option<InstalledServerLaunchMethod>, CommandFailure> {
+) -> Result<Option<LaunchMethod>, CommandFailure> {
     let request = InvitedRequest {
         public_key: certs::key_of(&installed.certificate().key)?,
         hosts,
@@ -323,7 +322,7 @@ pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
         }
     };
     let why = format!("the invitation is refused: {}", answer.why);
-    Some(CommandFailure::check_failed(CliFailureReasonCode::Invitation, why).hint(hint))
+    Some(CommandFailure::check_failed(Cause::Invitation, why).hint(hint))
 }
 
 /// Converts a connection error of `quorid join` to a failure. The usual hints are replaced, because options such as
@@ -349,7 +348,7 @@ fn connection_failure(error: Error) -> CommandFailure {
 fn unanswered() -> CommandFailure {
     let why = "nobody answers for this invitation: it was used already, has expired, or the command \
                that printed it has ended";
-    CommandFailure::check_failed(CliFailureReasonCode::Invitation, why).hint(
+    CommandFailure::check_failed(Cause::Invitation, why).hint(
         "quorid cluster invite NAME or quorid operator invite NAME, as an operator; keep it running \
          until this command has finished",
     )

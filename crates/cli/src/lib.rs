@@ -73,9 +73,9 @@ use tokio::runtime::Runtime;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use context::CliClientAndOutput;
+use context::Context;
 use errors::{CliExitCode, CommandFailure, CommandResult, IntoCommandFailure as _};
-use options::{CliOutputOptions, ClusterConnectionCliOptions};
+use options::{CliOutputOptions, ConnectionOptions};
 use settings::ResolvedCliClientSettings;
 use terminal::{CliOutputFormat, CliOutputWriter, ColorMode};
 
@@ -99,7 +99,7 @@ Try `quorid <command> --help` for a command's options and examples.";
 #[command(name = "quorid", version = env!("QUORID_VERSION"), after_help = EXIT_CODES, arg_required_else_help = true)]
 pub(crate) struct QuoridCommandLine {
     #[command(flatten)]
-    options: ClusterConnectionCliOptions,
+    options: ConnectionOptions,
     #[command(subcommand)]
     command: CliCommand,
 }
@@ -111,52 +111,52 @@ enum CliCommand {
     Serve(Box<ServeArgs>),
     /// Creates an account and prints its UUID
     #[command(after_help = create::EXAMPLES)]
-    Create(ClusterClientCommandArgs<create::CreateAccountArgs>),
+    Create(ClientArgs<create::CreateAccountArgs>),
     /// Shows the account with a login name
     #[command(after_help = lookup::EXAMPLES)]
-    Lookup(ClusterClientCommandArgs<lookup::LookupAccountArgs>),
+    Lookup(ClientArgs<lookup::LookupAccountArgs>),
     /// Shows the account with a UUID
     #[command(after_help = reverse_lookup::EXAMPLES)]
-    ReverseLookup(ClusterClientCommandArgs<reverse_lookup::LookupByUuidArgs>),
+    ReverseLookup(ClientArgs<reverse_lookup::LookupByUuidArgs>),
     /// Prints the SSH keys of an account that may log in, for sshd
     #[command(after_help = ssh_keys::EXAMPLES)]
-    SshKeys(ClusterClientCommandArgs<ssh_keys::ShowSshKeysArgs>),
+    SshKeys(ClientArgs<ssh_keys::ShowSshKeysArgs>),
     /// Changes an account: names, attributes or password
     #[command(after_help = modify::EXAMPLES)]
-    Modify(Box<ClusterClientCommandArgs<modify::ModifyAccountArgs>>),
+    Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
     /// Prints a link to set a new password in a browser
     #[command(after_help = password_link::EXAMPLES)]
-    PasswordLink(ClusterClientCommandArgs<password_link::CreatePasswordResetLinkArgs>),
+    PasswordLink(ClientArgs<password_link::PasswordLinkArgs>),
     /// Disables an account and ends its sessions
     #[command(after_help = disable::DISABLE_EXAMPLES)]
-    Disable(ClusterClientCommandArgs<disable::DisableOrEnableAccountArgs>),
+    Disable(ClientArgs<disable::ActivationArgs>),
     /// Lets a disabled account log in again
     #[command(after_help = disable::ENABLE_EXAMPLES)]
-    Enable(ClusterClientCommandArgs<disable::DisableOrEnableAccountArgs>),
+    Enable(ClientArgs<disable::ActivationArgs>),
     /// Deletes an account
     #[command(after_help = delete::EXAMPLES)]
-    Delete(ClusterClientCommandArgs<delete::DeleteAccountArgs>),
+    Delete(ClientArgs<delete::DeleteAccountArgs>),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
-    Get(ClusterClientCommandArgs<get::ListObjectsArgs>),
+    Get(ClientArgs<get::ListObjectsArgs>),
     /// Shows changes of the directory with their authors
     #[command(after_help = changes::CHANGES_EXAMPLES)]
-    Changes(ClusterClientCommandArgs<changes::ListChangesArgs>),
+    Changes(ClientArgs<changes::ListChangesArgs>),
     /// Shows the changes of one account or group
     #[command(after_help = changes::HISTORY_EXAMPLES)]
-    History(ClusterClientCommandArgs<changes::ShowObjectHistoryArgs>),
+    History(ClientArgs<changes::ShowObjectHistoryArgs>),
     /// Undoes one change, unless a later change depends on it
     #[command(after_help = changes::REVERT_EXAMPLES)]
-    Revert(ClusterClientCommandArgs<changes::RevertChangeArgs>),
+    Revert(ClientArgs<changes::RevertChangeArgs>),
     /// Restores a deleted account or group, or a backup
     #[command(after_help = deleted::RESTORE_EXAMPLES)]
-    Restore(Box<ClusterClientCommandArgs<deleted::RestoreObjectOrBackupArgs>>),
+    Restore(Box<ClientArgs<deleted::RestoreArgs>>),
     /// Permanently erases a deleted account or group
     #[command(after_help = deleted::PURGE_EXAMPLES)]
-    Purge(ClusterClientCommandArgs<deleted::PurgeObjectArgs>),
+    Purge(ClientArgs<deleted::PurgeObjectArgs>),
     /// Makes a reserved login name available again
     #[command(after_help = deleted::FREE_NAME_EXAMPLES)]
-    FreeName(ClusterClientCommandArgs<deleted::ReleaseReservedLoginNameArgs>),
+    FreeName(ClientArgs<deleted::ReleaseArgs>),
     /// Creates, changes and shows groups of accounts
     #[command(subcommand)]
     Group(group::GroupCliCommand),
@@ -180,13 +180,13 @@ enum CliCommand {
     Schema(schema::SchemaCliCommand),
     /// Checks whether a password is correct for an account
     #[command(after_help = check_password::EXAMPLES)]
-    CheckPassword(ClusterClientCommandArgs<check_password::CheckPasswordArgs>),
+    CheckPassword(ClientArgs<check_password::CheckPasswordArgs>),
     /// Creates accounts from a CSV, JSON lines or LDIF file
     #[command(after_help = import::EXAMPLES)]
-    Import(ClusterClientCommandArgs<import::ImportAccountsArgs>),
+    Import(ClientArgs<import::ImportAccountsArgs>),
     /// Writes all accounts to a CSV, JSON lines or LDIF file
     #[command(after_help = export::EXAMPLES)]
-    Export(ClusterClientCommandArgs<export::ExportAccountsArgs>),
+    Export(ClientArgs<export::ExportAccountsArgs>),
     /// Copies accounts and groups from another LDAP server
     #[command(subcommand)]
     Migrate(migrate::MigrateCliCommand),
@@ -219,13 +219,13 @@ enum CliCommand {
     Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
     /// Lists and reapplies changes that only a stopped server has
     #[command(after_help = salvage::EXAMPLES)]
-    Salvage(ClusterClientCommandArgs<salvage::SalvageChangesArgs>),
+    Salvage(ClientArgs<salvage::SalvageChangesArgs>),
     /// Starts three servers on this machine, to try Quorid
     #[command(after_help = demo::EXAMPLES)]
     Demo(OfflineCommandArgs<demo::DemoCommandArgs>),
     /// Measures requests per second and their latencies
     #[command(after_help = bench::EXAMPLES)]
-    Bench(ClusterClientCommandArgs<bench::BenchArgs>),
+    Bench(ClientArgs<bench::BenchArgs>),
     /// Prints a shell completion script
     #[command(after_help = completions::EXAMPLES)]
     Completions(completions::ShellCompletionsArgs),
@@ -236,11 +236,11 @@ enum CliCommand {
 
 /// Arguments of a command that sends requests to a cluster, with the options that all such commands share.
 #[derive(Args, Debug)]
-pub(crate) struct ClusterClientCommandArgs<A: Args> {
+pub(crate) struct ClientArgs<A: Args> {
     #[command(flatten)]
     args: A,
     #[command(flatten)]
-    options: ClusterConnectionCliOptions,
+    options: ConnectionOptions,
 }
 
 /// Arguments of a command that works on this machine only, with the options for its output format.
@@ -341,11 +341,11 @@ pub fn main() -> ExitCode {
 /// Reads the client's settings, runs a client command until it ends or is interrupted, and stores the server addresses
 /// that the client has learned. `outer` are the options before the command's name.
 pub(crate) fn client<A: Args>(
-    outer: ClusterConnectionCliOptions,
-    command: ClusterClientCommandArgs<A>,
-    run: impl AsyncFnOnce(A, &CliClientAndOutput) -> CommandResult,
+    outer: ConnectionOptions,
+    command: ClientArgs<A>,
+    run: impl AsyncFnOnce(A, &Context) -> CommandResult,
 ) -> ExitCode {
-    let ClusterClientCommandArgs { args, options } = command;
+    let ClientArgs { args, options } = command;
     let options = options.over(outer);
     let environment = |name: &str| env::var_os(name);
     let early = CliOutputWriter {
@@ -366,7 +366,7 @@ pub(crate) fn client<A: Args>(
         Err(failure) => return ended(out, Err(failure)),
     };
     let result = runtime.block_on(async {
-        let context = CliClientAndOutput::open(&settings)?;
+        let context = Context::open(&settings)?;
         let result = tokio::select! {
             // The command is polled before the Ctrl-C handler, because it may handle an interruption itself.
             biased;
@@ -383,7 +383,7 @@ pub(crate) fn client<A: Args>(
 
 /// Runs a command that contacts no server and accepts output options.
 pub(crate) fn offline<A: Args>(
-    outer: &ClusterConnectionCliOptions,
+    outer: &ConnectionOptions,
     command: OfflineCommandArgs<A>,
     run: impl FnOnce(&A, CliOutputWriter) -> CommandResult,
 ) -> ExitCode {
@@ -393,14 +393,14 @@ pub(crate) fn offline<A: Args>(
 /// Runs a command that contacts no server. `display` has the output options given after the
 /// command's name, if the command accepts any.
 pub(crate) fn local(
-    outer: &ClusterConnectionCliOptions,
+    outer: &ConnectionOptions,
     display: Option<CliOutputOptions>,
     run: impl FnOnce(CliOutputWriter) -> CommandResult,
 ) -> ExitCode {
     let environment = |name: &str| env::var_os(name);
-    let options = ClusterConnectionCliOptions {
+    let options = ConnectionOptions {
         display: display.unwrap_or_default().over(outer.display.clone()),
-        ..ClusterConnectionCliOptions::default()
+        ..ConnectionOptions::default()
     };
     let out = CliOutputWriter {
         format: settings::early_format(&options, &environment),

@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::AccountName;
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult,
     record::AccountCliOutput,
 };
 
@@ -19,18 +19,18 @@ pub(crate) struct LookupAccountArgs {
     /// Login name or UUID of the account to show
     login_name: String,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
-pub(crate) async fn run(args: LookupAccountArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandResult {
     show(AccountName::meant_by(&args.login_name), &args.read, context).await
 }
 
 /// Shows an account by its login name or UUID.
 pub(crate) async fn show(
     name: AccountName,
-    read: &ReadConsistencyCliOptions,
-    context: &CliClientAndOutput,
+    read: &ConsistencyOptions,
+    context: &Context,
 ) -> CommandResult {
     let account = context
         .client

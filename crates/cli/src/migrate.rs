@@ -9,12 +9,12 @@ use quorid_api::Password;
 use quorid_formats::entries::{LdifImportConverter, LdifLoginNamesError};
 
 use super::{
-    ClusterClientCommandArgs,
-    context::CliClientAndOutput,
+    ClientArgs,
+    context::Context,
     errors::{CommandFailure, IntoCommandFailure as _},
     import::{
-        self, AccountImportFileReader, AccountImportOptions, ENTRIES, EncryptedSpool,
-        FileLineAndOffset, ImportSourceNameAndSize,
+        self, AccountImportFileReader, AccountImportOptions, ENTRIES, EncryptedSpool, FilePosition,
+        SourceInfo,
     },
     password, schema,
 };
@@ -39,7 +39,7 @@ Exit code 7 if entries were rejected; the rest is imported.";
 pub(crate) enum MigrateCliCommand {
     /// Copies the people and groups of an LDAP server to Quorid; may be repeated
     #[command(after_help = LDAP_EXAMPLES)]
-    Ldap(Box<ClusterClientCommandArgs<LdapMigrationArgs>>),
+    Ldap(Box<ClientArgs<LdapMigrationArgs>>),
 }
 
 #[derive(Args, Debug)]
@@ -94,10 +94,7 @@ pub(crate) struct LdapMigrationArgs {
 /// accounts, so they are named.
 const ASKED_FOR: [&str; 3] = ["*", "nsAccountLock", "pwdAccountLockedTime"];
 
-pub(crate) async fn ldap(
-    args: LdapMigrationArgs,
-    context: &CliClientAndOutput,
-) -> Result<(), CommandFailure> {
+pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(), CommandFailure> {
     let schema = schema::load_schema(context).await?;
     let columns = args.how.columns(schema, true)?;
     let password = match &args.bind {
@@ -118,7 +115,7 @@ pub(crate) async fn ldap(
     for filter in [&args.people, &args.groups] {
         let take = |entry| {
             count += 1;
-            let position = FileLineAndOffset {
+            let position = FilePosition {
                 line: count,
                 bytes: 0,
             };
@@ -148,7 +145,7 @@ pub(crate) async fn ldap(
             LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
         })?;
     }
-    let origin = ImportSourceNameAndSize {
+    let origin = SourceInfo {
         name,
         bytes: None,
         unit: ENTRIES,

@@ -5,12 +5,11 @@ use quorid_api::{AccountName, Error, Password, PasswordChange, Reason, UpdateAcc
 
 use super::{
     assignment::AttributeChangeCliOptions,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     factor::{LoginRequirementScope, LoginRequirementWarnings},
     password::{
-        self, NewPasswordInputCliOptions, PasswordInputCliOptions, PasswordInputSource,
-        PasswordPrompt,
+        self, NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt,
     },
     record::AccountCliOutput,
     terminal::escape,
@@ -39,7 +38,7 @@ pub(crate) struct ModifyAccountArgs {
     #[command(flatten)]
     password: PasswordInputCliOptions,
     #[command(flatten)]
-    new_password: NewPasswordInputCliOptions,
+    new_password: NewPasswordOptions,
     /// Change the account only if it still has this etag, as `lookup` shows it
     #[arg(long)]
     etag: Option<String>,
@@ -48,7 +47,7 @@ pub(crate) struct ModifyAccountArgs {
     dry_run: bool,
 }
 
-pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandResult {
     if let Some(name) = args.new_login_name.as_ref().filter(|it| it.contains('=')) {
         let why = format!("`{name}` cannot be the new login name, because it contains `=`");
         return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
@@ -98,7 +97,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &CliClientAndOutput) -
 pub(crate) async fn with_current_password<T>(
     given: Option<Password>,
     login_name: &str,
-    context: &CliClientAndOutput,
+    context: &Context,
     send: impl AsyncFn(Option<Password>) -> Result<T, Error>,
 ) -> CommandResult<T> {
     let may_ask = given.is_none() && password::can_ask();
@@ -115,7 +114,7 @@ pub(crate) async fn with_current_password<T>(
 pub(crate) fn read_current_password(
     source: PasswordInputSource,
     login_name: &str,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
         text: &format!("Password of {}: ", escape(login_name)),
@@ -128,7 +127,7 @@ pub(crate) fn read_current_password(
 fn new(
     source: PasswordInputSource,
     login_name: &str,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
         text: &format!("New password for {}: ", escape(login_name)),

@@ -25,7 +25,7 @@ pub(crate) struct CliOutputOptions {
 /// configuration file.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Client options")]
-pub(crate) struct ClusterConnectionCliOptions {
+pub(crate) struct ConnectionOptions {
     /// Addresses of one or more servers; the client discovers the others [env: QUORID_SERVERS]
     #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',')]
     pub(crate) servers: Vec<String>,
@@ -60,7 +60,7 @@ pub(crate) struct ClusterConnectionCliOptions {
     pub(crate) display: CliOutputOptions,
 }
 
-impl ClusterConnectionCliOptions {
+impl ConnectionOptions {
     /// Adds the options that were given before the command's name, in `outer`, to those that were given after it. An
     /// option that was given in both places keeps its value from `self`.
     pub(crate) fn over(self, outer: Self) -> Self {

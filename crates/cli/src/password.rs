@@ -36,7 +36,7 @@ pub(crate) struct PasswordInputCliOptions {
 
 /// Options for the new password of an account.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct NewPasswordInputCliOptions {
+pub(crate) struct NewPasswordOptions {
     /// The account's new password; without a value, the command asks for it on the terminal. A value given here can be
     /// seen by every user of this machine
     #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "new-password-source")]
@@ -72,7 +72,7 @@ impl PasswordInputCliOptions {
     }
 }
 
-impl NewPasswordInputCliOptions {
+impl NewPasswordOptions {
     pub(crate) fn source(&self) -> Option<PasswordInputSource> {
         source(
             &self.new_password,
@@ -218,7 +218,7 @@ mod tests {
         #[command(flatten)]
         password: PasswordInputCliOptions,
         #[command(flatten)]
-        new_password: NewPasswordInputCliOptions,
+        new_password: NewPasswordOptions,
     }
 
     fn parse(line: &str) -> Result<PasswordOptionsTestParser, clap::Error> {

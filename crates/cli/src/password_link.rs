@@ -7,8 +7,7 @@ use quorid_api::{AccountName, NewPasswordLink};
 use serde_json::json;
 
 use super::{
-    context::CliClientAndOutput, errors::CommandResult, record::time, terminal::escape,
-    token::lifetime,
+    context::Context, errors::CommandResult, record::time, terminal::escape, token::lifetime,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -22,7 +21,7 @@ The link works once, for anybody who has it, so send it only to the owner of the
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[derive(Args, Debug)]
-pub(crate) struct CreatePasswordResetLinkArgs {
+pub(crate) struct PasswordLinkArgs {
     /// Login name of the account whose password the link sets
     #[arg(required_unless_present = "new_operator")]
     account: Option<String>,
@@ -46,10 +45,7 @@ fn within_a_week(text: &str) -> Result<Duration, String> {
     }
 }
 
-pub(crate) async fn run(
-    args: CreatePasswordResetLinkArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandResult {
     let lifetime = args.expires;
     let link = match args.account {
         Some(account) => {

@@ -13,7 +13,7 @@ use super::{
     errors::CommandResult,
     terminal::{STRONG, escape},
 };
-use crate::context::CliClientAndOutput;
+use crate::context::Context;
 
 /// Fields of an account, with the same names as in the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -122,13 +122,13 @@ impl AccountCliOutput {
     }
 
     /// Prints the account as a block of text, or as one JSON object with the revision of the directory.
-    pub(crate) fn show(&self, context: &CliClientAndOutput) -> CommandResult {
+    pub(crate) fn show(&self, context: &Context) -> CommandResult {
         context.show(self, self.to_text())
     }
 
     /// Formats the account as several lines of text.
     pub(crate) fn to_text(&self) -> String {
-        let mut rows = NameValueTextTable::default();
+        let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("login name", &self.login_name);
         if self.kind.is_empty() {
@@ -223,9 +223,9 @@ pub(crate) fn now_ms() -> u64 {
 
 /// Text output as rows of a name and a value, which are printed in two columns.
 #[derive(Default)]
-pub(crate) struct NameValueTextTable(Vec<(String, String)>);
+pub(crate) struct Fields(Vec<(String, String)>);
 
-impl NameValueTextTable {
+impl Fields {
     /// Adds a row, unless the value is empty, such as the id that a new object would have in a dry run.
     pub(crate) fn push(&mut self, name: &str, value: &str) {
         if !value.is_empty() {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::addresses::set_addresses;
 use quorid_server::recover::{
     ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, look, recover,
@@ -52,7 +52,7 @@ pub(crate) struct RecoverClusterArgs {
     accept_loss: bool,
     /// Only record new addresses of all members of the cluster, each as NAME=PEER_ADDRESS,CLIENT_ADDRESS
     #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
-    addresses: Vec<ServerNameAndAddresses>,
+    addresses: Vec<NamedServer>,
 }
 
 pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorid_directory::FeatureLevel;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::secrets::ADVICE;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_server::{
     config::{ServeArgs, ServerSettings, ValidatedServerConfig},
-    restore::{AccountWithNonCanonicalLoginName, BackupRestoreSummary, restore},
+    restore::{BackupRestoreSummary, NonCanonicalAccount, restore},
 };
 use serde_json::json;
 
@@ -24,7 +24,7 @@ use super::{
 /// cluster.
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Options for a backup")]
-pub(crate) struct RestoreTargetServerOptions {
+pub(crate) struct TargetOptions {
     /// Use the data directory, name and addresses in this configuration file of a server
     #[arg(long, value_name = "FILE")]
     server_config: Option<PathBuf>,
@@ -47,13 +47,13 @@ pub(crate) struct RestoreTargetServerOptions {
     keys: BackupDecryptionOptions,
 }
 
-impl RestoreTargetServerOptions {
+impl TargetOptions {
     /// Whether the options ask for the restoration of a backup, and not of a deleted account or group.
     pub(crate) fn are_given(&self) -> bool {
         self.server_config.is_some() || self.data_dir.is_some() || self.end_sessions
     }
 
-    fn server(&self) -> CommandResult<(PathBuf, ServerNameAndAddresses)> {
+    fn server(&self) -> CommandResult<(PathBuf, NamedServer)> {
         if let Some(path) = &self.server_config {
             let args = ServeArgs {
                 config: Some(path.clone()),
@@ -73,7 +73,7 @@ impl RestoreTargetServerOptions {
                 )
             })
         };
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: needed(&self.name, "--name")?,
             client_address: needed(&self.client_address, "--client-address")?,
             peer_address: needed(&self.peer_address, "--peer-address")?,
@@ -83,11 +83,7 @@ impl RestoreTargetServerOptions {
     }
 }
 
-pub(crate) fn run(
-    file: &str,
-    options: &RestoreTargetServerOptions,
-    out: CliOutputWriter,
-) -> CommandResult {
+pub(crate) fn run(file: &str, options: &TargetOptions, out: CliOutputWriter) -> CommandResult {
     let (keys, (directory, server)) = (options.keys.keys()?, options.server()?);
     let now = options.end_sessions.then(|| SystemClock.now());
     let restored = restore(file.as_ref(), &keys, &directory, server, now)
@@ -102,7 +98,7 @@ pub(crate) fn run(
         lacks_secret,
         ..
     } = restored;
-    for AccountWithNonCanonicalLoginName { id, login_name } in unreachable {
+    for NonCanonicalAccount { id, login_name } in unreachable {
         out.warn(&format!(
             "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
              to rename it: quorid modify {id} NEW_LOGIN_NAME"

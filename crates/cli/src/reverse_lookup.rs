@@ -5,10 +5,7 @@ use quorid_api::AccountName;
 pub(super) use quorid_formats::parse_uuid;
 use uuid::Uuid;
 
-use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
-    lookup,
-};
+use super::{consistency::ConsistencyOptions, context::Context, errors::CommandResult, lookup};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -21,13 +18,13 @@ pub(crate) struct LookupByUuidArgs {
     #[arg(value_name = "UUID", value_parser = uuid)]
     id: Uuid,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 fn uuid(text: &str) -> Result<Uuid, String> {
     parse_uuid(text).map_err(|why| format!("{why}; a login name is for `quorid lookup`"))
 }
 
-pub(crate) async fn run(args: LookupByUuidArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: LookupByUuidArgs, context: &Context) -> CommandResult {
     lookup::show(AccountName::Id(args.id), &args.read, context).await
 }

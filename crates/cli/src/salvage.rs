@@ -19,8 +19,8 @@ use quorid_server::salvage::{DirectoryCopy, DirectoryCopyError};
 
 use super::{
     changes,
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::escape,
 };
 
@@ -67,7 +67,7 @@ struct LaterChanges {
     is_purged: bool,
 }
 
-pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandResult {
     let (client, out) = (&context.client, context.out);
     let copy = open(&args.path)?;
     let difference = compare(&copy, client).await?;
@@ -111,10 +111,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &CliClientAndOutput) 
         "everything else was reapplied; warnings: {}",
         warnings.len()
     );
-    Err(CommandFailure::partly_done(
-        CliFailureReasonCode::NotSalvaged,
-        message,
-    ))
+    Err(CommandFailure::partly_done(Cause::NotSalvaged, message))
 }
 
 fn open(path: &Path) -> CommandResult<DirectoryCopy> {

@@ -5,15 +5,14 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand, ValueEnum};
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
 use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel,
-    CustomAttributeDefinition, CustomAttributeProperties, Schema,
+    AttributeNumber, AttributeProperties, Definition, ReadAccess, Schema, WriteAccess,
 };
 use quorid_lab::table::{TextColumn, TextTable};
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, builtin::Names, client, consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput, errors::CommandResult, options::ClusterConnectionCliOptions,
+    ClientArgs, builtin::Names, client, consistency::ConsistencyOptions, context::Context,
+    errors::CommandResult, options::ConnectionOptions,
 };
 
 const ADD_EXAMPLES: &str = "\
@@ -34,10 +33,10 @@ Examples:
 pub(crate) enum SchemaCliCommand {
     /// Adds an attribute that accounts or groups may have
     #[command(after_help = ADD_EXAMPLES)]
-    Add(ClusterClientCommandArgs<AddAttributeArgs>),
+    Add(ClientArgs<AddAttributeArgs>),
     /// Lists all attributes of accounts and groups with their properties
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ReadConsistencyCliOptions>),
+    List(ClientArgs<ConsistencyOptions>),
 }
 
 #[derive(Args, Debug)]
@@ -75,7 +74,7 @@ enum AttributeObjectKindOption {
 }
 
 impl SchemaCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Add(c) => client(outer, c, add),
             Self::List(c) => client(outer, c, list),
@@ -83,7 +82,7 @@ impl SchemaCliCommand {
     }
 }
 
-async fn add(args: AddAttributeArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn add(args: AddAttributeArgs, context: &Context) -> CommandResult {
     let kinds = args.of.iter().map(|of| match of {
         AttributeObjectKindOption::Accounts => "account".to_owned(),
         AttributeObjectKindOption::Groups => "group".to_owned(),
@@ -134,7 +133,7 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
     ("read by", |it| it.read_by.clone()),
 ];
 
-async fn list(read: ReadConsistencyCliOptions, context: &CliClientAndOutput) -> CommandResult {
+async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
     if context.out.is_json() {
@@ -183,15 +182,12 @@ impl<'a> SchemaAttributeJson<'a> {
 
 /// Requests the schema of the directory, which commands need to read and write files of accounts.
 /// The schema is leaked, so that references to its attributes are `'static`.
-pub(crate) async fn load_schema(context: &CliClientAndOutput) -> CommandResult<&'static Schema> {
+pub(crate) async fn load_schema(context: &Context) -> CommandResult<&'static Schema> {
     read_schema(context, Read::Linearizable).await
 }
 
 /// Like [`load_schema`], with the given consistency.
-pub(crate) async fn read_schema(
-    context: &CliClientAndOutput,
-    read: Read,
-) -> CommandResult<&'static Schema> {
+pub(crate) async fn read_schema(context: &Context, read: Read) -> CommandResult<&'static Schema> {
     let rows = context.client.list_attributes(read).await?;
     let mut schema = Schema::default();
     for row in rows {
@@ -208,9 +204,9 @@ pub(crate) async fn read_schema(
     Ok(Box::leak(Box::new(schema)))
 }
 
-fn definition(row: AttributeDefinition) -> Option<CustomAttributeDefinition> {
+fn definition(row: AttributeDefinition) -> Option<Definition> {
     let has = |kind: &str| row.kinds.iter().any(|it| it == kind);
-    let properties = CustomAttributeProperties {
+    let properties = AttributeProperties {
         accounts: has("account"),
         groups: has("group"),
         name: row.name,
@@ -218,10 +214,10 @@ fn definition(row: AttributeDefinition) -> Option<CustomAttributeDefinition> {
         values_max: usize::try_from(row.values_max).ok()?,
         unique: row.unique,
         indexed: row.indexed,
-        changed_by: AttributeWriteAccessLevel::parse(&row.changed_by)?,
-        read_by: AttributeReadAccessLevel::parse(&row.read_by)?,
+        changed_by: WriteAccess::parse(&row.changed_by)?,
+        read_by: ReadAccess::parse(&row.read_by)?,
     };
-    CustomAttributeDefinition::new(properties).ok()
+    Definition::new(properties).ok()
 }
 
 #[cfg(test)]

@@ -7,17 +7,17 @@ use clap::{Args, Subcommand};
 use quorid_api::{AccountName, Read};
 
 use super::{
-    ClusterClientCommandArgs,
-    assignment::InitialAttributeCliOptions,
+    ClientArgs,
+    assignment::InitialAttributes,
     client,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     create::{self, CreateAccountArgs},
     delete::{self, DeleteAccountArgs},
     errors::{CommandFailure, CommandResult},
     get::{self, ListObjectsArgs},
     lookup,
-    options::ClusterConnectionCliOptions,
+    options::ConnectionOptions,
     password::PasswordInputCliOptions,
     record::{AccountCliOutput, SERVICE},
     terminal::escape,
@@ -53,22 +53,22 @@ Examples:
 pub(crate) enum ServiceAccountCliCommand {
     /// Creates a service account, for a program, and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
-    Create(ClusterClientCommandArgs<CreateServiceAccountArgs>),
+    Create(ClientArgs<CreateServiceAccountArgs>),
     /// Lists the login names of all service accounts
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ListServiceAccountsArgs>),
+    List(ClientArgs<ListServiceAccountsArgs>),
     /// Shows a service account
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClusterClientCommandArgs<ShowServiceAccountArgs>),
+    Show(ClientArgs<ShowServiceAccountArgs>),
     /// Disables a service account, so that it cannot log in
     #[command(after_help = DISABLE_EXAMPLES)]
-    Disable(ClusterClientCommandArgs<ServiceAccountNameArgs>),
+    Disable(ClientArgs<ServiceAccountNameArgs>),
     /// Enables a disabled service account, so that it can log in again
     #[command(after_help = DISABLE_EXAMPLES)]
-    Enable(ClusterClientCommandArgs<ServiceAccountNameArgs>),
+    Enable(ClientArgs<ServiceAccountNameArgs>),
     /// Deletes a service account
     #[command(after_help = DELETE_EXAMPLES)]
-    Delete(ClusterClientCommandArgs<ServiceAccountNameArgs>),
+    Delete(ClientArgs<ServiceAccountNameArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -78,7 +78,7 @@ pub(crate) struct CreateServiceAccountArgs {
     #[command(flatten)]
     password: PasswordInputCliOptions,
     #[command(flatten)]
-    attributes: InitialAttributeCliOptions,
+    attributes: InitialAttributes,
 }
 
 #[derive(Args, Debug)]
@@ -87,7 +87,7 @@ pub(crate) struct ListServiceAccountsArgs {
     #[arg(long = "where", value_name = "CONDITION")]
     filter: Option<String>,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -95,7 +95,7 @@ pub(crate) struct ShowServiceAccountArgs {
     #[command(flatten)]
     which: ServiceAccountNameArgs,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -105,7 +105,7 @@ pub(crate) struct ServiceAccountNameArgs {
 }
 
 impl ServiceAccountCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, c, async |args, context| {
                 let new =
@@ -137,7 +137,7 @@ impl ServiceAccountCliCommand {
 async fn set_disabled(
     args: ServiceAccountNameArgs,
     value: &str,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     check_kind(&args, Read::Linearizable, context).await?;
     let account = disable::set_disabled(args.named(), value, context).await?;
@@ -145,11 +145,7 @@ async fn set_disabled(
 }
 
 /// Fails if the account belongs to a person, because the user has then named the wrong account for a service command.
-async fn check_kind(
-    args: &ServiceAccountNameArgs,
-    read: Read,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
     let account = context.client.get_account(&args.named(), read).await?;
     if account.kind == SERVICE {
         return Ok(());

@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use super::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
-    options::{ClusterConnectionCliOptions, parse_duration, value_name},
+    options::{ConnectionOptions, parse_duration, value_name},
     terminal::{CliOutputFormat, ColorMode},
 };
 
@@ -53,7 +53,7 @@ pub(crate) enum CliLoginPasswordSource {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ClientConfigFile {
-    servers: Option<OneOrManyServerAddresses>,
+    servers: Option<ServerList>,
     any_server: Option<bool>,
     ca: Option<PathBuf>,
     cert: Option<PathBuf>,
@@ -72,7 +72,7 @@ pub(super) struct ClientConfigFile {
     untagged,
     expecting = "addresses of servers, such as [\"10.0.0.1:7400\"]"
 )]
-enum OneOrManyServerAddresses {
+enum ServerList {
     One(String),
     Several(Vec<String>),
 }
@@ -97,7 +97,7 @@ impl ConfigFileDuration {
 
 impl ResolvedCliClientSettings {
     pub(crate) fn resolve(
-        options: ClusterConnectionCliOptions,
+        options: ConnectionOptions,
         environment: EnvironmentVariableLookup<'_>,
     ) -> CommandResult<Self> {
         let env = EnvironmentVariables(environment);
@@ -106,7 +106,7 @@ impl ResolvedCliClientSettings {
     }
 
     pub(super) fn over_file(
-        options: ClusterConnectionCliOptions,
+        options: ConnectionOptions,
         env: &EnvironmentVariables<'_>,
         config: Option<PathBuf>,
         file: ClientConfigFile,
@@ -179,7 +179,7 @@ impl ResolvedCliClientSettings {
 /// Compares the precedence of the sources of the account and of the certificate: options, then environment, then file.
 /// `Less` means that the account's source comes first. None unless both are configured.
 fn user_before_certificate(
-    options: &ClusterConnectionCliOptions,
+    options: &ConnectionOptions,
     env: &EnvironmentVariables<'_>,
     file: &ClientConfigFile,
 ) -> CommandResult<Option<Ordering>> {
@@ -199,7 +199,7 @@ fn user_before_certificate(
 
 /// Output format for errors that occur before the client's settings are known.
 pub(crate) fn early_format(
-    options: &ClusterConnectionCliOptions,
+    options: &ConnectionOptions,
     environment: EnvironmentVariableLookup<'_>,
 ) -> CliOutputFormat {
     let from_environment = EnvironmentVariables(environment).word("QUORID_OUTPUT");
@@ -254,7 +254,7 @@ pub(super) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfi
 
 fn servers(
     given: Vec<String>,
-    of_file: Option<OneOrManyServerAddresses>,
+    of_file: Option<ServerList>,
     env: &EnvironmentVariables<'_>,
 ) -> CommandResult<Vec<String>> {
     let (servers, source) = if !given.is_empty() {
@@ -266,8 +266,8 @@ fn servers(
         )
     } else {
         let of_file = match of_file {
-            Some(OneOrManyServerAddresses::One(server)) => vec![server],
-            Some(OneOrManyServerAddresses::Several(servers)) => servers,
+            Some(ServerList::One(server)) => vec![server],
+            Some(ServerList::Several(servers)) => servers,
             None => Vec::new(),
         };
         (of_file, "the configuration file")

@@ -7,8 +7,7 @@ use quorid_api::{Account, AccountName};
 use quorid_formats::entries::normal_name;
 
 use super::{
-    consistency::ReadConsistencyCliOptions, context::CliClientAndOutput, errors::CommandResult,
-    record::values,
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::values,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -24,10 +23,10 @@ pub(crate) struct ShowSshKeysArgs {
     /// Login name or UUID of the account whose keys are printed
     login_name: String,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
-pub(crate) async fn run(args: ShowSshKeysArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let name = AccountName::meant_by(&args.login_name);
     let account = context.client.get_account(&name, read).await?;

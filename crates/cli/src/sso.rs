@@ -9,13 +9,13 @@ use quorid_node::secrets::ADVICE;
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, NoArgs, client,
+    ClientArgs, NoArgs, client,
     cluster::level,
     confirmation::ConfirmationOption,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    options::ClusterConnectionCliOptions,
-    record::{NameValueTextTable, day, time},
+    options::ConnectionOptions,
+    record::{Fields, day, time},
 };
 
 const INIT_EXAMPLES: &str = "\
@@ -48,16 +48,16 @@ immediately: all sessions and all tokens of apps end, apps get logout notices, a
 pub(crate) enum SsoCliCommand {
     /// Sets up single sign-on at a public address (the issuer URL)
     #[command(after_help = INIT_EXAMPLES)]
-    Init(ClusterClientCommandArgs<InitSsoArgs>),
+    Init(ClientArgs<InitSsoArgs>),
     /// Shows the address, the signing keys and the login page's appearance
     #[command(after_help = SHOW_EXAMPLES)]
-    Show(ClusterClientCommandArgs<NoArgs>),
+    Show(ClientArgs<NoArgs>),
     /// Changes the name, colour and logo on the login page
     #[command(after_help = SET_EXAMPLES)]
-    Set(ClusterClientCommandArgs<LoginPageAppearanceOptions>),
+    Set(ClientArgs<AppearanceOptions>),
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
-    Rekey(ClusterClientCommandArgs<ConfirmationOption>),
+    Rekey(ClientArgs<ConfirmationOption>),
 }
 
 #[derive(Args, Debug)]
@@ -65,7 +65,7 @@ pub(crate) struct InitSsoArgs {
     /// Address of the servers for browsers and apps, such as https://id.example.org
     url: String,
     #[command(flatten)]
-    appearance: LoginPageAppearanceOptions,
+    appearance: AppearanceOptions,
     /// Replace an address that is already set; all apps must then be reconfigured
     #[arg(long)]
     replace: bool,
@@ -73,7 +73,7 @@ pub(crate) struct InitSsoArgs {
 
 /// Options for the name, colour and logo on the login page. An empty value resets the property.
 #[derive(Args, Debug)]
-pub(crate) struct LoginPageAppearanceOptions {
+pub(crate) struct AppearanceOptions {
     /// Name of your organisation on the login page
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
@@ -86,7 +86,7 @@ pub(crate) struct LoginPageAppearanceOptions {
 }
 
 impl SsoCliCommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Init(c) => client(outer, c, init),
             Self::Show(c) => client(outer, c, async |_, context| {
@@ -98,7 +98,7 @@ impl SsoCliCommand {
     }
 }
 
-impl LoginPageAppearanceOptions {
+impl AppearanceOptions {
     fn change(self) -> CommandResult<ChangeSsoRequest> {
         let logo = match self.logo.as_deref() {
             None => None,
@@ -117,7 +117,7 @@ impl LoginPageAppearanceOptions {
     }
 }
 
-async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> CommandResult {
+async fn set(args: AppearanceOptions, context: &Context) -> CommandResult {
     let change = args.change()?;
     if change == ChangeSsoRequest::default() {
         let failure = CommandFailure::usage("no change is given");
@@ -126,7 +126,7 @@ async fn set(args: LoginPageAppearanceOptions, context: &CliClientAndOutput) -> 
     show(&context.client.change_sso(change).await?, context)
 }
 
-async fn rekey(confirmation: ConfirmationOption, context: &CliClientAndOutput) -> CommandResult {
+async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandResult {
     match context.client.sso().await {
         Ok(sso) if !sso.issuer.is_empty() && !sso.ready => {
             context
@@ -155,7 +155,7 @@ async fn rekey(confirmation: ConfirmationOption, context: &CliClientAndOutput) -
     show(&sso, context)
 }
 
-async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     let change = ChangeSsoRequest {
         issuer: args.url,
         replace_issuer: args.replace,
@@ -180,7 +180,7 @@ async fn init(args: InitSsoArgs, context: &CliClientAndOutput) -> CommandResult 
     Ok(())
 }
 
-fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
+fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&SsoConfigurationJson {
             issuer: &sso.issuer,
@@ -198,7 +198,7 @@ fn show(sso: &SsoConfiguration, context: &CliClientAndOutput) -> CommandResult {
             .note("`quorid sso init https://id.example.org` sets it up");
         return context.out.line("single sign-on is not set up");
     }
-    let mut rows = NameValueTextTable::default();
+    let mut rows = Fields::default();
     rows.push("issuer", &sso.issuer);
     rows.push(
         "discovery URL",

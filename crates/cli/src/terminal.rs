@@ -10,9 +10,9 @@ use clap::ValueEnum;
 use futures_util::{Stream, TryStreamExt as _};
 use quorid_api::Error;
 use quorid_lab::{
-    DemoOrLoadTestError,
+    LabError,
     table::{TextColumn, TextTable},
-    terminal::{BAD, TextOrJsonPrinter, escape_json},
+    terminal::{BAD, Printer, escape_json},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -74,8 +74,8 @@ impl CliOutputWriter {
     }
 
     /// Converts these output settings to those of `quorid demo`.
-    pub(crate) fn screen(self) -> TextOrJsonPrinter {
-        TextOrJsonPrinter {
+    pub(crate) fn screen(self) -> Printer {
+        Printer {
             json: self.is_json(),
         }
     }
@@ -204,5 +204,5 @@ pub(crate) fn require_confirmation(is_confirmed: bool, refusal: &str) -> Command
 
 /// Failure of a command that cannot write to standard output.
 pub(crate) fn stdout_failed(error: io::Error) -> CommandFailure {
-    DemoOrLoadTestError::Output(error).into()
+    LabError::Output(error).into()
 }

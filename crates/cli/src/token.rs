@@ -10,11 +10,11 @@ use quorid_lab::table::TextColumn;
 use serde::Serialize;
 
 use super::{
-    ClusterClientCommandArgs, client,
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    ClientArgs, client,
+    consistency::ConsistencyOptions,
+    context::Context,
     errors::CommandResult,
-    options::{ClusterConnectionCliOptions, value_name},
+    options::{ConnectionOptions, value_name},
     record::{day, if_empty, time},
     terminal::escape,
 };
@@ -44,13 +44,13 @@ Once the command has succeeded, all servers refuse the token.";
 pub(crate) enum AccessTokenSubcommand {
     /// Creates a token with which a program logs in as an account, and prints the token once
     #[command(after_help = CREATE_EXAMPLES)]
-    Create(ClusterClientCommandArgs<CreateTokenArgs>),
+    Create(ClientArgs<CreateTokenArgs>),
     /// Lists tokens with their accounts, scopes and last uses
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClusterClientCommandArgs<ListTokensArgs>),
+    List(ClientArgs<ListTokensArgs>),
     /// Revokes tokens, so that programs can no longer log in with them
     #[command(after_help = REVOKE_EXAMPLES)]
-    Revoke(ClusterClientCommandArgs<RevokeTokensArgs>),
+    Revoke(ClientArgs<RevokeTokensArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -86,7 +86,7 @@ pub(crate) struct ListTokensArgs {
     /// Login name of the account whose tokens are listed [default: all accounts]
     account: Option<String>,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Args, Debug)]
@@ -100,7 +100,7 @@ pub(crate) struct RevokeTokensArgs {
 }
 
 impl AccessTokenSubcommand {
-    pub(crate) fn run(self, outer: ClusterConnectionCliOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, c, create),
             Self::List(c) => client(outer, c, list),
@@ -109,7 +109,7 @@ impl AccessTokenSubcommand {
     }
 }
 
-async fn create(args: CreateTokenArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
     let new = NewToken {
         scope: value_name(&args.scope),
         label: args.label,
@@ -144,7 +144,7 @@ pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
     }),
 ];
 
-async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = args.account.as_deref().map(AccountName::meant_by);
     let tokens = context.client.tokens(account.as_ref(), read);
@@ -152,7 +152,7 @@ async fn list(args: ListTokensArgs, context: &CliClientAndOutput) -> CommandResu
     context.out.table(tokens, COLUMNS).await
 }
 
-async fn revoke(args: RevokeTokensArgs, context: &CliClientAndOutput) -> CommandResult {
+async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
     let named = match args.all {
         Some(account) => vec![TokenName::Of(AccountName::meant_by(&account))],
         None => args.ids.iter().map(|id| by_id(id)).collect(),

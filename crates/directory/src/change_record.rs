@@ -8,13 +8,13 @@ use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, ChangeMetadata, ClientAddress, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::schema::AttributeNumber;
-use crate::token::TokenCreationOrRevocation;
+use crate::token::TokenEffect;
 use crate::value::AttributeValue;
 
 /// Record of one change of an object, stored under the revision of the command that made the change. Commands that
 /// changed nothing have no record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObjectChangeRecord {
+pub struct ChangeRecord {
     /// Time, author and client address of the recorded change.
     pub stamp: ChangeMetadata,
     /// How the object changed: created, changed, deleted, restored or purged.
@@ -31,7 +31,7 @@ pub struct ObjectChangeRecord {
     /// Attributes of the object whose values changed.
     pub attributes: BTreeMap<AttributeNumber, AttributeValuesChange>,
     /// Whether the change set, removed or kept the object's password.
-    pub password: PasswordChangeInHistory,
+    pub password: PasswordEffect,
     /// Value of [`DirectoryObject::is_vouched`] before the change.
     pub was_vouched: Option<bool>,
     /// Members that were added to the group or removed from it.
@@ -40,10 +40,10 @@ pub struct ObjectChangeRecord {
     pub groups: Vec<GroupWithChangedMembers>,
     /// Tokens of the account that were created or revoked. Tokens that ended because the account was deleted are not
     /// included.
-    pub tokens: Vec<TokenCreationOrRevocation>,
+    pub tokens: Vec<TokenEffect>,
     /// For a deletion: time, author and client address of the object's creation and of its last change, so that the
     /// object can be reconstructed.
-    pub origin: Option<Box<DeletedObjectCreationAndChange>>,
+    pub origin: Option<Box<ObjectStamps>>,
     /// Revision of the earlier change that this change undid; `None` for a change that is not a revert.
     pub reverts: Option<Revision>,
 }
@@ -60,7 +60,7 @@ pub struct AttributeValuesChange {
 /// Effect of a change on an account's password, as the history records it. The record contains neither the password nor
 /// its hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PasswordChangeInHistory {
+pub enum PasswordEffect {
     /// The change did not affect the object's password.
     Kept,
     /// The change set or replaced the account's password.
@@ -97,14 +97,14 @@ pub struct GroupWithChangedMembers {
 
 /// Creation and last change of an object that was deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeletedObjectCreationAndChange {
+pub struct ObjectStamps {
     /// Time, author and client address of the object's creation.
     pub created: ChangeMetadata,
     /// Time, author and client address of the object's last change before its deletion.
     pub changed: ChangeMetadata,
 }
 
-impl ObjectChangeRecord {
+impl ChangeRecord {
     /// Record of a change of an object, without names, values or other details.
     fn bare(stamp: ChangeMetadata, done: ObjectChangeKind, object: &DirectoryObject) -> Self {
         Self {
@@ -115,7 +115,7 @@ impl ObjectChangeRecord {
             name: String::new(),
             previous: None,
             attributes: BTreeMap::new(),
-            password: PasswordChangeInHistory::Kept,
+            password: PasswordEffect::Kept,
             was_vouched: None,
             members: Vec::new(),
             groups: Vec::new(),
@@ -137,11 +137,9 @@ impl ObjectChangeRecord {
             previous: before.map(|object| object.version),
             attributes: difference(before, Some(after)),
             password: match (password_before, after.password_version) {
-                (before, Some(after)) if before != Some(after) => {
-                    PasswordChangeInHistory::Set { before }
-                }
-                (Some(before), None) => PasswordChangeInHistory::Removed { before },
-                (_, _) => PasswordChangeInHistory::Kept,
+                (before, Some(after)) if before != Some(after) => PasswordEffect::Set { before },
+                (Some(before), None) => PasswordEffect::Removed { before },
+                (_, _) => PasswordEffect::Kept,
             },
             was_vouched: before.and_then(|object| object.is_vouched),
             ..Self::bare(after.changed.clone(), done, after)
@@ -159,11 +157,11 @@ impl ObjectChangeRecord {
             previous: Some(object.version),
             attributes: difference(Some(object), None),
             password: match object.password_version {
-                Some(before) => PasswordChangeInHistory::Removed { before },
-                None => PasswordChangeInHistory::Kept,
+                Some(before) => PasswordEffect::Removed { before },
+                None => PasswordEffect::Kept,
             },
             groups,
-            origin: Some(Box::new(DeletedObjectCreationAndChange {
+            origin: Some(Box::new(ObjectStamps {
                 created: object.created.clone(),
                 changed: object.changed.clone(),
             })),

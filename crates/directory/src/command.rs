@@ -4,17 +4,17 @@ mod fingerprint;
 
 use std::fmt;
 
-use crate::definition::CustomAttributeDefinition;
+use crate::definition::Definition;
 use crate::deleted::Tombstone;
-use crate::edit::AttributeValuesEdit;
+use crate::edit::AttributeEdit;
 use crate::factor::{NewSecondFactor, SecondFactorLogin};
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
-use crate::model::{ChangeAuthor, ClientAddress, CommonName, Revision, StoredPasswordHash, Time};
-use crate::name::{LoginName, ValidatedGroupName};
+use crate::model::{ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time};
+use crate::name::{GroupName, LoginName};
 use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::rejection::Rejection;
-use crate::revocation::CertificateRevocationByHolder;
+use crate::revocation::HolderRevocation;
 use crate::schema::GROUP_NAME;
 use crate::settings::SettingChange;
 use crate::spelling::aliases;
@@ -22,7 +22,7 @@ use crate::sso::SsoConfiguration;
 use crate::staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep};
 use crate::syntax::AttributeSyntax;
 use crate::token::{NewTokenSpec, TokenId, TokenSecretDigest};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 pub use fingerprint::RequestFingerprint;
 
@@ -51,9 +51,9 @@ pub enum Operation {
         /// Kind of the new object: person, service or group. The kind of an object never changes.
         kind: ObjectKind,
         /// Attributes of the new object.
-        edits: Vec<AttributeValuesEdit>,
+        edits: Vec<AttributeEdit>,
         /// Password hash of the new account; `None` creates an account without a password.
-        verifier: Option<StoredPasswordHash>,
+        verifier: Option<StoredHash>,
         /// Members of a new group. Accounts have none.
         members: Vec<ObjectSelector>,
     },
@@ -65,9 +65,9 @@ pub enum Operation {
         /// Refuse the change unless the object has this version; `None` accepts any version.
         expected_version: Option<Revision>,
         /// Changes of the object's attributes: either all of them are applied, or none.
-        edits: Vec<AttributeValuesEdit>,
+        edits: Vec<AttributeEdit>,
         /// Change of the account's password.
-        verifier: PasswordHashChange,
+        verifier: HashChange,
         /// Change of the group's members. `None` leaves them as they are.
         members: Option<GroupMemberEdits>,
     },
@@ -127,10 +127,10 @@ pub enum Operation {
     DefineAttribute {
         /// Definition of the attribute, without its number: the state machine assigns the number when it applies the
         /// command.
-        definition: CustomAttributeDefinition,
+        definition: Definition,
     },
     /// Revokes certificates of a server or an operator.
-    Revoke(CertificateRevocationByHolder),
+    Revoke(HolderRevocation),
     /// Creates a token for an account.
     CreateToken {
         /// The account that owns the new token.
@@ -245,7 +245,7 @@ impl Operation {
             target: group,
             expected_version,
             edits,
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(members),
         } = self
         else {
@@ -269,7 +269,7 @@ pub enum ObjectSelector {
     /// Selects the group with this id.
     GroupId(ObjectId),
     /// Selects the group that has this name when the command is applied.
-    GroupName(ValidatedGroupName),
+    GroupName(GroupName),
 }
 
 impl ObjectSelector {
@@ -306,7 +306,7 @@ impl ObjectSelector {
 
     /// Finds the deleted object that this selector names. Rejects objects that cannot be restored or are of the wrong
     /// kind.
-    pub fn find_deleted<V: DirectoryStateReader>(
+    pub fn find_deleted<V: StateView>(
         &self,
         view: &V,
     ) -> Result<Result<Tombstone, Rejection>, V::Error> {
@@ -325,7 +325,7 @@ impl ObjectSelector {
     }
 
     /// Like [`find`](Self::find), but a login name also leads to the account that has one of its [`aliases`].
-    pub fn find_in<V: DirectoryStateReader>(
+    pub fn find_in<V: StateView>(
         &self,
         view: &V,
         mut object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
@@ -444,14 +444,14 @@ impl Principal {
 
 /// How a change affects the password verifier (the stored hash) of an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PasswordHashChange {
+pub enum HashChange {
     /// Leaves the account's password unchanged.
     Keep,
     /// Sets a new password, given as its hash.
-    Set(StoredPasswordHash),
+    Set(StoredHash),
     /// Replaces the stored hash by another hash of the same password, for example by a stronger one. Only servers
     /// propose this change; clients cannot.
-    Rehash(StoredPasswordHash),
+    Rehash(StoredHash),
     /// Removes the password of the account.
     Remove,
 }

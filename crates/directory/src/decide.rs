@@ -2,28 +2,23 @@
 
 use crate::command::{Command, Operation, RequestFingerprint};
 use crate::deleted::remove_expired;
-use crate::event::{
-    CommandOutcome, CommandOutcomeWithObject, ObjectChangeSummary, ObjectOrDirectoryChangeSummary,
-    StateChangeEvent,
-};
-use crate::execute::{OperationExecution, OperationExecutionError};
-use crate::id::RequestIdRevisionOrTime;
+use crate::event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent};
+use crate::execute::{ExecutionError, OperationExecution};
+use crate::id::RequestEpoch;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::DirectoryObject;
 use crate::planted::{PlantedBug, has_small_steps, is_planted};
 use crate::redaction::continue_redaction;
 use crate::rejection::Rejection;
-use crate::retention::{
-    OutcomeAndHistoryRetention, forget_changes, forget_outcomes, forget_timed_outcomes,
-};
+use crate::retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes};
 use crate::suspended::remove_unrestorable;
 use crate::token::{NewTokenSpec, TokenId, continues_session};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// The result of a command: the answer for the client and the events to store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandOutcomeAndEvents {
+pub struct Decision {
     /// Outcome of the command, which is the answer to the client.
     pub outcome: CommandOutcome,
     /// The object that the command changed, in its state after the change, or before its deletion. `None` if the
@@ -33,7 +28,7 @@ pub struct CommandOutcomeAndEvents {
     pub events: Vec<StateChangeEvent>,
 }
 
-impl CommandOutcomeAndEvents {
+impl Decision {
     /// Result for a command that is not executed. Its outcome is a rejection or the stored outcome
     /// of an earlier execution.
     fn without_execution(outcome: CommandOutcome, events: Vec<StateChangeEvent>) -> Self {
@@ -45,8 +40,8 @@ impl CommandOutcomeAndEvents {
     }
 
     /// Converts the decision to the answer for the client, which contains no events.
-    pub fn reply(self) -> CommandOutcomeWithObject {
-        CommandOutcomeWithObject {
+    pub fn reply(self) -> CommandReply {
+        CommandReply {
             outcome: self.outcome,
             object: self.object,
         }
@@ -56,12 +51,12 @@ impl CommandOutcomeAndEvents {
 /// Computes the result of a command without changing the state. `revision` is the log index of the command.
 ///
 /// The result depends on the state and the command alone, not on how commands are batched.
-pub fn decide<V: DirectoryStateReader>(
+pub fn decide<V: StateView>(
     view: &V,
     revision: Revision,
     command: &Command,
-) -> Result<CommandOutcomeAndEvents, V::Error> {
-    let mut retention = OutcomeAndHistoryRetention::STANDARD;
+) -> Result<Decision, V::Error> {
+    let mut retention = Retention::STANDARD;
     if has_small_steps() {
         (
             retention.ended_memberships_max,
@@ -73,12 +68,12 @@ pub fn decide<V: DirectoryStateReader>(
 }
 
 /// Like [`decide`], with other limits for the retention of outcomes and history, for tests and simulations.
-pub fn decide_with<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+pub fn decide_with<V: StateView>(
+    retention: &Retention,
     view: &V,
     revision: Revision,
     command: &Command,
-) -> Result<CommandOutcomeAndEvents, V::Error> {
+) -> Result<Decision, V::Error> {
     let needed = command.level();
     if needed > view.level()? && !is_planted(PlantedBug::FieldIgnored) {
         return reject_for_level(retention, view, revision, command.time, needed);
@@ -99,23 +94,21 @@ pub fn decide_with<V: DirectoryStateReader>(
         } else {
             answer(Err(reused(command)))
         };
-        return Ok(CommandOutcomeAndEvents::without_execution(outcome, events));
+        return Ok(Decision::without_execution(outcome, events));
     }
     let made_at = command.request.made_at();
     let in_time = match made_at {
-        RequestIdRevisionOrTime::Revision(seen) => retention.check_revision(seen, revision),
-        RequestIdRevisionOrTime::Time(time) => {
-            retention.check_time(time, view.timed_requests_floor()?, now)
-        }
+        RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
+        RequestEpoch::Time(time) => retention.check_time(time, view.timed_requests_floor()?, now),
     };
     if let Err(rejection) = in_time {
         let outcome = answer(Err(rejection));
-        return Ok(CommandOutcomeAndEvents::without_execution(outcome, events));
+        return Ok(Decision::without_execution(outcome, events));
     }
 
     if id_is_in_use(view, command)? {
         let outcome = answer(Err(reused(command)));
-        return Ok(CommandOutcomeAndEvents::without_execution(outcome, events));
+        return Ok(Decision::without_execution(outcome, events));
     }
 
     let stamp = ChangeMetadata {
@@ -136,22 +129,22 @@ pub fn decide_with<V: DirectoryStateReader>(
             events.extend(executed.events);
             recorded = executed.record;
             Ok(match executed.object {
-                None => ObjectOrDirectoryChangeSummary::Directory,
+                None => Effect::Directory,
                 Some((done, changed)) => {
                     let change = ObjectChangeSummary::of(done, &changed);
                     object = Some(changed);
-                    ObjectOrDirectoryChangeSummary::Object(change)
+                    Effect::Object(change)
                 }
             })
         }
-        Err(OperationExecutionError::ReadFailed(error)) => return Err(error),
+        Err(ExecutionError::ReadFailed(error)) => return Err(error),
         // This rejection is not stored as the request's outcome: a retry may succeed, for example with the right
         // password or from a client that has the right.
-        Err(OperationExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
+        Err(ExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
             let outcome = answer(Err(rejection));
-            return Ok(CommandOutcomeAndEvents::without_execution(outcome, events));
+            return Ok(Decision::without_execution(outcome, events));
         }
-        Err(OperationExecutionError::Rejected(rejection)) => Err(rejection),
+        Err(ExecutionError::Rejected(rejection)) => Err(rejection),
     };
     let outcome = answer(result);
     remove_expired(view, now, &mut events)?;
@@ -162,13 +155,13 @@ pub fn decide_with<V: DirectoryStateReader>(
         outcome: outcome.clone(),
     });
     forget_outcomes(retention, view, revision, &mut events)?;
-    if matches!(made_at, RequestIdRevisionOrTime::Time(_)) {
+    if matches!(made_at, RequestEpoch::Time(_)) {
         forget_timed_outcomes(retention, view, &mut events)?;
     }
     let bytes = recorded.as_ref().map_or(0, |record| record.bytes());
     events.extend(recorded.map(|record| StateChangeEvent::ChangeRecorded { revision, record }));
     forget_changes(retention, view, now, bytes, &mut events)?;
-    Ok(CommandOutcomeAndEvents {
+    Ok(Decision {
         outcome,
         object,
         events,
@@ -177,28 +170,22 @@ pub fn decide_with<V: DirectoryStateReader>(
 
 /// Rejects a command whose feature level is above that of the directory. This needs only the command's time, so a
 /// server that cannot decode the rest of the command computes the same result.
-pub fn reject_above_level<V: DirectoryStateReader>(
+pub fn reject_above_level<V: StateView>(
     view: &V,
     revision: Revision,
     time: Time,
     needed: FeatureLevel,
-) -> Result<CommandOutcomeAndEvents, V::Error> {
-    reject_for_level(
-        &OutcomeAndHistoryRetention::STANDARD,
-        view,
-        revision,
-        time,
-        needed,
-    )
+) -> Result<Decision, V::Error> {
+    reject_for_level(&Retention::STANDARD, view, revision, time, needed)
 }
 
-fn reject_for_level<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+fn reject_for_level<V: StateView>(
+    retention: &Retention,
     view: &V,
     revision: Revision,
     time: Time,
     needed: FeatureLevel,
-) -> Result<CommandOutcomeAndEvents, V::Error> {
+) -> Result<Decision, V::Error> {
     let (_, events) = set_clock(retention, view, time)?;
     let is = view.level()?;
     let outcome = CommandOutcome {
@@ -208,15 +195,15 @@ fn reject_for_level<V: DirectoryStateReader>(
         revision,
         result: Err(Rejection::FeatureLevel { needed, is }),
     };
-    Ok(CommandOutcomeAndEvents::without_execution(outcome, events))
+    Ok(Decision::without_execution(outcome, events))
 }
 
 /// The directory's clock after a command with the given time, and the event that stores the clock if it changes.
 ///
 /// The system clocks of two leaders may differ a little. Then the directory's clock stops until the new leader's clock
 /// has caught up, so that times of changes never decrease. A directory clock that is far ahead is set back.
-fn set_clock<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+fn set_clock<V: StateView>(
+    retention: &Retention,
     view: &V,
     time: Time,
 ) -> Result<(Time, Vec<StateChangeEvent>), V::Error> {
@@ -238,7 +225,7 @@ fn reused(command: &Command) -> Rejection {
 
 /// Whether the id of a new object or token is already in use. Ids are random, so this should never happen. If it does,
 /// the command changes nothing and stores no outcome, and a new request gets another id.
-fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<bool, V::Error> {
+fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
     let is_taken = |new: &NewTokenSpec| -> Result<bool, V::Error> {
         Ok(match view.token(&new.id)? {
             Some(stored) => !continues_session(view, &command.principal, &stored, new)?,
@@ -289,7 +276,7 @@ fn id_is_in_use<V: DirectoryStateReader>(view: &V, command: &Command) -> Result<
     }
 }
 
-fn has_any_token<V: DirectoryStateReader>(
+fn has_any_token<V: StateView>(
     view: &V,
     ids: impl IntoIterator<Item = TokenId>,
 ) -> Result<bool, V::Error> {

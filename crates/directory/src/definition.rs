@@ -4,21 +4,19 @@ use std::borrow::Cow;
 
 use crate::level::FeatureLevel;
 use crate::object::ObjectKind;
-use crate::schema::{
-    AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel, SchemaAttribute,
-};
+use crate::schema::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess};
 use crate::syntax::AttributeSyntax;
 
 /// A valid definition of a new attribute, without the attribute's number. The state machine assigns the number when it
 /// applies the command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CustomAttributeDefinition {
+pub struct Definition {
     row: SchemaAttribute,
 }
 
 /// The properties that an operator chooses for a new custom attribute.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CustomAttributeProperties {
+pub struct AttributeProperties {
     /// Name of the attribute: `[a-z][a-z0-9_]{0,62}`.
     pub name: String,
     /// Whether accounts can have the attribute.
@@ -34,12 +32,12 @@ pub struct CustomAttributeProperties {
     /// Whether searches for a value of the attribute use an index instead of reading all objects.
     pub indexed: bool,
     /// Clients that can change the attribute: the account's owner, managers or operators.
-    pub changed_by: AttributeWriteAccessLevel,
+    pub changed_by: WriteAccess,
     /// Clients that can read the attribute: all, or only operators, accounts with a role and the account itself.
-    pub read_by: AttributeReadAccessLevel,
+    pub read_by: ReadAccess,
 }
 
-impl CustomAttributeDefinition {
+impl Definition {
     /// Highest `values_max` of a custom attribute.
     pub const VALUES_MAX: usize = 256;
     const NAME_BYTES_MAX: usize = 63;
@@ -47,7 +45,7 @@ impl CustomAttributeDefinition {
     const KEY_BYTES_MAX: usize = 512;
 
     /// Checks the properties of a new attribute and returns its definition.
-    pub fn new(asked: CustomAttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
+    pub fn new(asked: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
         if !is_name(&asked.name) {
             let name = asked.name.chars().take(Self::NAME_BYTES_MAX).collect();
             return Err(InvalidAttributeDefinition::Name { name });
@@ -100,8 +98,8 @@ impl CustomAttributeDefinition {
     }
 
     /// The attribute properties from which this definition was made.
-    pub fn properties(&self) -> CustomAttributeProperties {
-        CustomAttributeProperties::of(&self.row)
+    pub fn properties(&self) -> AttributeProperties {
+        AttributeProperties::of(&self.row)
     }
 
     /// The complete attribute: this definition with a number.
@@ -110,7 +108,7 @@ impl CustomAttributeDefinition {
     }
 }
 
-impl CustomAttributeProperties {
+impl AttributeProperties {
     /// The properties of an existing attribute.
     pub fn of(row: &SchemaAttribute) -> Self {
         Self {
@@ -128,7 +126,7 @@ impl CustomAttributeProperties {
 }
 
 fn is_name(name: &str) -> bool {
-    name.len() <= CustomAttributeDefinition::NAME_BYTES_MAX
+    name.len() <= Definition::NAME_BYTES_MAX
         && name.starts_with(|c: char| c.is_ascii_lowercase())
         && name
             .chars()
@@ -161,7 +159,7 @@ pub enum InvalidAttributeDefinition {
     /// The highest number of values that an object may have for the attribute is out of range.
     #[error(
         "an attribute cannot have {values_max} values; give a number from 1 to {}",
-        CustomAttributeDefinition::VALUES_MAX
+        Definition::VALUES_MAX
     )]
     ValuesMax {
         /// The requested maximum number of attribute values, which is out of range.

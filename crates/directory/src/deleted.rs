@@ -6,30 +6,28 @@
 //! limited time, so that a new owner is not mistaken for the former one. The times in commands measure both periods,
 //! and later commands remove expired tombstones and reservations.
 
-use crate::change_record::{GroupWithChangedMembers, ObjectChangeRecord};
+use crate::change_record::{ChangeRecord, GroupWithChangedMembers};
 use crate::event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent};
-use crate::execute::{
-    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, reject,
-};
+use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject};
 use crate::history::placeholder_object;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{
     AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit, set_version,
 };
-use crate::model::{ChangeMetadata, Revision, StoredPasswordHash, Time};
+use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
 use crate::name::LoginName;
 use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::planted::{PlantedBug, is_planted};
 use crate::recorded::DirectoryWideChange;
 use crate::redaction::begin_redaction;
 use crate::rejection::Rejection;
-use crate::retention::OutcomeAndHistoryRetention;
+use crate::retention::Retention;
 use crate::schema::{LOGIN_NAME, SECOND_FACTORS};
 use crate::settings::DirectorySetting;
 use crate::spelling::aliases;
 use crate::suspended::rejoin_large_group;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// The data that is stored of a deleted object, so that it can be restored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +35,7 @@ pub struct Tombstone {
     /// The object as it was before its deletion.
     pub object: DirectoryObject,
     /// Password hash of the deleted account; a restored account gets it back.
-    pub verifier: Option<StoredPasswordHash>,
+    pub verifier: Option<StoredHash>,
     /// Time, author and client address of the deletion.
     pub deleted: ChangeMetadata,
     /// Revision of the command that deleted the object.
@@ -57,16 +55,16 @@ pub struct LoginNameReservation {
 
 /// A tombstone of a deleted object or a reservation of a login name, with the time at which it expires.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TombstoneOrReservationExpiry {
+pub struct Expiry {
     /// Time at which the tombstone or the reservation expires.
     pub time: Time,
     /// The tombstone or the login name reservation that expires.
-    pub item: TombstoneOrReservation,
+    pub item: ExpiringItem,
 }
 
 /// Stored data that expires: the tombstone of a deleted object or the reservation of a login name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum TombstoneOrReservation {
+pub enum ExpiringItem {
     /// The tombstone of the object with this id.
     Tombstone(ObjectId),
     /// The reservation of a former login name.
@@ -78,7 +76,7 @@ pub enum TombstoneOrReservation {
 const ENDED_MAX: usize = 2;
 
 /// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no deleted objects.
-pub(crate) fn tombstone<V: DirectoryStateReader>(
+pub(crate) fn tombstone<V: StateView>(
     view: &V,
     revision: Revision,
     stamp: &ChangeMetadata,
@@ -106,7 +104,7 @@ pub(crate) fn tombstone<V: DirectoryStateReader>(
 
 /// Events that free the unique values of an object that can no longer be restored. Its login name stays reserved for a
 /// period that began with the deletion.
-pub(crate) fn free_unique_values<V: DirectoryStateReader>(
+pub(crate) fn free_unique_values<V: StateView>(
     view: &V,
     now: Time,
     deleted: Time,
@@ -135,7 +133,7 @@ pub(crate) fn free_unique_values<V: DirectoryStateReader>(
 
 /// Time until which a unique value stays reserved that an object gave up at `since`; `None` if the value is free at
 /// once.
-fn reserved_until<V: DirectoryStateReader>(
+fn reserved_until<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
     since: Time,
@@ -150,13 +148,13 @@ fn reserved_until<V: DirectoryStateReader>(
 /// The event that frees or reserves a unique value that an existing object gives up. `taken_back` is the number of
 /// reserved names that the same change assigns to the object again; they do not count towards the limit of reserved
 /// names.
-pub(crate) fn free_or_reserve<V: DirectoryStateReader>(
+pub(crate) fn free_or_reserve<V: StateView>(
     view: &V,
     now: Time,
     object: &DirectoryObject,
     key: UniqueValueKey,
     taken_back: usize,
-) -> Result<StateChangeEvent, OperationExecutionError<V::Error>> {
+) -> Result<StateChangeEvent, ExecutionError<V::Error>> {
     let Some(until) = reserved_until(view, &key, now)? else {
         return Ok(StateChangeEvent::UniqueValueFreed { key });
     };
@@ -170,7 +168,7 @@ pub(crate) fn free_or_reserve<V: DirectoryStateReader>(
     Ok(StateChangeEvent::NameReserved { reserved, until })
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Restores a deleted object with its password and its group memberships.
     pub(crate) fn restore(self, tombstone: Tombstone) -> RuleResult<V> {
         let mut object = tombstone.object;
@@ -191,13 +189,13 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         if self.view.suspended_groups()?.contains(&id) {
             events.push(StateChangeEvent::SuspensionEnded { group: id });
         }
-        let record = ObjectChangeRecord {
+        let record = ChangeRecord {
             previous: Some(tombstone.revision),
             done: ObjectChangeKind::Restored,
             groups: joined.groups,
-            ..ObjectChangeRecord::between(None, &object)
+            ..ChangeRecord::between(None, &object)
         };
-        Ok(OperationExecutionResult::object(object, record, events))
+        Ok(Execution::object(object, record, events))
     }
 
     /// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
@@ -223,9 +221,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             id,
             tombstone.revision,
         )?);
-        let record = ObjectChangeRecord::of_purge(self.stamp, tombstone);
+        let record = ChangeRecord::of_purge(self.stamp, tombstone);
         let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
-        Ok(OperationExecutionResult::object(erased, record, events))
+        Ok(Execution::object(erased, record, events))
     }
 
     /// Ends the reservation of a login name, so that any account can have it.
@@ -256,13 +254,13 @@ struct RestoredGroupMemberships {
 
 /// Restores the group memberships that ended when an object was deleted. If the group or the member at the other end is
 /// deleted too, its tombstone gets the membership, so that restoring that object restores the membership.
-fn restore_memberships<V: DirectoryStateReader>(
+fn restore_memberships<V: StateView>(
     view: &V,
-    retention: &OutcomeAndHistoryRetention,
+    retention: &Retention,
     revision: Revision,
     stamp: &ChangeMetadata,
     gone: &ObjectId,
-) -> Result<RestoredGroupMemberships, OperationExecutionError<V::Error>> {
+) -> Result<RestoredGroupMemberships, ExecutionError<V::Error>> {
     let (mut events, mut groups) = (Vec::new(), Vec::new());
     let (mut back, mut joining) = (Vec::new(), AddedGroupMemberships::default());
     for membership in view.former_memberships(gone)? {
@@ -320,7 +318,7 @@ pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEve
 
 /// Adds events that remove some expired tombstones and reservations, except those that the current command already
 /// ends.
-pub(crate) fn remove_expired<V: DirectoryStateReader>(
+pub(crate) fn remove_expired<V: StateView>(
     view: &V,
     now: Time,
     events: &mut Vec<StateChangeEvent>,
@@ -337,10 +335,8 @@ pub(crate) fn remove_expired<V: DirectoryStateReader>(
             continue;
         }
         match due.item {
-            TombstoneOrReservation::Reservation(reserved) => {
-                events.extend(end_reservation(reserved))
-            }
-            TombstoneOrReservation::Tombstone(id) => {
+            ExpiringItem::Reservation(reserved) => events.extend(end_reservation(reserved)),
+            ExpiringItem::Tombstone(id) => {
                 let Some(tombstone) = view.tombstone(&id)? else {
                     continue;
                 };
@@ -359,22 +355,19 @@ pub(crate) fn remove_expired<V: DirectoryStateReader>(
     Ok(())
 }
 
-fn ends(event: &StateChangeEvent, item: &TombstoneOrReservation) -> bool {
+fn ends(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
     match (event, item) {
-        (StateChangeEvent::TombstoneRemoved { id }, TombstoneOrReservation::Tombstone(of)) => {
-            id == of
+        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(of)) => id == of,
+        (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(of)) => {
+            reserved == of
         }
-        (
-            StateChangeEvent::ReservationEnded { reserved },
-            TombstoneOrReservation::Reservation(of),
-        ) => reserved == of,
         _ => false,
     }
 }
 
 /// Whether the event gives a deleted object a former or a suspended membership.
-fn adds_membership(event: &StateChangeEvent, item: &TombstoneOrReservation) -> bool {
-    let TombstoneOrReservation::Tombstone(id) = item else {
+fn adds_membership(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
+    let ExpiringItem::Tombstone(id) = item else {
         return false;
     };
     stores_former_membership(event, id)
@@ -386,7 +379,7 @@ fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
 }
 
 /// Current owner of a unique value that a command wants to assign to an object.
-pub(crate) enum UniqueValueOwnershipStatus {
+pub(crate) enum Ownership {
     /// No object has the unique value.
     Nobody,
     /// The unique value already belongs to the object that requests it, or that object was its last
@@ -402,13 +395,13 @@ pub(crate) enum UniqueValueOwnershipStatus {
         /// Whether the object that has the unique value is a person, a service or a group.
         kind: ObjectKind,
         /// Whether the value's owner exists, was deleted, or only has the value reserved.
-        held: UniqueValueOwnershipReason,
+        held: OwnershipReason,
     },
 }
 
 /// Reason why another object owns a unique value: it has the value, was deleted with it, or has it reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum UniqueValueOwnershipReason {
+pub enum OwnershipReason {
     /// The owner exists and has the unique value.
     Current,
     /// The owner was deleted with this unique value and can be restored.
@@ -418,33 +411,33 @@ pub enum UniqueValueOwnershipReason {
 }
 
 /// Determines whether an object can get a unique value, or which object owns the value.
-pub(crate) fn find_owner<V: DirectoryStateReader>(
+pub(crate) fn find_owner<V: StateView>(
     view: &V,
     now: Time,
     object: &DirectoryObject,
     key: &UniqueValueKey,
-) -> Result<UniqueValueOwnershipStatus, V::Error> {
+) -> Result<Ownership, V::Error> {
     let Some(id) = view.unique_value_owner(key)? else {
-        return Ok(UniqueValueOwnershipStatus::Nobody);
+        return Ok(Ownership::Nobody);
     };
     if id == object.id {
-        return Ok(UniqueValueOwnershipStatus::Same);
+        return Ok(Ownership::Same);
     }
     let schema = view.schema();
     let has = |it: &DirectoryObject| it.unique_keys(schema).any(|(has, _)| has == *key);
-    let other = |kind, held| UniqueValueOwnershipStatus::Other { id, kind, held };
+    let other = |kind, held| Ownership::Other { id, kind, held };
     let there = view.object(&id)?;
     if let Some(it) = there.as_ref().filter(|it| has(it)) {
-        return Ok(other(it.kind, UniqueValueOwnershipReason::Current));
+        return Ok(other(it.kind, OwnershipReason::Current));
     }
     let tombstone = view.tombstone(&id)?;
     if let Some(it) = tombstone.filter(|it| has(&it.object)) {
         if is_planted(PlantedBug::TombstoneFreesName) {
-            return Ok(UniqueValueOwnershipStatus::Ended(vec![
-                StateChangeEvent::UniqueValueFreed { key: key.clone() },
-            ]));
+            return Ok(Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
+                key: key.clone(),
+            }]));
         }
-        return Ok(other(it.object.kind, UniqueValueOwnershipReason::Deleted));
+        return Ok(other(it.object.kind, OwnershipReason::Deleted));
     }
     let reserved = LoginNameReservation {
         owner: id,
@@ -453,21 +446,21 @@ pub(crate) fn find_owner<V: DirectoryStateReader>(
     Ok(match view.reserved_until(&reserved)? {
         Some(until) if until > now => {
             let kind = there.map_or(object.kind, |it| it.kind);
-            other(kind, UniqueValueOwnershipReason::Reserved(until))
+            other(kind, OwnershipReason::Reserved(until))
         }
-        Some(_) => UniqueValueOwnershipStatus::Ended(end_reservation(reserved).to_vec()),
+        Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),
         None if key.is_never_reused(schema) => {
-            UniqueValueOwnershipStatus::Ended(vec![StateChangeEvent::UniqueValueFreed {
+            Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
                 key: key.clone(),
             }])
         }
-        None => other(object.kind, UniqueValueOwnershipReason::Current),
+        None => other(object.kind, OwnershipReason::Current),
     })
 }
 
 /// The event that ends the reservation of a unique value when its former owner gets the value again. `None` if the
 /// value was not reserved.
-pub(crate) fn end_own_reservation<V: DirectoryStateReader>(
+pub(crate) fn end_own_reservation<V: StateView>(
     view: &V,
     object: &DirectoryObject,
     key: &UniqueValueKey,

@@ -1,21 +1,21 @@
 //! Edits of attributes, as requests and log entries contain them.
 
-use crate::name::{LoginName, RealName, ValidatedGroupName};
+use crate::name::{GroupName, LoginName, RealName};
 use crate::schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, POSIX_NUMBER, REAL_NAME};
 use crate::value::AttributeValue;
 
 /// A change of one attribute.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct AttributeValuesEdit {
+pub struct AttributeEdit {
     /// The attribute to change.
     pub attribute: AttributeNumber,
     /// The change of the attribute's values.
-    pub action: AttributeEditAction,
+    pub action: EditAction,
 }
 
 /// How an edit changes the values of an attribute.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum AttributeEditAction {
+pub enum EditAction {
     /// Adds these values to the attribute.
     Add(Vec<AttributeValue>),
     /// Removes these values from the attribute.
@@ -28,7 +28,7 @@ pub enum AttributeEditAction {
     Assign,
 }
 
-impl AttributeValuesEdit {
+impl AttributeEdit {
     /// An edit that sets the login name.
     pub fn login_name(name: &LoginName) -> Self {
         Self::set(LOGIN_NAME, AttributeValue::Text(name.as_str().to_owned()))
@@ -40,7 +40,7 @@ impl AttributeValuesEdit {
     }
 
     /// An edit that sets the name of a group.
-    pub fn group_name(name: &ValidatedGroupName) -> Self {
+    pub fn group_name(name: &GroupName) -> Self {
         Self::set(GROUP_NAME, AttributeValue::Text(name.as_str().to_owned()))
     }
 
@@ -48,7 +48,7 @@ impl AttributeValuesEdit {
     pub fn assign_posix_number() -> Self {
         Self {
             attribute: POSIX_NUMBER,
-            action: AttributeEditAction::Assign,
+            action: EditAction::Assign,
         }
     }
 
@@ -56,12 +56,12 @@ impl AttributeValuesEdit {
     pub fn set(attribute: AttributeNumber, value: AttributeValue) -> Self {
         Self {
             attribute,
-            action: AttributeEditAction::Replace(vec![value]),
+            action: EditAction::Replace(vec![value]),
         }
     }
 }
 
-impl AttributeEditAction {
+impl EditAction {
     /// The values that the edit adds, removes or sets.
     pub fn values(&self) -> &[AttributeValue] {
         match self {

@@ -6,14 +6,14 @@ use crate::deleted::{LoginNameReservation, Tombstone};
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::members::GroupMembership;
-use crate::model::{Revision, StoredPasswordHash, Time};
+use crate::model::{Revision, StoredHash, Time};
 use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
-use crate::revocation::CertificateRevocationByHolder;
+use crate::revocation::HolderRevocation;
 use crate::schema::SchemaAttribute;
 use crate::settings::SettingChange;
-use crate::sso::{BackChannelLogoutNotice, SsoConfiguration};
+use crate::sso::{LogoutNotice, SsoConfiguration};
 use crate::staged::{StagedChange, StagedChangeId};
 use crate::token::{AccountToken, TokenId};
 
@@ -23,7 +23,7 @@ use crate::token::{AccountToken, TokenId};
     clippy::large_enum_variant,
     reason = "nearly all are objects, and one is moved a few times only"
 )]
-pub enum ObjectOrDirectoryChangeSummary {
+pub enum Effect {
     /// The command created, changed or deleted an object.
     Object(ObjectChangeSummary),
     /// The command changed the directory as a whole, such as its schema or settings.
@@ -72,7 +72,7 @@ pub enum ObjectChangeKind {
 
 /// The answer to a command: its outcome and the object that it changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandOutcomeWithObject {
+pub struct CommandReply {
     /// The outcome of the command, which is stored for retries.
     pub outcome: CommandOutcome,
     /// The object after the change, or as it was before its deletion. Only the answer to the first execution contains
@@ -88,7 +88,7 @@ pub struct CommandOutcome {
     /// Revision at which the command was first executed.
     pub revision: Revision,
     /// The effect of the command, or the reason for its rejection.
-    pub result: Result<ObjectOrDirectoryChangeSummary, Rejection>,
+    pub result: Result<Effect, Rejection>,
 }
 
 /// A change of the stored state: one row with its index rows. Events are applied in the order in which a command
@@ -196,7 +196,7 @@ pub enum StateChangeEvent {
         /// Id of the account to which the password hash belongs.
         id: ObjectId,
         /// The password hash to store.
-        verifier: StoredPasswordHash,
+        verifier: StoredHash,
     },
     /// Removes the password verifier of an account.
     VerifierRemoved {
@@ -253,13 +253,13 @@ pub enum StateChangeEvent {
     /// Changes a setting of the directory.
     SettingChanged(SettingChange),
     /// Revokes more certificates of a holder: those issued up to a later time than before.
-    Revoked(CertificateRevocationByHolder),
+    Revoked(HolderRevocation),
     /// Stores the configuration of single sign-on.
     SsoConfigured(Box<SsoConfiguration>),
     /// Stores a new login epoch, which ends all sessions and grants.
     LoginEpochBegun(Revision),
     /// Stores a logout notice, which tells an app that a user's session has ended.
-    LogoutNoticeStored(BackChannelLogoutNotice),
+    LogoutNoticeStored(LogoutNotice),
     /// Removes a logout notice that was delivered to its app or cannot be delivered.
     LogoutNoticeRemoved {
         /// Id of the ended session that the logout notice reports.

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change_record::ObjectChangeRecord;
-use crate::command::{GroupMemberEdits, ObjectSelector, Operation, PasswordHashChange, Principal};
-use crate::definition::CustomAttributeDefinition;
+use crate::change_record::ChangeRecord;
+use crate::command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal};
+use crate::definition::Definition;
 use crate::deleted::{
-    Tombstone, UniqueValueOwnershipStatus, end_own_reservation, find_owner, free_or_reserve,
-    free_unique_values, tombstone,
+    Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
+    tombstone,
 };
-use crate::edit::AttributeValuesEdit;
+use crate::edit::AttributeEdit;
 use crate::event::{ObjectChangeKind, StateChangeEvent};
 use crate::grant::check_new_grant;
 use crate::id::ObjectId;
@@ -18,19 +18,19 @@ use crate::members::{
     DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
     end_memberships,
 };
-use crate::model::{ChangeMetadata, Revision, StoredPasswordHash};
+use crate::model::{ChangeMetadata, Revision, StoredHash};
 use crate::numbers::{advance_counter, next_number};
 use crate::object::{DirectoryObject, time_value};
 use crate::planted::{PlantedBug, is_planted};
 use crate::recorded::{
-    DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingValueBeforeAndAfter,
+    DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff,
 };
 use crate::reference::resolve;
 use crate::rejection::Rejection;
-use crate::retention::OutcomeAndHistoryRetention;
-use crate::revocation::CertificateRevocationByHolder;
-use crate::rights::{AuthorizationAction, check_rights, vouched_after};
-use crate::schema::{AttributeNumberAndName, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER};
+use crate::retention::Retention;
+use crate::revocation::HolderRevocation;
+use crate::rights::{Action, check_rights, vouched_after};
+use crate::schema::{AttributeLabel, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER};
 use crate::settings::{DirectorySetting, SettingChange};
 use crate::spelling::{respell_removals, stored_spellings};
 use crate::sso::{check_apps_of_deleted, logout_notices};
@@ -38,10 +38,10 @@ use crate::staged::prepare_deletion;
 use crate::suspended::is_large_group;
 use crate::token::{TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself};
 use crate::value::AttributeValue;
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::view::{ObjectView, StateView};
 
 /// Reason why an operation was not executed: a rule forbids it, or the state could not be read.
-pub(crate) enum OperationExecutionError<E> {
+pub(crate) enum ExecutionError<E> {
     /// A rule forbids the operation.
     Rejected(Rejection),
     /// Reading the state failed with this error.
@@ -50,19 +50,19 @@ pub(crate) enum OperationExecutionError<E> {
 
 /// Lets `?` convert errors from reading the state. Rejections have no such conversion: each is constructed where its
 /// rule is checked.
-impl<E> From<E> for OperationExecutionError<E> {
+impl<E> From<E> for ExecutionError<E> {
     fn from(error: E) -> Self {
         Self::ReadFailed(error)
     }
 }
 
 /// Returns the error for an operation that a rule forbids.
-pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, OperationExecutionError<E>> {
-    Err(OperationExecutionError::Rejected(rejection))
+pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, ExecutionError<E>> {
+    Err(ExecutionError::Rejected(rejection))
 }
 
 /// The result of an accepted operation.
-pub(crate) struct OperationExecutionResult {
+pub(crate) struct Execution {
     /// How the operation changed an object, and the object afterwards, or as it was before its deletion. `None` if the
     /// operation concerns the directory as a whole.
     pub(crate) object: Option<(ObjectChangeKind, DirectoryObject)>,
@@ -71,11 +71,11 @@ pub(crate) struct OperationExecutionResult {
     pub(crate) events: Vec<StateChangeEvent>,
 }
 
-impl OperationExecutionResult {
+impl Execution {
     /// The result of an operation that changed an object as `record` describes.
     pub(crate) fn object(
         object: DirectoryObject,
-        record: ObjectChangeRecord,
+        record: ChangeRecord,
         events: Vec<StateChangeEvent>,
     ) -> Self {
         Self {
@@ -104,18 +104,17 @@ pub(crate) struct OperationExecution<'a, V> {
     /// Time, author and client address of the command.
     pub(crate) stamp: ChangeMetadata,
     pub(crate) principal: &'a Principal,
-    pub(crate) retention: &'a OutcomeAndHistoryRetention,
+    pub(crate) retention: &'a Retention,
 }
 
 /// The changes of an operation, or the reason why it was not executed on a state of the type `V`.
-pub(crate) type RuleResult<V> =
-    Result<OperationExecutionResult, OperationExecutionError<<V as DirectoryObjectReader>::Error>>;
+pub(crate) type RuleResult<V> = Result<Execution, ExecutionError<<V as ObjectView>::Error>>;
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Checks the client's rights and computes what the operation changes. The state itself stays unchanged.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
-        let may = |action: AuthorizationAction<'_>| match is_planted(PlantedBug::RightOutlives) {
+        let may = |action: Action<'_>| match is_planted(PlantedBug::RightOutlives) {
             true => Ok(()),
             false => self.check_rights(action),
         };
@@ -127,7 +126,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 verifier,
                 members,
             } => {
-                may(AuthorizationAction::Create(*kind, edits))?;
+                may(Action::Create(*kind, edits))?;
                 let mut object = DirectoryObject {
                     id: *id,
                     kind: *kind,
@@ -150,18 +149,17 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             } => {
                 let before = find(view, target)?;
                 if operation.as_members_only().is_none() {
-                    may(AuthorizationAction::Change(&before, edits, verifier.into()))?;
+                    may(Action::Change(&before, edits, verifier.into()))?;
                 }
                 if members.is_some() {
-                    may(AuthorizationAction::ChangeMembers(&before))?;
+                    may(Action::ChangeMembers(&before))?;
                 }
                 check_version(&before, *expected_version)?;
                 let changes = RequestedObjectChanges {
                     edits,
                     verifier,
                     members: members.as_ref(),
-                    password_by: matches!(verifier, PasswordHashChange::Set(_))
-                        .then_some(self.principal),
+                    password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
                 };
                 change(view, self.revision, self.stamp, before, &changes)
             }
@@ -175,9 +173,9 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 let before = find(view, &ObjectSelector::AccountId(*account))?;
                 if before.is_locked(*until) {
                     // No change: the present lock ends later than the new one.
-                    return Ok(OperationExecutionResult::unchanged(before));
+                    return Ok(Execution::unchanged(before));
                 }
-                let edits = [AttributeValuesEdit::set(LOCKED_UNTIL, time_value(*until))];
+                let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(*until))];
                 let changes = RequestedObjectChanges::of_attributes(&edits);
                 change(view, self.revision, self.stamp, before, &changes)
             }
@@ -186,41 +184,41 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 expected_version,
             } => {
                 let object = find(view, target)?;
-                may(AuthorizationAction::Delete(&object))?;
+                may(Action::Delete(&object))?;
                 check_version(&object, *expected_version)?;
                 self.delete(object)
             }
             Operation::Restore { target } => {
                 let tombstone = find_deleted(view, target)?;
-                may(AuthorizationAction::Restore(&tombstone.object))?;
+                may(Action::Restore(&tombstone.object))?;
                 self.restore(tombstone)
             }
             Operation::Purge { target } => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 let tombstone = find_deleted(view, target)?;
                 self.purge(&tombstone)
             }
             Operation::FreeName { name } => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 self.free_name(name)
             }
             Operation::Configure(changes) => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 self.configure(changes)
             }
             Operation::Revert { revision: of } => self.revert(*of),
             Operation::DefineAttribute { definition } => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 self.define(definition)
             }
             Operation::Revoke(revocation) => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 self.revoke(revocation)
             }
             Operation::CreateToken { account, token } => {
                 let account = find(view, account)?;
                 if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
-                    may(AuthorizationAction::CreateToken(&account, token.purpose))?;
+                    may(Action::CreateToken(&account, token.purpose))?;
                 }
                 if let Some(grant) = &token.grant {
                     check_new_grant(view, self.stamp.time, self.principal, grant)?;
@@ -230,7 +228,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             Operation::RevokeTokens { tokens: named } => {
                 let (account, tokens) = find_tokens(view, named)?;
                 if !revokes_itself(view.level()?, self.principal, named, &tokens) {
-                    may(AuthorizationAction::RevokeTokens(&account))?;
+                    may(Action::RevokeTokens(&account))?;
                 }
                 self.revoke_tokens(account, &tokens)
             }
@@ -259,7 +257,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             Operation::AddFactors(factors) => self.add_factors(factors),
             Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
             Operation::RaiseLevel { to } => {
-                may(AuthorizationAction::Operate)?;
+                may(Action::Operate)?;
                 self.raise_level(*to)
             }
         }
@@ -306,18 +304,18 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();
         events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
-        let record = ObjectChangeRecord::of_deletion(self.stamp, &object, left.groups);
-        Ok(OperationExecutionResult::object(object, record, events))
+        let record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        Ok(Execution::object(object, record, events))
     }
 
     fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
-        let mut records: BTreeMap<DirectorySetting, SettingValueBeforeAndAfter> = BTreeMap::new();
+        let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
         for change in changes {
             let setting = change.setting();
             let default = setting.default_at(self.view.level()?);
             let before = self.view.stored_setting(setting)?.unwrap_or(default);
             let after = change.value().unwrap_or(default);
-            let record = SettingValueBeforeAndAfter {
+            let record = SettingDiff {
                 setting,
                 before,
                 after,
@@ -334,7 +332,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     }
 
     /// Adds a custom attribute to the schema. No object has a value for it yet.
-    fn define(self, definition: &CustomAttributeDefinition) -> RuleResult<V> {
+    fn define(self, definition: &Definition) -> RuleResult<V> {
         let schema = self.view.schema();
         // Servers of older versions refuse the names of the built-in attributes that they know.
         let level = self.view.level()?;
@@ -350,7 +348,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             schema.site_attributes().len() + 1,
         )?;
         let row = definition.clone().numbered(schema.next_of_site());
-        let change = DirectoryWideChange::AttributeDefined(AttributeNumberAndName {
+        let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
             number: row.number,
             name: row.name.clone(),
         });
@@ -360,7 +358,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
 
     /// Revokes the certificates of a holder that were issued up to the given time. A time earlier than the stored one
     /// changes nothing.
-    fn revoke(self, revocation: &CertificateRevocationByHolder) -> RuleResult<V> {
+    fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
         let before = self.view.revoked_until(&revocation.holder)?;
         let more = before < Some(revocation.issued_until);
         let change = more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
@@ -390,10 +388,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     }
 
     /// Rejects the operation unless the client has the right to do `action`.
-    pub(crate) fn check_rights(
-        &self,
-        action: AuthorizationAction<'_>,
-    ) -> Result<(), OperationExecutionError<V::Error>> {
+    pub(crate) fn check_rights(&self, action: Action<'_>) -> Result<(), ExecutionError<V::Error>> {
         check_rights(self.view, self.stamp.time, self.principal, action)
     }
 
@@ -402,10 +397,10 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         self,
         change: Option<DirectoryWideChange>,
         events: Vec<StateChangeEvent>,
-    ) -> OperationExecutionResult {
+    ) -> Execution {
         let stamp = self.stamp;
         let record = change.map(|change| DirectoryWideHistoryRecord { stamp, change });
-        OperationExecutionResult {
+        Execution {
             object: None,
             record: record.map(|record| Box::new(HistoryRecord::Directory(record))),
             events,
@@ -413,13 +408,13 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     }
 }
 
-fn create<V: DirectoryStateReader>(
+fn create<V: StateView>(
     view: &V,
     mut object: DirectoryObject,
-    edits: &[AttributeValuesEdit],
-    verifier: Option<StoredPasswordHash>,
+    edits: &[AttributeEdit],
+    verifier: Option<StoredHash>,
     members: &[ObjectSelector],
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
+) -> Result<Execution, ExecutionError<V::Error>> {
     let next = next_number(view, &object, edits)?;
     edit(view, &mut object, edits, next.as_ref())?;
     let id = object.id;
@@ -429,17 +424,17 @@ fn create<V: DirectoryStateReader>(
     events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
     let members = change_members(view, &object, members, &[])?;
     events.extend(members.events);
-    let record = ObjectChangeRecord {
+    let record = ChangeRecord {
         members: members.changes,
-        ..ObjectChangeRecord::between(None, &object)
+        ..ChangeRecord::between(None, &object)
     };
-    Ok(OperationExecutionResult::object(object, record, events))
+    Ok(Execution::object(object, record, events))
 }
 
 /// Requested changes of one object.
 pub(crate) struct RequestedObjectChanges<'a> {
-    pub(crate) edits: &'a [AttributeValuesEdit],
-    pub(crate) verifier: &'a PasswordHashChange,
+    pub(crate) edits: &'a [AttributeEdit],
+    pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
     /// The client that sets a new password, if one is set.
@@ -447,10 +442,10 @@ pub(crate) struct RequestedObjectChanges<'a> {
 }
 
 impl<'a> RequestedObjectChanges<'a> {
-    pub(crate) fn of_attributes(edits: &'a [AttributeValuesEdit]) -> Self {
+    pub(crate) fn of_attributes(edits: &'a [AttributeEdit]) -> Self {
         Self {
             edits,
-            verifier: &PasswordHashChange::Keep,
+            verifier: &HashChange::Keep,
             members: None,
             password_by: None,
         }
@@ -458,13 +453,13 @@ impl<'a> RequestedObjectChanges<'a> {
 }
 
 /// Changes attributes, verifier and members of an object. Its version and stamp change only if something differs.
-pub(crate) fn change<V: DirectoryStateReader>(
+pub(crate) fn change<V: StateView>(
     view: &V,
     revision: Revision,
     stamp: ChangeMetadata,
     before: DirectoryObject,
     changes: &RequestedObjectChanges<'_>,
-) -> Result<OperationExecutionResult, OperationExecutionError<V::Error>> {
+) -> Result<Execution, ExecutionError<V::Error>> {
     let RequestedObjectChanges {
         edits,
         verifier: asked,
@@ -474,11 +469,9 @@ pub(crate) fn change<V: DirectoryStateReader>(
     let id = before.id;
     let kept = verifier(view, &before)?;
     let verifier = match asked {
-        PasswordHashChange::Keep => kept.clone(),
-        PasswordHashChange::Set(verifier) | PasswordHashChange::Rehash(verifier) => {
-            Some(verifier.clone())
-        }
-        PasswordHashChange::Remove => None,
+        HashChange::Keep => kept.clone(),
+        HashChange::Set(verifier) | HashChange::Rehash(verifier) => Some(verifier.clone()),
+        HashChange::Remove => None,
     };
     let mut after = before.clone();
     let next = next_number(view, &before, edits)?;
@@ -488,7 +481,7 @@ pub(crate) fn change<V: DirectoryStateReader>(
     {
         edit(view, &mut after, &[home], None)?;
     }
-    if matches!(asked, PasswordHashChange::Set(_)) {
+    if matches!(asked, HashChange::Set(_)) {
         // A new password unlocks the account, because the wrong guesses were aimed at the old
         // password.
         after.attributes.remove(&LOCKED_UNTIL);
@@ -499,16 +492,16 @@ pub(crate) fn change<V: DirectoryStateReader>(
     };
     // A new hash of the same password changes nothing for the account: sessions that were opened with it stay valid, and
     // the history has no record.
-    let keeps_password = matches!(asked, PasswordHashChange::Rehash(_))
+    let keeps_password = matches!(asked, HashChange::Rehash(_))
         && kept.is_some()
         && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
     let verifier_changed = verifier != kept;
     if after == before && members.changes.is_empty() && (keeps_password || !verifier_changed) {
         let stored = verifier.filter(|_| verifier_changed);
         let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
-        return Ok(OperationExecutionResult {
+        return Ok(Execution {
             events: stored.into_iter().collect(),
-            ..OperationExecutionResult::unchanged(before)
+            ..Execution::unchanged(before)
         });
     }
     after.version = revision;
@@ -537,7 +530,7 @@ pub(crate) fn change<V: DirectoryStateReader>(
     }
     // End all sessions of the account if its password changed, or if it is disabled, expired or not
     // valid yet. Otherwise the sessions would work again once the account may log in.
-    let is_another = verifier_changed && !matches!(asked, PasswordHashChange::Rehash(_));
+    let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_));
     if is_another || !after.may_log_in(after.changed.time) {
         events.extend(end_sessions(view, after.changed.time, &id)?);
     } else if before.values(MAIL).iter().any(|it| !after.has_address(it))
@@ -554,26 +547,26 @@ pub(crate) fn change<V: DirectoryStateReader>(
             token.purpose == TokenPurpose::Program
         })?);
     }
-    let record = ObjectChangeRecord {
+    let record = ChangeRecord {
         members: members.changes,
-        ..ObjectChangeRecord::between(Some(&before), &after)
+        ..ChangeRecord::between(Some(&before), &after)
     };
-    Ok(OperationExecutionResult::object(after, record, events))
+    Ok(Execution::object(after, record, events))
 }
 
-fn edit<V: DirectoryStateReader>(
+fn edit<V: StateView>(
     view: &V,
     object: &mut DirectoryObject,
-    edits: &[AttributeValuesEdit],
+    edits: &[AttributeEdit],
     next: Option<&AttributeValue>,
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     let (mut edits, level) = (resolve(view, object, edits)?, view.level()?);
     if level >= FeatureLevel::SPELLINGS {
         respell_removals(view.schema(), object, &mut edits);
     }
     let edited = object.edit(view.schema(), level, &edits, next);
     edited.map_err(|(attribute, violation)| {
-        OperationExecutionError::Rejected(Rejection::SchemaViolation {
+        ExecutionError::Rejected(Rejection::SchemaViolation {
             attribute: view.schema().name(attribute),
             violation,
         })
@@ -582,11 +575,11 @@ fn edit<V: DirectoryStateReader>(
 }
 
 /// The events that free or reserve the unique values that an object no longer has, and that assign its new ones.
-fn unique_value_events<V: DirectoryStateReader>(
+fn unique_value_events<V: StateView>(
     view: &V,
     before: Option<&DirectoryObject>,
     after: &DirectoryObject,
-) -> Result<Vec<StateChangeEvent>, OperationExecutionError<V::Error>> {
+) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
     let schema = view.schema();
     let now = after.changed.time;
     let mut given_up: BTreeSet<_> = before
@@ -602,10 +595,10 @@ fn unique_value_events<V: DirectoryStateReader>(
         }
         let renamed = before.is_some() && key.attribute == LOGIN_NAME;
         let held = match renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
-            true => UniqueValueOwnershipStatus::Nobody,
+            true => Ownership::Nobody,
             false => find_owner(view, now, after, &key)?,
         };
-        if matches!(held, UniqueValueOwnershipStatus::Same) {
+        if matches!(held, Ownership::Same) {
             let back = end_own_reservation(view, after, &key)?;
             taken_back += back.iter().count();
             taken.extend(back);
@@ -615,9 +608,9 @@ fn unique_value_events<V: DirectoryStateReader>(
         let others = spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
         for held in [Ok(held)].into_iter().chain(others) {
             match held? {
-                UniqueValueOwnershipStatus::Nobody | UniqueValueOwnershipStatus::Same => {}
-                UniqueValueOwnershipStatus::Ended(events) => taken.extend(events),
-                UniqueValueOwnershipStatus::Other { id, kind, held } => {
+                Ownership::Nobody | Ownership::Same => {}
+                Ownership::Ended(events) => taken.extend(events),
+                Ownership::Other { id, kind, held } => {
                     return reject(Rejection::ValueTaken {
                         attribute: schema.name(key.attribute),
                         value: value.clone(),
@@ -643,10 +636,10 @@ fn unique_value_events<V: DirectoryStateReader>(
 }
 
 /// The password hash of an object. The table of hashes is read only if the object has a password.
-fn verifier<V: DirectoryStateReader>(
+fn verifier<V: StateView>(
     view: &V,
     object: &DirectoryObject,
-) -> Result<Option<StoredPasswordHash>, V::Error> {
+) -> Result<Option<StoredHash>, V::Error> {
     match object.password_version {
         Some(_) => view.verifier(&object.id),
         None => Ok(None),
@@ -654,21 +647,21 @@ fn verifier<V: DirectoryStateReader>(
 }
 
 /// Finds the deleted object that a request names, or returns a rejection.
-fn find_deleted<V: DirectoryStateReader>(
+fn find_deleted<V: StateView>(
     view: &V,
     named: &ObjectSelector,
-) -> Result<Tombstone, OperationExecutionError<V::Error>> {
+) -> Result<Tombstone, ExecutionError<V::Error>> {
     let found = named.find_deleted(view)?;
-    found.map_err(OperationExecutionError::Rejected)
+    found.map_err(ExecutionError::Rejected)
 }
 
 /// Finds the object that a request names, or returns a rejection.
-pub(crate) fn find<V: DirectoryStateReader>(
+pub(crate) fn find<V: StateView>(
     view: &V,
     named: &ObjectSelector,
-) -> Result<DirectoryObject, OperationExecutionError<V::Error>> {
+) -> Result<DirectoryObject, ExecutionError<V::Error>> {
     let found = named.find_in(view, |id| view.object(id))?;
-    found.map_err(OperationExecutionError::Rejected)
+    found.map_err(ExecutionError::Rejected)
 }
 
 /// Rejects a request that expects another version of the object. Call this only after the check of rights, because the
@@ -676,7 +669,7 @@ pub(crate) fn find<V: DirectoryStateReader>(
 fn check_version<E>(
     object: &DirectoryObject,
     expected: Option<Revision>,
-) -> Result<(), OperationExecutionError<E>> {
+) -> Result<(), ExecutionError<E>> {
     match expected {
         Some(expected) if expected != object.version => reject(Rejection::VersionMismatch {
             account: object.id,

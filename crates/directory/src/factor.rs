@@ -39,7 +39,7 @@ impl SecondFactorKind {
 
 /// Stored data with which servers verify a second factor, and refuse its replay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SecondFactorCredential {
+pub struct FactorCredential {
     /// Public key of a passkey, or the seed of an authenticator app, encrypted with the cluster secret. Empty for a
     /// recovery code, which is verified by its digest.
     pub verifier: Vec<u8>,
@@ -57,7 +57,7 @@ pub struct SecondFactorCredential {
     pub is_unconfirmed: bool,
 }
 
-impl SecondFactorCredential {
+impl FactorCredential {
     /// Maximum size of a passkey's public key or an encrypted seed, in bytes.
     pub const VERIFIER_BYTES_MAX: usize = 4096;
 
@@ -79,7 +79,7 @@ pub struct NewSecondFactor {
     /// Digest of a recovery code, of a passkey's credential id, or of an encrypted seed.
     pub digest: TokenSecretDigest,
     /// Data with which servers verify the factor at a login.
-    pub credential: SecondFactorCredential,
+    pub credential: FactorCredential,
 }
 
 /// Second factor or remembered device that a server has verified at a login.

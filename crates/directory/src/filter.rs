@@ -11,13 +11,13 @@ use unicode_normalization::UnicodeNormalization as _;
 use crate::id::ObjectId;
 use crate::members::all_groups_of;
 use crate::model::{Revision, Time};
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
+use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
 use crate::reference::referenced_account;
 use crate::schema::{AttributeNumber, REAL_NAME, Schema};
 use crate::spelling::aliases;
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::view::{ObjectView, StateView};
 pub use text::InvalidSearchFilter;
 
 /// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages into it. Comparisons
@@ -189,7 +189,7 @@ impl SearchFilter {
     }
 
     /// Whether the object matches this filter.
-    pub fn matches<O: DirectoryObjectReader>(
+    pub fn matches<O: ObjectView>(
         &self,
         objects: &O,
         object: &DirectoryObject,
@@ -198,7 +198,7 @@ impl SearchFilter {
     }
 
     /// Whether the object matches this filter; `None` if the filter is undefined for it.
-    fn evaluate<O: DirectoryObjectReader>(
+    fn evaluate<O: ObjectView>(
         &self,
         objects: &O,
         object: &DirectoryObject,
@@ -265,7 +265,7 @@ impl SearchFilter {
 
     /// Replaces login names in references by account ids, and conditions on the members of groups by the ids of the
     /// matching groups. After that, the evaluation of an object compares ids only. Adds other spellings of values.
-    pub fn resolved<O: DirectoryStateReader>(self, objects: &O) -> Result<Self, O::Error> {
+    pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
         let all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
             filters.collect::<Result<Vec<_>, _>>()
@@ -327,7 +327,7 @@ impl SearchFilter {
 
     /// Conditions for the other spellings of a value. For a unique value they match no second object, because programs
     /// search for a name or an address and log the person in as the result.
-    fn other_spellings<O: DirectoryStateReader>(
+    fn other_spellings<O: StateView>(
         objects: &O,
         attribute: AttributeNumber,
         value: &AttributeValue,
@@ -373,7 +373,7 @@ impl SearchFilter {
 
     /// An indexed value that every object must have to match this filter. Only ASCII values use the index: for others,
     /// the index cannot find the values that differ only in case.
-    pub fn index_key(&self, schema: &Schema) -> Option<AttributeSearchIndexKey> {
+    pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
             let Self::Equal {
                 attribute,
@@ -385,7 +385,7 @@ impl SearchFilter {
             };
             let row = schema.by_number(*attribute)?;
             let found = row.has_index_rows() && folded.is_ascii();
-            found.then(|| AttributeSearchIndexKey::of(*attribute, value))
+            found.then(|| SearchKey::of(*attribute, value))
         })
     }
 
@@ -438,7 +438,7 @@ impl SearchFilter {
     }
 }
 
-fn groups<O: DirectoryObjectReader>(
+fn groups<O: ObjectView>(
     objects: &O,
     member: &ObjectId,
     at_any_depth: bool,

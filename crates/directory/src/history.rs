@@ -1,22 +1,22 @@
 //! Reconstructs earlier versions of objects by undoing later changes in a copy of the current version.
 
-use crate::change_record::{ObjectChangeRecord, PasswordChangeInHistory};
+use crate::change_record::{ChangeRecord, PasswordEffect};
 use crate::event::ObjectChangeSummary;
 use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, ChangeMetadata, ClientAddress, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
-use crate::view::DirectoryObjectReader;
+use crate::view::ObjectView;
 
 /// Read access to the history of the directory's changes.
-pub trait DirectoryHistoryReader: DirectoryObjectReader {
+pub trait DirectoryHistoryReader: ObjectView {
     /// The history record of the change with this revision; `None` if nothing changed at the revision, or if the record
     /// has expired. The records of a purged object are redacted.
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Self::Error>;
 
     /// The history record of an object's change with this revision. `None` also if the change concerned the directory
     /// as a whole.
-    fn change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Self::Error> {
+    fn change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Self::Error> {
         let recorded = self.recorded(revision)?;
         Ok(recorded.and_then(HistoryRecord::into_object))
     }
@@ -88,7 +88,7 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
 pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
     history: &H,
     id: &ObjectId,
-) -> Result<Option<(Revision, ObjectChangeRecord)>, H::Error> {
+) -> Result<Option<(Revision, ChangeRecord)>, H::Error> {
     // The newest history record of a deleted object is that of its deletion or purge, because no
     // later change can concern the object.
     let Some(revision) = history.mentions(id, None, 1)?.pop() else {
@@ -100,7 +100,7 @@ pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
 }
 
 /// Resets the attributes and the password version of an object to those before the recorded change.
-fn undo(object: &mut DirectoryObject, record: &ObjectChangeRecord) {
+fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
     if record.id != object.id {
         return; // The object is a group that only lost or regained a member, so its attributes did not change.
     }
@@ -112,13 +112,13 @@ fn undo(object: &mut DirectoryObject, record: &ObjectChangeRecord) {
     }
     object.is_vouched = record.was_vouched;
     object.password_version = match record.password {
-        PasswordChangeInHistory::Kept => object.password_version,
-        PasswordChangeInHistory::Set { before } => before,
-        PasswordChangeInHistory::Removed { before } => Some(before),
+        PasswordEffect::Kept => object.password_version,
+        PasswordEffect::Set { before } => before,
+        PasswordEffect::Removed { before } => Some(before),
     };
 }
 
-impl ObjectChangeRecord {
+impl ChangeRecord {
     /// The object as it was before the recorded change deleted it; `None` if the change was no deletion.
     pub fn last_state(&self) -> Option<DirectoryObject> {
         let origin = self.origin.as_deref()?;

@@ -71,7 +71,7 @@ pub struct RequestId([u8; 16]);
 
 /// The revision or the time at which a client generated a request id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RequestIdRevisionOrTime {
+pub enum RequestEpoch {
     /// Highest revision that the client had seen (in a UUID of version 8).
     Revision(Revision),
     /// Time on the client's clock (in a UUID of version 7).
@@ -126,14 +126,14 @@ impl RequestId {
     }
 
     /// The revision or time at which the client generated the request id.
-    pub const fn made_at(&self) -> RequestIdRevisionOrTime {
+    pub const fn made_at(&self) -> RequestEpoch {
         let [a, b, c, d, e, f, g, h, ..] = self.0;
         let first = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
         let (before_version, version) = (first >> 16, (first >> 12) & 0xf);
         if version == 7 {
-            return RequestIdRevisionOrTime::Time(Time(before_version));
+            return RequestEpoch::Time(Time(before_version));
         }
-        RequestIdRevisionOrTime::Revision(Revision((before_version << 12) | (first & 0xfff)))
+        RequestEpoch::Revision(Revision((before_version << 12) | (first & 0xfff)))
     }
 }
 

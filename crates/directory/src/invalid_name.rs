@@ -4,14 +4,14 @@ use std::fmt;
 
 /// Whether a name is a login name or a real name. The kind determines the maximum length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LoginOrRealNameKind {
+pub enum NameKind {
     /// The name is a [`LoginName`](crate::LoginName).
     Login,
     /// The name is a [`RealName`](crate::RealName).
     Real,
 }
 
-impl LoginOrRealNameKind {
+impl NameKind {
     /// Maximum number of characters in a normalised name.
     pub const fn chars_max(self) -> usize {
         match self {
@@ -32,7 +32,7 @@ impl LoginOrRealNameKind {
     }
 }
 
-impl fmt::Display for LoginOrRealNameKind {
+impl fmt::Display for NameKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Login => "login name",
@@ -43,7 +43,7 @@ impl fmt::Display for LoginOrRealNameKind {
 
 /// Reason why a character is not allowed in a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InvalidNameCharacterReason {
+pub enum CharacterError {
     /// The character is a space, which login names cannot contain.
     Space,
     /// The character is a control character, such as a line break or a tab.
@@ -58,7 +58,7 @@ pub enum InvalidNameCharacterReason {
     Class,
 }
 
-impl fmt::Display for InvalidNameCharacterReason {
+impl fmt::Display for CharacterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Space => "a space",
@@ -78,7 +78,7 @@ pub enum InvalidNameReason {
     #[error("the {kind} is empty; give 1 to {} characters", .kind.chars_max())]
     Empty {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
     },
     /// The text is too long to be normalised to a name.
     #[error(
@@ -87,7 +87,7 @@ pub enum InvalidNameReason {
     )]
     Oversized {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
         /// Length of the text in bytes before it is normalised.
         bytes: usize,
     },
@@ -98,7 +98,7 @@ pub enum InvalidNameReason {
     )]
     TooLong {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
         /// Number of characters in the normalised name.
         chars: usize,
     },
@@ -109,13 +109,13 @@ pub enum InvalidNameReason {
     )]
     Character {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
         /// Unicode code point of the character that is not allowed.
         code_point: u32,
         /// Position of the invalid character in the name, counted from 1.
         position: usize,
         /// Reason why the character is not allowed in the name.
-        fault: InvalidNameCharacterReason,
+        fault: CharacterError,
     },
     /// The name mixes right-to-left and left-to-right letters (RFC 5893, section 2).
     #[error(
@@ -125,7 +125,7 @@ pub enum InvalidNameReason {
     )]
     Direction {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
     },
     /// The login name has the form of a UUID, so it could be confused with an account id.
     #[error(
@@ -137,13 +137,13 @@ pub enum InvalidNameReason {
     #[error("the {kind} has no stable normal form; use fewer unusual characters")]
     Unstable {
         /// Whether the text was parsed as a login name or as a real name.
-        kind: LoginOrRealNameKind,
+        kind: NameKind,
     },
 }
 
-fn remedy(kind: LoginOrRealNameKind) -> &'static str {
+fn remedy(kind: NameKind) -> &'static str {
     match kind {
-        LoginOrRealNameKind::Login => "use letters, digits, and `.`, `_`, `-`, `'` or `@`",
-        LoginOrRealNameKind::Real => "use letters, digits, spaces and visible marks",
+        NameKind::Login => "use letters, digits, and `.`, `_`, `-`, `'` or `@`",
+        NameKind::Real => "use letters, digits, spaces and visible marks",
     }
 }

@@ -10,7 +10,7 @@ use crate::model::Time;
 use crate::object::DirectoryObject;
 use crate::schema::REAL_NAME;
 use crate::token::TokenPurpose;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Beginning of the login name of an account that waits for a new operator. Eight hexadecimal digits follow.
 pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";
@@ -20,7 +20,7 @@ const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
 /// Whether an account was created for a new operator, and nobody can use it any more: it has its first names and
 /// password, has never logged in, was not just restored, and its link has expired or was revoked.
-pub fn is_unused_invitation<V: DirectoryStateReader>(
+pub fn is_unused_invitation<V: StateView>(
     view: &V,
     account: &DirectoryObject,
     now: Time,
@@ -50,7 +50,7 @@ pub fn is_unused_invitation<V: DirectoryStateReader>(
             .is_some_and(|it| it.done == ObjectChangeKind::Created))
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Deletes the account of an unused invitation. Changes nothing if the account was used meanwhile.
     pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
         let account = find(self.view, &ObjectSelector::AccountId(account))?;

@@ -7,10 +7,10 @@ use crate::execute::{OperationExecution, RuleResult, find};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::Time;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Whether a login at this time must be stored: it is the account's first one on that day (UTC).
-pub fn should_store_login<V: DirectoryStateReader>(
+pub fn should_store_login<V: StateView>(
     view: &V,
     account: &ObjectId,
     now: Time,
@@ -19,7 +19,7 @@ pub fn should_store_login<V: DirectoryStateReader>(
 }
 
 /// The event that stores a login, if it must be stored.
-pub(crate) fn login_event<V: DirectoryStateReader>(
+pub(crate) fn login_event<V: StateView>(
     view: &V,
     account: ObjectId,
     now: Time,
@@ -29,7 +29,7 @@ pub(crate) fn login_event<V: DirectoryStateReader>(
         .then_some(StateChangeEvent::LastLoginStored { account, day }))
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Stores that an account has logged in with its password.
     pub(crate) fn store_login(self, account: ObjectId) -> RuleResult<V> {
         find(self.view, &ObjectSelector::AccountId(account))?;

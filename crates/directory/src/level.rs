@@ -26,10 +26,10 @@
 
 use std::fmt;
 
-use crate::command::{Command, Operation, PasswordHashChange, Principal};
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
-use crate::id::{RequestId, RequestIdRevisionOrTime};
-use crate::model::StoredPasswordHash;
+use crate::command::{Command, HashChange, Operation, Principal};
+use crate::edit::{AttributeEdit, EditAction};
+use crate::id::{RequestEpoch, RequestId};
+use crate::model::StoredHash;
 use crate::object::ObjectKind;
 use crate::schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema};
 use crate::syntax::DEFAULT_SIGNING_ALGORITHM;
@@ -263,8 +263,8 @@ impl Operation {
 
 fn of_request(request: RequestId) -> FeatureLevel {
     match request.made_at() {
-        RequestIdRevisionOrTime::Revision(_) => FeatureLevel::BASE,
-        RequestIdRevisionOrTime::Time(_) => FeatureLevel::TIMED_REQUESTS,
+        RequestEpoch::Revision(_) => FeatureLevel::BASE,
+        RequestEpoch::Time(_) => FeatureLevel::TIMED_REQUESTS,
     }
 }
 
@@ -286,15 +286,15 @@ fn of_members(with_group: bool) -> FeatureLevel {
     }
 }
 
-fn of_verifier(change: &PasswordHashChange) -> FeatureLevel {
+fn of_verifier(change: &HashChange) -> FeatureLevel {
     match change {
-        PasswordHashChange::Keep | PasswordHashChange::Remove => FeatureLevel::BASE,
-        PasswordHashChange::Set(hash) => of_hash(hash),
-        PasswordHashChange::Rehash(_) => FeatureLevel::TOKENS,
+        HashChange::Keep | HashChange::Remove => FeatureLevel::BASE,
+        HashChange::Set(hash) => of_hash(hash),
+        HashChange::Rehash(_) => FeatureLevel::TOKENS,
     }
 }
 
-fn of_hash(hash: &StoredPasswordHash) -> FeatureLevel {
+fn of_hash(hash: &StoredHash) -> FeatureLevel {
     let mut prefixes = FURTHER_HASH_PREFIXES.iter();
     match prefixes.any(|prefix| hash.as_str().starts_with(prefix)) {
         true => FeatureLevel::FURTHER_HASHES,
@@ -309,7 +309,7 @@ fn of_kind(kind: ObjectKind) -> FeatureLevel {
     }
 }
 
-fn of_edits(edits: &[AttributeValuesEdit]) -> FeatureLevel {
+fn of_edits(edits: &[AttributeEdit]) -> FeatureLevel {
     let levels = edits
         .iter()
         .map(|edit| of_attribute(edit.attribute).max(of_name(edit)));
@@ -317,9 +317,8 @@ fn of_edits(edits: &[AttributeValuesEdit]) -> FeatureLevel {
 }
 
 /// The feature level that a new name needs. Older servers could not look up a name with one of these characters.
-fn of_name(edit: &AttributeValuesEdit) -> FeatureLevel {
-    let (AttributeEditAction::Add(values) | AttributeEditAction::Replace(values)) = &edit.action
-    else {
+fn of_name(edit: &AttributeEdit) -> FeatureLevel {
+    let (EditAction::Add(values) | EditAction::Replace(values)) = &edit.action else {
         return FeatureLevel::BASE;
     };
     let is_name = [LOGIN_NAME, GROUP_NAME].contains(&edit.attribute);

@@ -1,6 +1,6 @@
 //! The rules of the Quorid directory, as pure functions: no I/O, no clock, no randomness.
 //!
-//! [`decide`] takes a [`DirectoryStateReader`] of the state and a [`Command`]. It returns the [`CommandOutcome`] for the client and
+//! [`decide`] takes a [`StateView`] of the state and a [`Command`]. It returns the [`CommandOutcome`] for the client and
 //! the [`StateChangeEvent`]s to store. Servers that store the events of the same commands in the same order have identical states,
 //! byte for byte, because times and ids are part of each command.
 //!
@@ -54,28 +54,22 @@ mod value;
 mod view;
 
 pub use change_record::{
-    AttributeValuesChange, DeletedObjectCreationAndChange, GroupMemberChange,
-    GroupWithChangedMembers, ObjectChangeRecord, PasswordChangeInHistory,
+    AttributeValuesChange, ChangeRecord, GroupMemberChange, GroupWithChangedMembers, ObjectStamps,
+    PasswordEffect,
 };
 pub use command::{
-    Command, GroupMemberEditOperation, GroupMemberEdits, ObjectSelector, Operation,
-    PasswordHashChange, Principal, RequestFingerprint, TokenSelector,
+    Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
+    Principal, RequestFingerprint, TokenSelector,
 };
-pub use decide::{CommandOutcomeAndEvents, decide, decide_with, reject_above_level};
-pub use definition::{
-    CustomAttributeDefinition, CustomAttributeProperties, InvalidAttributeDefinition,
-};
-pub use deleted::{
-    LoginNameReservation, Tombstone, TombstoneOrReservation, TombstoneOrReservationExpiry,
-    UniqueValueOwnershipReason,
-};
-pub use edit::{AttributeEditAction, AttributeValuesEdit};
+pub use decide::{Decision, decide, decide_with, reject_above_level};
+pub use definition::{AttributeProperties, Definition, InvalidAttributeDefinition};
+pub use deleted::{ExpiringItem, Expiry, LoginNameReservation, OwnershipReason, Tombstone};
+pub use edit::{AttributeEdit, EditAction};
 pub use event::{
-    CommandOutcome, CommandOutcomeWithObject, ObjectChangeKind, ObjectChangeSummary,
-    ObjectOrDirectoryChangeSummary, StateChangeEvent,
+    CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,
 };
 pub use factor::{
-    LoginMethod, LoginRequirement, NewSecondFactor, SecondFactorCredential, SecondFactorKind,
+    FactorCredential, LoginMethod, LoginRequirement, NewSecondFactor, SecondFactorKind,
     SecondFactorLogin, SecondFactorProof, check_factor_change, has_confirmed_factor,
     has_second_factor,
 };
@@ -86,22 +80,20 @@ pub use grant::{GrantState, OauthAppGrant, has_stale_logins, is_grant_valid};
 pub use history::{
     DirectoryHistoryReader, last_record_of_deleted, object_at_version, object_in_first_answer,
 };
-pub use id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestId, RequestIdRevisionOrTime};
-pub use invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
+pub use id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId};
+pub use invalid_name::{CharacterError, InvalidNameReason, NameKind};
 pub use invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation};
 pub use last_login::should_store_login;
 pub use level::FeatureLevel;
 pub use members::{DirectoryLimit, GroupMembership, all_groups_of};
-pub use memory::InMemoryDirectoryState;
+pub use memory::MemoryState;
 pub use model::{
     ChangeAuthor, ChangeMetadata, ClientAddress, CommonName, InvalidClientAddress,
-    InvalidStoredPasswordHash, Revision, StoredPasswordHash, Time,
+    InvalidStoredPasswordHash, Revision, StoredHash, Time,
 };
-pub use name::{LoginName, RealName, ValidatedGroupName};
+pub use name::{GroupName, LoginName, RealName};
 pub use numbers::NUMBERS_FROM;
-pub use object::{
-    AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey,
-};
+pub use object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey};
 pub use password::{ClearTextPassword, MalformedPasswordReason, WeakPasswordReason};
 #[doc(hidden)]
 pub use planted::{PlantedBug, is_planted};
@@ -109,40 +101,33 @@ pub use planted::{PlantedBug, is_planted};
 #[doc(hidden)]
 pub use planted::{plant, use_small_steps};
 pub use privacy::{UnknownAttributeCategory, VisibleAttributes};
-pub use recorded::{
-    DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingValueBeforeAndAfter,
-};
+pub use recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff};
 pub use reference::referenced_account;
 pub use rejection::Rejection;
-pub use retention::OutcomeAndHistoryRetention;
-pub use revert::IrreversibleChangeReason;
-pub use revocation::{CertificateHolderName, CertificateRevocationByHolder};
-pub use rights::{
-    AuthorizationAction, PasswordChangeToAuthorize, Role, authorize, is_held_by_stranger, roles_of,
-};
+pub use retention::Retention;
+pub use revert::Irreversible;
+pub use revocation::{HolderName, HolderRevocation};
+pub use rights::{Action, PasswordAction, Role, authorize, is_held_by_stranger, roles_of};
 pub use schema::{
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeNumberAndName,
-    AttributeReadAccessLevel, AttributeWriteAccessLevel, DEFAULT_HOME_PREFIX, DEPARTMENT,
-    DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, HOME, ID_TOKEN_LIFETIME,
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT,
-    REAL_NAME, REDIRECT_URI, ROLE, SECOND_FACTORS, SIGNING_ALGORITHM, Schema, SchemaAttribute,
-    UnknownAttributeError, ZONE,
+    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeLabel, AttributeNumber, DEFAULT_HOME_PREFIX,
+    DEPARTMENT, DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, HOME,
+    ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, OPENS_APP,
+    POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SECOND_FACTORS,
+    SIGNING_ALGORITHM, Schema, SchemaAttribute, UnknownAttributeError, WriteAccess, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use spelling::aliases;
 pub use sso::{
-    BackChannelLogoutNotice, LoginPageAppearance, SigningKeyRotationStep, SsoConfiguration,
-    SsoSigningKey, is_app, may_open_app,
+    LoginPageAppearance, LogoutNotice, SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
+    is_app, may_open_app,
 };
 pub use staged::{
     StagedChange, StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
 };
-pub use syntax::{
-    AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, InvalidAttributeValue, token_lifetime_ms,
-};
+pub use syntax::{AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, ValueError, token_lifetime_ms};
 pub use token::{
-    AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenCreationOrRevocation, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest, end_sessions,
+    AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenEffect, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest, end_sessions,
 };
 pub use value::AttributeValue;
-pub use view::{DirectoryObjectReader, DirectoryStateReader, HistoryRecordSummary};
+pub use view::{HistoryRecordSummary, ObjectView, StateView};

@@ -7,7 +7,7 @@ use std::fmt;
 use crate::change_record::{GroupMemberChange, GroupWithChangedMembers};
 use crate::command::ObjectSelector;
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecutionError, find, reject};
+use crate::execute::{ExecutionError, find, reject};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision};
@@ -15,7 +15,7 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
 use crate::staged::CurrentGroupMembers;
 use crate::suspended::suspended_memberships;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// The relation between a group and one of its members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -145,12 +145,12 @@ pub(crate) struct GroupMemberChanges {
 }
 
 /// Computes which members a group gets and loses. Adding an existing member or removing a missing one changes nothing.
-pub(crate) fn change_members<V: DirectoryStateReader>(
+pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
     add: &[ObjectSelector],
     remove: &[ObjectSelector],
-) -> Result<GroupMemberChanges, OperationExecutionError<V::Error>> {
+) -> Result<GroupMemberChanges, ExecutionError<V::Error>> {
     let mut changed = GroupMemberChanges::default();
     if add.is_empty() && remove.is_empty() {
         return Ok(changed);
@@ -179,9 +179,7 @@ pub(crate) fn change_members<V: DirectoryStateReader>(
     Ok(changed)
 }
 
-pub(crate) fn check_is_group<E>(
-    object: &DirectoryObject,
-) -> Result<(), OperationExecutionError<E>> {
+pub(crate) fn check_is_group<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
     match object.kind {
         ObjectKind::Group => Ok(()),
         actual @ (ObjectKind::Person | ObjectKind::Service) => reject(Rejection::WrongKind {
@@ -193,12 +191,12 @@ pub(crate) fn check_is_group<E>(
 }
 
 /// The memberships that a command names, each with whether it should exist. A removal overrides an addition.
-pub(crate) fn requested_memberships<V: DirectoryStateReader>(
+pub(crate) fn requested_memberships<V: StateView>(
     view: &V,
     group: ObjectId,
     add: &[ObjectSelector],
     remove: &[ObjectSelector],
-) -> Result<BTreeMap<GroupMembership, bool>, OperationExecutionError<V::Error>> {
+) -> Result<BTreeMap<GroupMembership, bool>, ExecutionError<V::Error>> {
     let mut requested = BTreeMap::new();
     for (selectors, added) in [(add, true), (remove, false)] {
         for selector in selectors {
@@ -226,11 +224,11 @@ pub(crate) struct EndedGroupMemberships {
 
 /// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the memberships of
 /// accounts, theirs cannot be suspended: restoring them has to check for cycles.
-pub(crate) fn check_nested_groups<V: DirectoryStateReader>(
+pub(crate) fn check_nested_groups<V: StateView>(
     view: &V,
     gone: &DirectoryObject,
     groups_max: usize,
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     if gone.kind != ObjectKind::Group || view.level()? < FeatureLevel::BOUNDED_GROUP_DELETION {
         return Ok(());
     }
@@ -245,14 +243,14 @@ pub(crate) fn check_nested_groups<V: DirectoryStateReader>(
 /// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the
 /// accounts in a deleted group stay its members. `unrecorded` are groups that the object has left without a history
 /// record; they change too.
-pub(crate) fn end_memberships<V: DirectoryStateReader>(
+pub(crate) fn end_memberships<V: StateView>(
     view: &V,
     revision: Revision,
     stamp: &ChangeMetadata,
     gone: &DirectoryObject,
     keeps_accounts: bool,
     unrecorded: Vec<ObjectId>,
-) -> Result<EndedGroupMemberships, OperationExecutionError<V::Error>> {
+) -> Result<EndedGroupMemberships, ExecutionError<V::Error>> {
     let (mut memberships, mut touched, mut groups) = (Vec::new(), Vec::new(), Vec::new());
     let current = view.groups_of(&gone.id)?;
     memberships.extend(current.iter().map(|&group| GroupMembership {
@@ -341,7 +339,7 @@ impl AddedGroupMemberships {
     }
 
     /// The groups that directly contain an object, including those that the current command adds it to.
-    fn all_groups_of<V: DirectoryStateReader>(
+    fn all_groups_of<V: StateView>(
         &self,
         view: &V,
         id: &ObjectId,
@@ -372,7 +370,7 @@ pub(crate) struct NewGroupMemberValidator<'v, V> {
     looked_at: usize,
 }
 
-impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
+impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
     pub(crate) fn of(view: &'v V, group: ObjectId) -> Self {
         Self {
             view,
@@ -403,7 +401,7 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
     pub(crate) fn check_member(
         &mut self,
         membership: &GroupMembership,
-    ) -> Result<(), OperationExecutionError<V::Error>> {
+    ) -> Result<(), ExecutionError<V::Error>> {
         let (group, member) = (self.group, membership.member);
         let (outer, height) = match self.outer.take() {
             Some(outer) => outer,
@@ -429,17 +427,14 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
     fn around(
         &mut self,
         group: ObjectId,
-    ) -> Result<(BTreeSet<ObjectId>, usize), OperationExecutionError<V::Error>> {
+    ) -> Result<(BTreeSet<ObjectId>, usize), ExecutionError<V::Error>> {
         let outer = all_groups_of(&group, |id| self.groups_of(id))?;
         let height = nesting_depth(group, |id| self.groups_of(id))?;
         Ok((outer.into_iter().chain([group]).collect(), height))
     }
 
     /// Nesting depth of the groups inside this group, including the group itself.
-    fn height_within(
-        &mut self,
-        group: ObjectId,
-    ) -> Result<usize, OperationExecutionError<V::Error>> {
+    fn height_within(&mut self, group: ObjectId) -> Result<usize, ExecutionError<V::Error>> {
         nesting_depth(group, |group| {
             let left = DirectoryLimit::MembershipsLookedAt
                 .max()
@@ -459,10 +454,7 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
         })
     }
 
-    fn groups_of(
-        &mut self,
-        id: &ObjectId,
-    ) -> Result<Vec<ObjectId>, OperationExecutionError<V::Error>> {
+    fn groups_of(&mut self, id: &ObjectId) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
         if let Some(joining) = self.joining {
             return Ok(joining.all_groups_of(self.view, id)?);
         }
@@ -471,7 +463,7 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
         Ok(groups)
     }
 
-    fn look_at(&mut self, memberships: usize) -> Result<(), OperationExecutionError<V::Error>> {
+    fn look_at(&mut self, memberships: usize) -> Result<(), ExecutionError<V::Error>> {
         if self.joining.is_some() {
             return Ok(());
         }
@@ -480,10 +472,7 @@ impl<'v, V: DirectoryStateReader> NewGroupMemberValidator<'v, V> {
     }
 }
 
-pub(crate) fn check_limit<E>(
-    limit: DirectoryLimit,
-    count: usize,
-) -> Result<(), OperationExecutionError<E>> {
+pub(crate) fn check_limit<E>(limit: DirectoryLimit, count: usize) -> Result<(), ExecutionError<E>> {
     match count <= limit.max() {
         true => Ok(()),
         false => reject(Rejection::LimitExceeded { limit }),
@@ -494,8 +483,8 @@ pub(crate) fn check_limit<E>(
 /// nesting depth of groups.
 fn nesting_depth<E>(
     from: ObjectId,
-    mut next: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, OperationExecutionError<E>>,
-) -> Result<usize, OperationExecutionError<E>> {
+    mut next: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, ExecutionError<E>>,
+) -> Result<usize, ExecutionError<E>> {
     let mut height = 0;
     let mut layer = BTreeSet::from([from]);
     while !layer.is_empty() && height <= DirectoryLimit::GroupDepth.max() {

@@ -5,35 +5,33 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use crate::change_record::{GroupMemberChange, ObjectChangeRecord};
+use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::command::Command;
 use crate::decide::decide;
-use crate::deleted::{
-    LoginNameReservation, Tombstone, TombstoneOrReservation, TombstoneOrReservationExpiry,
-};
-use crate::event::{CommandOutcome, CommandOutcomeWithObject, StateChangeEvent};
+use crate::deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone};
+use crate::event::{CommandOutcome, CommandReply, StateChangeEvent};
 use crate::history::DirectoryHistoryReader;
-use crate::id::{ObjectId, RequestId, RequestIdRevisionOrTime};
+use crate::id::{ObjectId, RequestEpoch, RequestId};
 use crate::level::FeatureLevel;
 use crate::members::GroupMembership;
-use crate::model::{Revision, StoredPasswordHash, Time};
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
+use crate::model::{Revision, StoredHash, Time};
+use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
 use crate::recorded::HistoryRecord;
-use crate::revocation::CertificateHolderName;
+use crate::revocation::HolderName;
 use crate::schema::Schema;
 use crate::settings::DirectorySetting;
-use crate::sso::{BackChannelLogoutNotice, SsoConfiguration};
+use crate::sso::{LogoutNotice, SsoConfiguration};
 use crate::staged::{StagedChange, StagedChangeId, StagedChangePhase};
 use crate::token::{AccountToken, TokenId};
-use crate::view::{DirectoryObjectReader, DirectoryStateReader, HistoryRecordSummary};
+use crate::view::{HistoryRecordSummary, ObjectView, StateView};
 
 /// The complete state of a directory, in maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct InMemoryDirectoryState {
+pub struct MemoryState {
     schema: Schema,
     objects: BTreeMap<ObjectId, DirectoryObject>,
     unique: BTreeMap<UniqueValueKey, ObjectId>,
-    verifiers: BTreeMap<ObjectId, StoredPasswordHash>,
+    verifiers: BTreeMap<ObjectId, StoredHash>,
     tokens: BTreeMap<TokenId, AccountToken>,
     last_logins: BTreeMap<ObjectId, Time>,
     memberships: BTreeSet<GroupMembership>,
@@ -44,7 +42,7 @@ pub struct InMemoryDirectoryState {
     tombstones: BTreeMap<ObjectId, Tombstone>,
     former: BTreeSet<(ObjectId, GroupMembership)>,
     reserved: BTreeMap<LoginNameReservation, Time>,
-    due: BTreeSet<TombstoneOrReservationExpiry>,
+    due: BTreeSet<Expiry>,
     outcomes: BTreeMap<RequestId, CommandOutcome>,
     timed_requests_floor: Time,
     changes: BTreeMap<Revision, HistoryRecord>,
@@ -53,15 +51,15 @@ pub struct InMemoryDirectoryState {
     changes_floor: Revision,
     next_number: u64,
     settings: BTreeMap<DirectorySetting, u64>,
-    revoked: BTreeMap<CertificateHolderName, Time>,
+    revoked: BTreeMap<HolderName, Time>,
     sso: Option<SsoConfiguration>,
     login_epoch: Revision,
-    logout_notices: BTreeMap<(TokenId, ObjectId), BackChannelLogoutNotice>,
+    logout_notices: BTreeMap<(TokenId, ObjectId), LogoutNotice>,
     level: FeatureLevel,
     clock: Time,
 }
 
-impl InMemoryDirectoryState {
+impl MemoryState {
     /// Creates an empty directory with the highest feature level.
     pub fn new() -> Self {
         Self::default()
@@ -81,7 +79,7 @@ impl InMemoryDirectoryState {
     }
 
     /// Executes a command, applies its events to the state and returns the answer for the client.
-    pub fn execute(&mut self, revision: Revision, command: &Command) -> CommandOutcomeWithObject {
+    pub fn execute(&mut self, revision: Revision, command: &Command) -> CommandReply {
         let Ok(decision) = decide(self, revision, command);
         for event in &decision.events {
             self.apply(event);
@@ -142,7 +140,7 @@ impl InMemoryDirectoryState {
             StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
             StateChangeEvent::TombstoneRemoved { id } => {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
-                self.remove_expiry(tombstone.until, TombstoneOrReservation::Tombstone(*id));
+                self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
                 let new = self.former.insert((*gone, *membership));
@@ -188,8 +186,8 @@ impl InMemoryDirectoryState {
             StateChangeEvent::NameReserved { reserved, until } => {
                 let before = self.reserved.insert(reserved.clone(), *until);
                 assert!(before.is_none(), "{reserved:?} is reserved already");
-                let ends = TombstoneOrReservation::Reservation(reserved.clone());
-                self.due.insert(TombstoneOrReservationExpiry {
+                let ends = ExpiringItem::Reservation(reserved.clone());
+                self.due.insert(Expiry {
                     time: *until,
                     item: ends,
                 });
@@ -197,7 +195,7 @@ impl InMemoryDirectoryState {
             StateChangeEvent::ReservationEnded { reserved } => {
                 let until = self.reserved.remove(reserved);
                 let time = until.expect("a reservation to end");
-                self.remove_expiry(time, TombstoneOrReservation::Reservation(reserved.clone()));
+                self.remove_expiry(time, ExpiringItem::Reservation(reserved.clone()));
             }
             StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
             StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
@@ -255,8 +253,8 @@ impl InMemoryDirectoryState {
         }
     }
 
-    fn remove_expiry(&mut self, time: Time, item: TombstoneOrReservation) {
-        let expiry = TombstoneOrReservationExpiry { time, item };
+    fn remove_expiry(&mut self, time: Time, item: ExpiringItem) {
+        let expiry = Expiry { time, item };
         assert!(self.due.remove(&expiry), "it would have ended");
     }
 
@@ -264,9 +262,8 @@ impl InMemoryDirectoryState {
         let id = tombstone.object.id;
         let before = self.tombstones.insert(id, tombstone.clone());
         assert!(before.is_none(), "{id} is deleted already");
-        let (time, ends) = (tombstone.until, TombstoneOrReservation::Tombstone(id));
-        self.due
-            .insert(TombstoneOrReservationExpiry { time, item: ends });
+        let (time, ends) = (tombstone.until, ExpiringItem::Tombstone(id));
+        self.due.insert(Expiry { time, item: ends });
     }
 
     fn record(&mut self, revision: Revision, record: &HistoryRecord) {
@@ -306,12 +303,12 @@ impl InMemoryDirectoryState {
     }
 
     /// For each holder of revoked certificates, the issue time up to which they are revoked.
-    pub fn revoked(&self) -> &BTreeMap<CertificateHolderName, Time> {
+    pub fn revoked(&self) -> &BTreeMap<HolderName, Time> {
         &self.revoked
     }
 
     /// All stored logout notices, which tell apps that a user's session has ended.
-    pub fn logout_notices(&self) -> impl Iterator<Item = &BackChannelLogoutNotice> {
+    pub fn logout_notices(&self) -> impl Iterator<Item = &LogoutNotice> {
         self.logout_notices.values()
     }
 
@@ -326,7 +323,7 @@ impl InMemoryDirectoryState {
     }
 
     /// The password hash of each account that has a password.
-    pub fn verifiers(&self) -> &BTreeMap<ObjectId, StoredPasswordHash> {
+    pub fn verifiers(&self) -> &BTreeMap<ObjectId, StoredHash> {
         &self.verifiers
     }
 
@@ -396,7 +393,7 @@ impl InMemoryDirectoryState {
     }
 
     /// Tombstones and login name reservations, in the order in which they expire.
-    pub fn all_due(&self) -> &BTreeSet<TombstoneOrReservationExpiry> {
+    pub fn all_due(&self) -> &BTreeSet<Expiry> {
         &self.due
     }
 
@@ -406,7 +403,7 @@ impl InMemoryDirectoryState {
     }
 }
 
-impl DirectoryObjectReader for InMemoryDirectoryState {
+impl ObjectView for MemoryState {
     type Error = Infallible;
 
     fn schema(&self) -> &Schema {
@@ -439,7 +436,7 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
         self.members(group, ObjectKind::Group, usize::MAX)
     }
 
-    fn indexed(&self, key: &AttributeSearchIndexKey) -> Result<Vec<ObjectId>, Infallible> {
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Infallible> {
         let has_it = |object: &&DirectoryObject| object.index_keys(&self.schema).contains(key);
         let objects = self.objects.values().filter(has_it);
         Ok(objects.map(|object| object.id).collect())
@@ -462,7 +459,7 @@ impl DirectoryObjectReader for InMemoryDirectoryState {
     }
 }
 
-impl DirectoryHistoryReader for InMemoryDirectoryState {
+impl DirectoryHistoryReader for MemoryState {
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Infallible> {
         Ok(self
             .changes
@@ -488,7 +485,7 @@ impl DirectoryHistoryReader for InMemoryDirectoryState {
     }
 }
 
-impl DirectoryStateReader for InMemoryDirectoryState {
+impl StateView for MemoryState {
     fn suspended_groups(&self) -> Result<Vec<ObjectId>, Infallible> {
         Ok(self.suspended.iter().copied().collect())
     }
@@ -498,7 +495,7 @@ impl DirectoryStateReader for InMemoryDirectoryState {
         Ok(first.map(|(object, next)| (*object, *next)))
     }
 
-    fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Infallible> {
+    fn stored_change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Infallible> {
         let stored = self.changes.get(&revision);
         Ok(stored.and_then(HistoryRecord::object).cloned())
     }
@@ -544,7 +541,7 @@ impl DirectoryStateReader for InMemoryDirectoryState {
         Ok(members.take(limit).collect())
     }
 
-    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Infallible> {
+    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Infallible> {
         Ok(self.verifiers.get(id).cloned())
     }
 
@@ -566,14 +563,11 @@ impl DirectoryStateReader for InMemoryDirectoryState {
         Ok(of.map(|(it, until)| (it.key.clone(), *until)).collect())
     }
 
-    fn next_expirations(
-        &self,
-        limit: usize,
-    ) -> Result<Vec<TombstoneOrReservationExpiry>, Infallible> {
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Infallible> {
         Ok(self.due.iter().take(limit).cloned().collect())
     }
 
-    fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Infallible> {
+    fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Infallible> {
         Ok(self.revoked.get(holder).copied())
     }
 
@@ -609,7 +603,7 @@ impl DirectoryStateReader for InMemoryDirectoryState {
     }
 
     fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Infallible> {
-        let timed = |id: &&RequestId| matches!(id.made_at(), RequestIdRevisionOrTime::Time(_));
+        let timed = |id: &&RequestId| matches!(id.made_at(), RequestEpoch::Time(_));
         let ids = self.outcomes.keys().filter(timed);
         Ok(ids.take(limit).copied().collect())
     }

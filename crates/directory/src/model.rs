@@ -130,9 +130,9 @@ pub enum InvalidClientAddress {
 /// A stored password hash: `$argon2id$v=19$...`, or a hash from another program, such as `$6$...` or `{SSHA}...`. It
 /// has 1 to 256 bytes of printable ASCII. The `Debug` output does not contain it.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct StoredPasswordHash(String);
+pub struct StoredHash(String);
 
-impl StoredPasswordHash {
+impl StoredHash {
     /// Maximum length of a password hash in bytes.
     pub const BYTES_MAX: usize = 256;
 
@@ -157,7 +157,7 @@ impl StoredPasswordHash {
     }
 }
 
-impl fmt::Debug for StoredPasswordHash {
+impl fmt::Debug for StoredHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Verifier(..)")
     }
@@ -169,7 +169,7 @@ pub enum InvalidStoredPasswordHash {
     /// The password hash is empty or too long.
     #[error(
         "password verifier of {bytes} bytes; it must have 1 to {}",
-        StoredPasswordHash::BYTES_MAX
+        StoredHash::BYTES_MAX
     )]
     Length {
         /// Length of the password hash in bytes.

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use crate::invalid_name::{InvalidNameReason, LoginOrRealNameKind};
+use crate::invalid_name::{InvalidNameReason, NameKind};
 use crate::planted::{PlantedBug, is_planted};
 use crate::profile;
-use crate::syntax::{AttributeSyntax, InvalidAttributeValue, group_name};
+use crate::syntax::{AttributeSyntax, ValueError, group_name};
 
 /// Login name of an account. Each login name belongs to one account only.
 ///
@@ -34,7 +34,7 @@ impl LoginName {
     /// length: with the Unicode tables of another program version, a full check could refuse stored names, or make
     /// servers disagree.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
-        profile::within_bounds(LoginOrRealNameKind::Login, &text)?;
+        profile::within_bounds(NameKind::Login, &text)?;
         Ok(Self(text))
     }
 
@@ -73,7 +73,7 @@ impl RealName {
     /// Reads back a real name that [`RealName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks
     /// only the length.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
-        profile::within_bounds(LoginOrRealNameKind::Real, &text)?;
+        profile::within_bounds(NameKind::Real, &text)?;
         Ok(Self(text))
     }
 
@@ -94,18 +94,18 @@ impl fmt::Display for RealName {
 /// It is a line of text of up to 128 bytes, and does not have the form of a UUID. Spellings that differ only in the
 /// case of ASCII letters are the same group name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ValidatedGroupName(String);
+pub struct GroupName(String);
 
-impl ValidatedGroupName {
+impl GroupName {
     /// Normalises a group name, or returns the reason why the text is not one. Parsing a normalised name again returns
     /// the same name.
-    pub fn parse(text: &str) -> Result<Self, InvalidAttributeValue> {
+    pub fn parse(text: &str) -> Result<Self, ValueError> {
         group_name(text).map(Self)
     }
 
-    /// Reads back a group name that [`ValidatedGroupName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks
+    /// Reads back a group name that [`GroupName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks
     /// only the length.
-    pub fn from_stored(text: String) -> Result<Self, InvalidAttributeValue> {
+    pub fn from_stored(text: String) -> Result<Self, ValueError> {
         AttributeSyntax::GroupName.within_bounds(&text)?;
         Ok(Self(text))
     }
@@ -116,7 +116,7 @@ impl ValidatedGroupName {
     }
 }
 
-impl fmt::Display for ValidatedGroupName {
+impl fmt::Display for GroupName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }

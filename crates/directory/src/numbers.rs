@@ -1,8 +1,8 @@
 //! Assigns POSIX numbers to accounts and groups. The directory assigns no number twice.
 
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
+use crate::edit::{AttributeEdit, EditAction};
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecutionError, reject};
+use crate::execute::{ExecutionError, reject};
 use crate::members::DirectoryLimit;
 use crate::object::{DirectoryObject, UniqueValueKey};
 use crate::planted::{PlantedBug, is_planted};
@@ -10,7 +10,7 @@ use crate::rejection::Rejection;
 use crate::schema::POSIX_NUMBER;
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// First POSIX number that the directory assigns. Operating systems use lower numbers for their own accounts.
 pub const NUMBERS_FROM: u64 = 65_536;
@@ -20,12 +20,12 @@ pub const NUMBERS_FROM: u64 = 65_536;
 const NEAR: u64 = 100_000;
 
 /// The next POSIX number that no object has or had. `None` if no edit assigns one.
-pub(crate) fn next_number<V: DirectoryStateReader>(
+pub(crate) fn next_number<V: StateView>(
     view: &V,
     object: &DirectoryObject,
-    edits: &[AttributeValuesEdit],
-) -> Result<Option<AttributeValue>, OperationExecutionError<V::Error>> {
-    let assigns = |edit: &AttributeValuesEdit| edit.action == AttributeEditAction::Assign;
+    edits: &[AttributeEdit],
+) -> Result<Option<AttributeValue>, ExecutionError<V::Error>> {
+    let assigns = |edit: &AttributeEdit| edit.action == EditAction::Assign;
     let of_number = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
     // The object keeps an existing POSIX number unless another edit removes it.
     let has_one = !object.values(POSIX_NUMBER).is_empty() && of_number().all(assigns);
@@ -49,7 +49,7 @@ pub(crate) fn next_number<V: DirectoryStateReader>(
 /// The event that advances the counter of POSIX numbers after an object got a number; `None` if the
 /// counter stays. A number that an operator chose slightly above the counter advances it too, so
 /// that later searches for a free number need not skip many used ones.
-pub(crate) fn advance_counter<V: DirectoryStateReader>(
+pub(crate) fn advance_counter<V: StateView>(
     view: &V,
     object: &DirectoryObject,
     given: Option<&AttributeValue>,
@@ -65,7 +65,7 @@ pub(crate) fn advance_counter<V: DirectoryStateReader>(
 }
 
 /// Whether an object has this POSIX number or had it before.
-fn is_taken<V: DirectoryStateReader>(view: &V, number: u64) -> Result<bool, V::Error> {
+fn is_taken<V: StateView>(view: &V, number: u64) -> Result<bool, V::Error> {
     let holder = view.unique_value_owner(&key(number))?;
     match holder {
         Some(id) if is_planted(PlantedBug::NumberGivenTwice) => Ok(view.object(&id)?.is_some()),

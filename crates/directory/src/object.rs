@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
+use crate::edit::{AttributeEdit, EditAction};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
@@ -124,7 +124,7 @@ impl UniqueValueKey {
     }
 
     /// The unique index key of a group name.
-    pub fn group_name(name: &crate::ValidatedGroupName) -> Self {
+    pub fn group_name(name: &crate::GroupName) -> Self {
         Self {
             attribute: GROUP_NAME,
             key: AttributeSyntax::GroupName.key(&AttributeValue::Text(name.as_str().to_owned())),
@@ -134,7 +134,7 @@ impl UniqueValueKey {
 
 /// Index key of an attribute value by which searches find objects. Several objects may have the same value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AttributeSearchIndexKey {
+pub struct SearchKey {
     /// The attribute to which the indexed value belongs.
     pub attribute: AttributeNumber,
     /// Text of the indexed value, with ASCII letters in lower case. Other letters are unchanged, because servers with
@@ -142,7 +142,7 @@ pub struct AttributeSearchIndexKey {
     pub key: Vec<u8>,
 }
 
-impl AttributeSearchIndexKey {
+impl SearchKey {
     pub(crate) fn of(attribute: AttributeNumber, value: &AttributeValue) -> Self {
         let key = value.to_string().to_ascii_lowercase().into_bytes();
         Self { attribute, key }
@@ -244,14 +244,14 @@ impl DirectoryObject {
     pub(crate) fn home_to_keep(
         &self,
         after: &Self,
-        edits: &[AttributeValuesEdit],
-    ) -> Option<AttributeValuesEdit> {
+        edits: &[AttributeEdit],
+    ) -> Option<AttributeEdit> {
         let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
         let keeps = has_default
             && self.login_name() != after.login_name()
             && edits.iter().all(|edit| edit.attribute != HOME);
         let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.login_name()));
-        keeps.then(|| AttributeValuesEdit::set(HOME, home()))
+        keeps.then(|| AttributeEdit::set(HOME, home()))
     }
 
     /// The object's values of unique attributes, each with its index key.
@@ -276,13 +276,13 @@ impl DirectoryObject {
 
     /// The object's values of indexed attributes. Unique attributes are not included, because they have their own
     /// index.
-    pub fn index_keys(&self, schema: &Schema) -> BTreeSet<AttributeSearchIndexKey> {
+    pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
         let indexed = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
             row.is_some_and(SchemaAttribute::has_index_rows)
         });
         let keys = indexed.flat_map(|(number, values)| {
-            let key = |value| AttributeSearchIndexKey::of(*number, value);
+            let key = |value| SearchKey::of(*number, value);
             values.iter().map(key)
         });
         keys.collect()
@@ -382,7 +382,7 @@ impl DirectoryObject {
         &mut self,
         schema: &Schema,
         level: FeatureLevel,
-        edits: &[AttributeValuesEdit],
+        edits: &[AttributeEdit],
         next: Option<&AttributeValue>,
     ) -> Result<(), (AttributeNumber, SchemaViolation)> {
         for edit in edits {
@@ -405,14 +405,14 @@ impl DirectoryObject {
     fn editable<'s>(
         &self,
         schema: &'s Schema,
-        edit: &AttributeValuesEdit,
+        edit: &AttributeEdit,
     ) -> Result<&'s SchemaAttribute, SchemaViolation> {
         let attribute = schema.by_number(edit.attribute);
         let attribute = attribute.ok_or(SchemaViolation::Unknown)?;
         if !attribute.kinds.contains(&self.kind) {
             return Err(SchemaViolation::Kind);
         }
-        if edit.action == AttributeEditAction::Assign && !attribute.never_reused {
+        if edit.action == EditAction::Assign && !attribute.never_reused {
             return Err(SchemaViolation::Value);
         }
         let fits = |value| attribute.syntax.accepts(value);
@@ -428,7 +428,7 @@ impl DirectoryObject {
 fn apply(
     attribute: &SchemaAttribute,
     values: &mut Vec<AttributeValue>,
-    action: &AttributeEditAction,
+    action: &EditAction,
     next: Option<&AttributeValue>,
 ) {
     let same =
@@ -441,16 +441,16 @@ fn apply(
         }
     };
     match action {
-        AttributeEditAction::Add(added) => add(values, added),
-        AttributeEditAction::Remove(removed) => {
+        EditAction::Add(added) => add(values, added),
+        EditAction::Remove(removed) => {
             values.retain(|there| !removed.iter().any(|value| same(there, value)));
         }
-        AttributeEditAction::Replace(replacing) => {
+        EditAction::Replace(replacing) => {
             values.clear();
             add(values, replacing);
         }
-        AttributeEditAction::Clear => values.clear(),
-        AttributeEditAction::Assign => {
+        EditAction::Clear => values.clear(),
+        EditAction::Assign => {
             if values.is_empty() {
                 values.extend(next.cloned());
             }

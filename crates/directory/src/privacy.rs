@@ -128,7 +128,7 @@ pub struct UnknownAttributeCategory(String);
 mod tests {
     use super::*;
     use crate::object::ObjectKind;
-    use crate::schema::{AttributeReadAccessLevel, Schema};
+    use crate::schema::{ReadAccess, Schema};
 
     fn visible(setting: &str) -> Vec<&'static str> {
         let setting: VisibleAttributes = setting.parse().expect("valid");
@@ -153,9 +153,7 @@ mod tests {
     fn every_attribute_that_others_may_read_has_a_category() {
         let all_but_groups = VisibleAttributes(VisibleAttributes::ALL.0 >> 1);
         for row in Schema::builtin().rows() {
-            if row.kinds.contains(&ObjectKind::Person)
-                && row.read_by == AttributeReadAccessLevel::Everyone
-            {
+            if row.kinds.contains(&ObjectKind::Person) && row.read_by == ReadAccess::Everyone {
                 assert!(all_but_groups.includes(row), "{}", row.name);
             }
         }

@@ -25,7 +25,7 @@ use precis_profiles::{Nickname, UsernameCaseMapped};
 use unicode_normalization::UnicodeNormalization as _;
 use uuid::Uuid;
 
-use crate::invalid_name::{InvalidNameCharacterReason, InvalidNameReason, LoginOrRealNameKind};
+use crate::invalid_name::{CharacterError, InvalidNameReason, NameKind};
 use crate::name::LoginName;
 
 /// Mark in the names of the guests of Microsoft Entra ID: `ana_example.com#EXT#@example.onmicrosoft.com`.
@@ -34,7 +34,7 @@ const GUEST_PLACEHOLDER: &str = "_ext_";
 
 /// Normalises a login name.
 pub(crate) fn login_name(text: &str) -> Result<String, InvalidNameReason> {
-    const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Login;
+    const KIND: NameKind = NameKind::Login;
     within_input_bounds(KIND, text)?;
     // The mark of a guest has a reserved character, so a placeholder stands for it while the rest is checked.
     let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
@@ -65,7 +65,7 @@ fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
 
 /// Normalises a real name.
 pub(crate) fn real_name(text: &str) -> Result<String, InvalidNameReason> {
-    const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Real;
+    const KIND: NameKind = NameKind::Real;
     within_input_bounds(KIND, text)?;
     let normal = match ascii_real_name(text) {
         Some(normal) => normal,
@@ -77,10 +77,7 @@ pub(crate) fn real_name(text: &str) -> Result<String, InvalidNameReason> {
 }
 
 /// Checks the length of a normalised name.
-pub(crate) fn within_bounds(
-    kind: LoginOrRealNameKind,
-    normal: &str,
-) -> Result<(), InvalidNameReason> {
+pub(crate) fn within_bounds(kind: NameKind, normal: &str) -> Result<(), InvalidNameReason> {
     if normal.is_empty() {
         return Err(InvalidNameReason::Empty { kind });
     }
@@ -92,7 +89,7 @@ pub(crate) fn within_bounds(
 }
 
 /// Checks the length of a name before it is normalised, because normalising a long text would be slow.
-fn within_input_bounds(kind: LoginOrRealNameKind, text: &str) -> Result<(), InvalidNameReason> {
+fn within_input_bounds(kind: NameKind, text: &str) -> Result<(), InvalidNameReason> {
     if text.len() > kind.input_bytes_max() {
         let bytes = text.len();
         return Err(InvalidNameReason::Oversized { kind, bytes });
@@ -135,7 +132,7 @@ fn is_reserved(character: char) -> bool {
 }
 
 fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
-    const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Login;
+    const KIND: NameKind = NameKind::Login;
     let profile = UsernameCaseMapped::new();
     let class = IdentifierClass::default();
 
@@ -151,7 +148,7 @@ fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
             kind: KIND,
             code_point: reserved.into(),
             position: index + 1,
-            fault: InvalidNameCharacterReason::Reserved,
+            fault: CharacterError::Reserved,
         });
     }
     let lower = lower_case(&wide);
@@ -173,7 +170,7 @@ fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
 }
 
 fn enforce_real_name(text: &str) -> Result<String, InvalidNameReason> {
-    const KIND: LoginOrRealNameKind = LoginOrRealNameKind::Real;
+    const KIND: NameKind = NameKind::Real;
     let composed = compose_hangul(text);
     let prepared = Nickname::prepare(composed.as_ref());
     match prepared.and_then(|text| Nickname::new().additional_mapping_rule(text)) {
@@ -255,7 +252,7 @@ fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
 }
 
 /// Converts an error of the crate `precis-core` to the reason why a name is invalid.
-fn refused(kind: LoginOrRealNameKind, text: &str, error: Error) -> InvalidNameReason {
+fn refused(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
     let info = match error {
         Error::BadCodepoint(info)
         | Error::Unexpected(
@@ -280,23 +277,21 @@ fn refused(kind: LoginOrRealNameKind, text: &str, error: Error) -> InvalidNameRe
     }
 }
 
-fn fault(info: &CodepointInfo) -> InvalidNameCharacterReason {
+fn fault(info: &CodepointInfo) -> CharacterError {
     let character = char::from_u32(info.cp);
     if character.is_some_and(char::is_control) {
-        return InvalidNameCharacterReason::Control;
+        return CharacterError::Control;
     }
     if character.is_some_and(char::is_whitespace) {
-        return InvalidNameCharacterReason::Space;
+        return CharacterError::Space;
     }
     match info.property {
-        DerivedPropertyValue::Unassigned => InvalidNameCharacterReason::Unknown,
-        DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO => {
-            InvalidNameCharacterReason::Context
-        }
+        DerivedPropertyValue::Unassigned => CharacterError::Unknown,
+        DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO => CharacterError::Context,
         DerivedPropertyValue::PValid
         | DerivedPropertyValue::SpecClassPval
         | DerivedPropertyValue::SpecClassDis
-        | DerivedPropertyValue::Disallowed => InvalidNameCharacterReason::Class,
+        | DerivedPropertyValue::Disallowed => CharacterError::Class,
     }
 }
 

@@ -1,18 +1,18 @@
 //! Records in the history of the directory: one for each command that changed an object or the directory as a whole.
 
-use crate::change_record::ObjectChangeRecord;
+use crate::change_record::ChangeRecord;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::ChangeMetadata;
-use crate::revocation::CertificateRevocationByHolder;
-use crate::schema::AttributeNumberAndName;
+use crate::revocation::HolderRevocation;
+use crate::schema::AttributeLabel;
 use crate::settings::DirectorySetting;
 
 /// A record in the history of the directory, stored under the revision of the command that made the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HistoryRecord {
     /// Record of a change of an account or a group.
-    Object(ObjectChangeRecord),
+    Object(ChangeRecord),
     /// Record of a change of the directory as a whole.
     Directory(DirectoryWideHistoryRecord),
 }
@@ -30,9 +30,9 @@ pub struct DirectoryWideHistoryRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DirectoryWideChange {
     /// Settings of the directory changed. The list has at least one.
-    Settings(Vec<SettingValueBeforeAndAfter>),
+    Settings(Vec<SettingDiff>),
     /// An operator added this custom attribute to the schema.
-    AttributeDefined(AttributeNumberAndName),
+    AttributeDefined(AttributeLabel),
     /// The feature level of the directory was raised.
     LevelRaised {
         /// Feature level before the change.
@@ -47,7 +47,7 @@ pub enum DirectoryWideChange {
         owner: ObjectId,
     },
     /// Certificates were revoked.
-    Revoked(CertificateRevocationByHolder),
+    Revoked(HolderRevocation),
     /// Single sign-on was set up, or its signing keys changed.
     SsoConfigured {
         /// OpenID Connect issuer URL: the address under which browsers and apps reach the cluster.
@@ -59,7 +59,7 @@ pub enum DirectoryWideChange {
 
 /// Value of a setting before and after a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SettingValueBeforeAndAfter {
+pub struct SettingDiff {
     /// The setting that changed.
     pub setting: DirectorySetting,
     /// Value of the setting before the change.
@@ -79,7 +79,7 @@ impl HistoryRecord {
 
     /// Returns the change of an object that this record describes; `None` if the record describes a change of the
     /// directory as a whole.
-    pub fn object(&self) -> Option<&ObjectChangeRecord> {
+    pub fn object(&self) -> Option<&ChangeRecord> {
         match self {
             Self::Object(record) => Some(record),
             Self::Directory(_) => None,
@@ -88,19 +88,17 @@ impl HistoryRecord {
 
     /// Returns the change of an object that this record describes; `None` if the record describes a change of the
     /// directory as a whole.
-    pub fn into_object(self) -> Option<ObjectChangeRecord> {
+    pub fn into_object(self) -> Option<ChangeRecord> {
         match self {
             Self::Object(record) => Some(record),
             Self::Directory(_) => None,
         }
     }
 
-    /// Ids of the objects whose history mentions this change, as in [`ObjectChangeRecord::mentions`]. A change of the
+    /// Ids of the objects whose history mentions this change, as in [`ChangeRecord::mentions`]. A change of the
     /// directory as a whole has none.
     pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
-        self.object()
-            .into_iter()
-            .flat_map(ObjectChangeRecord::mentions)
+        self.object().into_iter().flat_map(ChangeRecord::mentions)
     }
 
     /// Approximate size of the history record on disk, in bytes. All servers must compute the same number, because the

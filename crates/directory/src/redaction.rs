@@ -7,16 +7,16 @@ use crate::event::StateChangeEvent;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::Revision;
-use crate::retention::OutcomeAndHistoryRetention;
-use crate::view::DirectoryStateReader;
+use crate::retention::Retention;
+use crate::view::StateView;
 
 /// Size of the history records that one command reads besides its own work, in bytes. It is small, because hundreds of
 /// commands may share one transaction.
 const CONTINUED_BYTES_MAX: u64 = 4096;
 
 /// The events with which a purge redacts the history of an object, whose newest record has the revision `newest`.
-pub(crate) fn begin_redaction<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+pub(crate) fn begin_redaction<V: StateView>(
+    retention: &Retention,
     view: &V,
     object: ObjectId,
     newest: Revision,
@@ -32,7 +32,7 @@ pub(crate) fn begin_redaction<V: DirectoryStateReader>(
 }
 
 /// Adds events that redact some more records of a marked object, and remove its mark with the last ones.
-pub(crate) fn continue_redaction<V: DirectoryStateReader>(
+pub(crate) fn continue_redaction<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
@@ -48,7 +48,7 @@ pub(crate) fn continue_redaction<V: DirectoryStateReader>(
 
 /// Adds events that redact the records of an object from the revision `from` backwards, until more than `bytes_max`
 /// were read. Returns the revision of the next record, if one may be left.
-fn redact<V: DirectoryStateReader>(
+fn redact<V: StateView>(
     view: &V,
     object: ObjectId,
     from: Revision,

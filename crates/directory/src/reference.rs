@@ -5,23 +5,23 @@
 use std::borrow::Cow;
 
 use crate::command::ObjectSelector;
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
-use crate::execute::OperationExecutionError;
+use crate::edit::{AttributeEdit, EditAction};
+use crate::execute::ExecutionError;
 use crate::name::LoginName;
 use crate::object::DirectoryObject;
 use crate::rejection::Rejection;
 use crate::schema::{AttributeNumber, Schema, SchemaAttribute};
 use crate::syntax::{AttributeSyntax, referenced};
 use crate::value::AttributeValue;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Replaces login names in the edits of reference attributes by account ids. A reference that the object already has is
 /// accepted even if its account was deleted, so that edits can keep or remove it.
-pub(crate) fn resolve<'e, V: DirectoryStateReader>(
+pub(crate) fn resolve<'e, V: StateView>(
     view: &V,
     object: &DirectoryObject,
-    edits: &'e [AttributeValuesEdit],
-) -> Result<Cow<'e, [AttributeValuesEdit]>, OperationExecutionError<V::Error>> {
+    edits: &'e [AttributeEdit],
+) -> Result<Cow<'e, [AttributeEdit]>, ExecutionError<V::Error>> {
     let schema = view.schema();
     if !edits
         .iter()
@@ -44,29 +44,25 @@ pub(crate) fn resolve<'e, V: DirectoryStateReader>(
                     Some(id) => Ok(id),
                     // Report a missing account only for a well-formed reference. The schema check
                     // rejects values of the wrong type or length later.
-                    None if must_be_there && row.syntax.accepts(value) => Err(
-                        OperationExecutionError::Rejected(Rejection::ReferenceInvalid {
+                    None if must_be_there && row.syntax.accepts(value) => {
+                        Err(ExecutionError::Rejected(Rejection::ReferenceInvalid {
                             attribute: schema.name(row.number),
                             value: value.clone(),
-                        }),
-                    ),
+                        }))
+                    }
                     None => Ok(value.clone()),
                 }
             });
             values.collect::<Result<Vec<_>, _>>()
         };
         let action = match &edit.action {
-            AttributeEditAction::Add(added) => AttributeEditAction::Add(values(added, true)?),
-            AttributeEditAction::Remove(removed) => {
-                AttributeEditAction::Remove(values(removed, false)?)
-            }
-            AttributeEditAction::Replace(replacing) => {
-                AttributeEditAction::Replace(values(replacing, true)?)
-            }
-            AttributeEditAction::Clear => AttributeEditAction::Clear,
-            AttributeEditAction::Assign => AttributeEditAction::Assign,
+            EditAction::Add(added) => EditAction::Add(values(added, true)?),
+            EditAction::Remove(removed) => EditAction::Remove(values(removed, false)?),
+            EditAction::Replace(replacing) => EditAction::Replace(values(replacing, true)?),
+            EditAction::Clear => EditAction::Clear,
+            EditAction::Assign => EditAction::Assign,
         };
-        Ok(AttributeValuesEdit {
+        Ok(AttributeEdit {
             attribute: edit.attribute,
             action,
         })
@@ -76,7 +72,7 @@ pub(crate) fn resolve<'e, V: DirectoryStateReader>(
 
 /// Finds the account that a reference names, and returns its id as an attribute value; `None` if no such account
 /// exists.
-pub fn referenced_account<O: DirectoryStateReader>(
+pub fn referenced_account<O: StateView>(
     objects: &O,
     value: &AttributeValue,
 ) -> Result<Option<AttributeValue>, O::Error> {

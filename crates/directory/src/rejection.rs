@@ -1,16 +1,16 @@
 //! Reasons why the rules of the directory reject a command.
 
 use crate::command::ObjectSelector;
-use crate::deleted::UniqueValueOwnershipReason;
+use crate::deleted::OwnershipReason;
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::members::DirectoryLimit;
 use crate::model::{Revision, Time};
 use crate::name::LoginName;
 use crate::object::{ObjectKind, SchemaViolation};
-use crate::revert::IrreversibleChangeReason;
+use crate::revert::Irreversible;
 use crate::rights::Role;
-use crate::schema::AttributeNumberAndName;
+use crate::schema::AttributeLabel;
 use crate::staged::StagedChangeId;
 use crate::token::{TokenId, TokenScope};
 use crate::value::AttributeValue;
@@ -23,19 +23,19 @@ pub enum Rejection {
     #[error(
         "{attribute} `{value}` {} {kind} {holder}{}; choose another one",
         match held {
-            UniqueValueOwnershipReason::Current => "already belongs to",
-            UniqueValueOwnershipReason::Deleted => "belongs to",
-            UniqueValueOwnershipReason::Reserved(_) => "is reserved for",
+            OwnershipReason::Current => "already belongs to",
+            OwnershipReason::Deleted => "belongs to",
+            OwnershipReason::Reserved(_) => "is reserved for",
         },
         match held {
-            UniqueValueOwnershipReason::Current => "",
-            UniqueValueOwnershipReason::Deleted => ", which is deleted and can be restored",
-            UniqueValueOwnershipReason::Reserved(_) => ", which had it last",
+            OwnershipReason::Current => "",
+            OwnershipReason::Deleted => ", which is deleted and can be restored",
+            OwnershipReason::Reserved(_) => ", which had it last",
         }
     )]
     ValueTaken {
         /// The unique attribute, such as the login name.
-        attribute: AttributeNumberAndName,
+        attribute: AttributeLabel,
         /// The requested value, which another object has.
         value: AttributeValue,
         /// Whether the object that has the requested unique value is a person, a service or a group.
@@ -43,13 +43,13 @@ pub enum Rejection {
         /// Id of the object that has the requested unique value.
         holder: ObjectId,
         /// Whether the value's owner exists, was deleted, or only has the value reserved.
-        held: UniqueValueOwnershipReason,
+        held: OwnershipReason,
     },
     /// The schema does not allow the requested change.
     #[error("{attribute} cannot be changed like that: {violation}")]
     SchemaViolation {
         /// The attribute that would violate the schema.
-        attribute: AttributeNumberAndName,
+        attribute: AttributeLabel,
         /// The rule of the schema that the change violates.
         violation: SchemaViolation,
     },
@@ -60,7 +60,7 @@ pub enum Rejection {
     )]
     ReferenceInvalid {
         /// The attribute that refers to an account.
-        attribute: AttributeNumberAndName,
+        attribute: AttributeLabel,
         /// The requested login name or account id, which no account has.
         value: AttributeValue,
     },
@@ -68,7 +68,7 @@ pub enum Rejection {
     #[error("there is an attribute `{}` already; choose another name", attribute.name)]
     AttributeExists {
         /// The existing attribute with the same name.
-        attribute: AttributeNumberAndName,
+        attribute: AttributeLabel,
     },
     /// The client lacks the right to do the operation.
     #[error(
@@ -80,7 +80,7 @@ pub enum Rejection {
     )]
     NotPermitted {
         /// The attribute that the client may not change; `None` if the whole operation is not allowed.
-        attribute: Option<AttributeNumberAndName>,
+        attribute: Option<AttributeLabel>,
         /// The lowest role that has the right to do the operation.
         role: Role,
     },
@@ -154,7 +154,7 @@ pub enum Rejection {
         /// Whether the object is a person, a service or a group.
         kind: ObjectKind,
         /// The attribute that a later change touched; `None` if the later change concerned members or the whole object.
-        attribute: Option<AttributeNumberAndName>,
+        attribute: Option<AttributeLabel>,
         /// Revision of the later change that prevents the undo, if it is known.
         later: Option<Revision>,
     },
@@ -164,7 +164,7 @@ pub enum Rejection {
         /// Revision of the change that the request wants to undo.
         revision: Revision,
         /// Reason why changes of this kind cannot be undone.
-        why: IrreversibleChangeReason,
+        why: Irreversible,
     },
     /// The command would exceed a limit of the directory.
     #[error("{limit}")]

@@ -1,17 +1,17 @@
 //! Limits on how long outcomes of requests and the history are kept.
 
 use crate::event::StateChangeEvent;
-use crate::id::{RequestId, RequestIdRevisionOrTime};
+use crate::id::{RequestEpoch, RequestId};
 use crate::members::DirectoryLimit;
 use crate::model::{Revision, Time};
 use crate::rejection::Rejection;
 use crate::settings::DirectorySetting;
-use crate::view::{DirectoryStateReader, HistoryRecordSummary};
+use crate::view::{HistoryRecordSummary, StateView};
 
 /// Limits on stored outcomes of requests and on the history. They determine the content of the replicated state, so all
 /// servers of a cluster need the same limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OutcomeAndHistoryRetention {
+pub struct Retention {
     /// Number of revisions for which the outcome of a request is kept. It is counted from the revision at the beginning
     /// of the request id.
     pub window: u64,
@@ -43,7 +43,7 @@ pub struct OutcomeAndHistoryRetention {
     pub settled_members_max: usize,
 }
 
-impl OutcomeAndHistoryRetention {
+impl Retention {
     /// The retention limits that [`decide`](crate::decide) uses. Outcomes are kept for 262,144 revisions. Only the
     /// settings of the directory limit the history.
     pub const STANDARD: Self = Self {
@@ -94,16 +94,16 @@ impl OutcomeAndHistoryRetention {
 }
 
 /// Removes expired outcomes of requests. Retries of these requests would be refused as expired anyway.
-pub(crate) fn forget_outcomes<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+pub(crate) fn forget_outcomes<V: StateView>(
+    retention: &Retention,
     view: &V,
     revision: Revision,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
     let oldest_kept = retention.oldest(revision);
     let is_due = |request: &RequestId| match request.made_at() {
-        RequestIdRevisionOrTime::Revision(seen) => seen < oldest_kept,
-        RequestIdRevisionOrTime::Time(_) => false,
+        RequestEpoch::Revision(seen) => seen < oldest_kept,
+        RequestEpoch::Time(_) => false,
     };
     // Usually no outcome of a request has expired, so only the oldest one is read first.
     if !view.oldest_outcomes(1)?.iter().any(is_due) {
@@ -118,8 +118,8 @@ pub(crate) fn forget_outcomes<V: DirectoryStateReader>(
 /// Removes the oldest outcomes of requests with ids of UUID version 7 if too many outcomes are stored. From then on,
 /// requests with ids from these times are refused. This runs for every request with such an id, so the number of
 /// outcomes stays close to the limit.
-pub(crate) fn forget_timed_outcomes<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+pub(crate) fn forget_timed_outcomes<V: StateView>(
+    retention: &Retention,
     view: &V,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
@@ -131,7 +131,7 @@ pub(crate) fn forget_timed_outcomes<V: DirectoryStateReader>(
     let floor = view.timed_requests_floor()?;
     let mut latest = floor;
     for request in view.oldest_timed_outcomes(most.min(retention.forgotten_max))? {
-        if let RequestIdRevisionOrTime::Time(time) = request.made_at() {
+        if let RequestEpoch::Time(time) = request.made_at() {
             latest = latest.max(time);
         }
         events.push(StateChangeEvent::OutcomeForgotten { request });
@@ -144,8 +144,8 @@ pub(crate) fn forget_timed_outcomes<V: DirectoryStateReader>(
 
 /// Removes the oldest history records if they are too old or too large in total. `added` is the size of the new record
 /// in bytes.
-pub(crate) fn forget_changes<V: DirectoryStateReader>(
-    retention: &OutcomeAndHistoryRetention,
+pub(crate) fn forget_changes<V: StateView>(
+    retention: &Retention,
     view: &V,
     now: Time,
     added: u64,

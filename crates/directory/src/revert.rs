@@ -3,13 +3,13 @@
 
 use std::fmt;
 
-use crate::change_record::{GroupMemberChange, ObjectChangeRecord, PasswordChangeInHistory};
+use crate::change_record::{ChangeRecord, GroupMemberChange, PasswordEffect};
 use crate::command::{GroupMemberEdits, ObjectSelector};
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
+use crate::edit::{AttributeEdit, EditAction};
 use crate::event::ObjectChangeKind;
 use crate::execute::{
-    OperationExecution, OperationExecutionError, OperationExecutionResult, RequestedObjectChanges,
-    RuleResult, change, reject,
+    Execution, ExecutionError, OperationExecution, RequestedObjectChanges, RuleResult, change,
+    reject,
 };
 use crate::id::ObjectId;
 use crate::members::GroupMembership;
@@ -17,10 +17,10 @@ use crate::model::Revision;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, PasswordChangeToAuthorize};
+use crate::rights::{Action, PasswordAction};
 use crate::schema::{AttributeNumber, SECOND_FACTORS};
 use crate::staged::{CurrentGroupMembers, is_unsettled_member};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Maximum number of later changes of an object that are searched for the one that prevents a revert. The error message
 /// names the change found.
@@ -28,7 +28,7 @@ const LOOKED_THROUGH_MAX: usize = 1_000;
 
 /// Reason why a change can never be reverted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum IrreversibleChangeReason {
+pub enum Irreversible {
     /// The change concerned a password, and old passwords are not stored.
     Password,
     /// The change deleted an object that can no longer be restored.
@@ -42,7 +42,7 @@ pub enum IrreversibleChangeReason {
 }
 
 /// Formats the reason so that it can follow the words "the change cannot be undone:".
-impl fmt::Display for IrreversibleChangeReason {
+impl fmt::Display for Irreversible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Password => "it set or removed a password, and passwords are not kept",
@@ -56,15 +56,15 @@ impl fmt::Display for IrreversibleChangeReason {
     }
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Reverts the change with the revision `of`.
     pub(crate) fn revert(self, of: Revision) -> RuleResult<V> {
         let view = self.view;
         let record = match view.recorded(of)? {
             Some(HistoryRecord::Object(record)) => record,
             Some(HistoryRecord::Directory(_)) => {
-                self.check_rights(AuthorizationAction::Operate)?;
-                return Err(irreversible(of, IrreversibleChangeReason::Directory));
+                self.check_rights(Action::Operate)?;
+                return Err(irreversible(of, Irreversible::Directory));
             }
             None => {
                 return reject(Rejection::NoChange { revision: of });
@@ -74,17 +74,17 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             && let Some(tombstone) = view.tombstone(&record.id)?
             && tombstone.revision == of
         {
-            self.check_rights(AuthorizationAction::Restore(&tombstone.object))?;
+            self.check_rights(Action::Restore(&tombstone.object))?;
             return Ok(reverting(of, self.restore(tombstone)?));
         }
         let Some(object) = view.object(&record.id)? else {
             // Without the right to read the history, a client must not learn what happened to a deleted object.
-            self.check_rights(AuthorizationAction::ReadHistory(None))?;
+            self.check_rights(Action::ReadHistory(None))?;
             return Err(irreversible_or_gone(view, of, &record)?);
         };
         let executed = match record.done {
             ObjectChangeKind::Created | ObjectChangeKind::Restored => {
-                self.check_rights(AuthorizationAction::Delete(&object))?;
+                self.check_rights(Action::Delete(&object))?;
                 check_untouched(view, of, &object)?;
                 self.delete(object)?
             }
@@ -94,16 +94,12 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
                 let members = (!record.members.is_empty()).then(|| opposite(&record.members));
                 if members.is_none() || !edits.is_empty() {
-                    self.check_rights(AuthorizationAction::Change(
-                        &object,
-                        &edits,
-                        PasswordChangeToAuthorize::Keep,
-                    ))?;
+                    self.check_rights(Action::Change(&object, &edits, PasswordAction::Keep))?;
                     check_reversible(of, &record)?;
                     check_attributes(view, of, &object, &record)?;
                 }
                 if members.is_some() {
-                    self.check_rights(AuthorizationAction::ChangeMembers(&object))?;
+                    self.check_rights(Action::ChangeMembers(&object))?;
                     check_members(view, of, &object, &record.members)?;
                 }
                 let changes = RequestedObjectChanges {
@@ -114,42 +110,36 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 change(view, self.revision, self.stamp, object, &changes)?
             }
             ObjectChangeKind::Deleted => {
-                self.check_rights(AuthorizationAction::Delete(&object))?;
+                self.check_rights(Action::Delete(&object))?;
                 let later = Some(object.version);
                 return Err(since(of, object.id, object.kind, None, later));
             }
             ObjectChangeKind::Purged => {
-                return Err(irreversible(of, IrreversibleChangeReason::Erased));
+                return Err(irreversible(of, Irreversible::Erased));
             }
         };
         Ok(reverting(of, executed))
     }
 }
 
-fn reverting(of: Revision, mut executed: OperationExecutionResult) -> OperationExecutionResult {
+fn reverting(of: Revision, mut executed: Execution) -> Execution {
     if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
         record.reverts = Some(of);
     }
     executed
 }
 
-fn irreversible<E>(
-    revision: Revision,
-    why: IrreversibleChangeReason,
-) -> OperationExecutionError<E> {
-    OperationExecutionError::Rejected(Rejection::NotReversible { revision, why })
+fn irreversible<E>(revision: Revision, why: Irreversible) -> ExecutionError<E> {
+    ExecutionError::Rejected(Rejection::NotReversible { revision, why })
 }
 
-fn check_reversible<E>(
-    of: Revision,
-    record: &ObjectChangeRecord,
-) -> Result<(), OperationExecutionError<E>> {
+fn check_reversible<E>(of: Revision, record: &ChangeRecord) -> Result<(), ExecutionError<E>> {
     record
         .irreversible_reason()
         .map_or(Ok(()), |why| Err(irreversible(of, why)))
 }
 
-impl ObjectChangeRecord {
+impl ChangeRecord {
     /// Whether this change can be undone, unless something has happened since that prevents it.
     pub fn may_be_reverted(&self) -> bool {
         match self.done {
@@ -161,31 +151,31 @@ impl ObjectChangeRecord {
         }
     }
 
-    fn irreversible_reason(&self) -> Option<IrreversibleChangeReason> {
+    fn irreversible_reason(&self) -> Option<Irreversible> {
         match self.password {
-            _ if self.is_redacted() => Some(IrreversibleChangeReason::Erased),
-            _ if !self.tokens.is_empty() => Some(IrreversibleChangeReason::Token),
-            PasswordChangeInHistory::Set { .. } | PasswordChangeInHistory::Removed { .. } => {
-                Some(IrreversibleChangeReason::Password)
+            _ if self.is_redacted() => Some(Irreversible::Erased),
+            _ if !self.tokens.is_empty() => Some(Irreversible::Token),
+            PasswordEffect::Set { .. } | PasswordEffect::Removed { .. } => {
+                Some(Irreversible::Password)
             }
-            PasswordChangeInHistory::Kept => None,
+            PasswordEffect::Kept => None,
         }
     }
 }
 
 /// Reason why a change of a deleted object cannot be reverted.
-fn irreversible_or_gone<V: DirectoryStateReader>(
+fn irreversible_or_gone<V: StateView>(
     view: &V,
     of: Revision,
-    record: &ObjectChangeRecord,
-) -> Result<OperationExecutionError<V::Error>, V::Error> {
+    record: &ChangeRecord,
+) -> Result<ExecutionError<V::Error>, V::Error> {
     let end = crate::history::last_record_of_deleted(view, &record.id)?;
     let end = end.map(|(revision, _)| revision);
     if record.is_redacted() {
-        return Ok(irreversible(of, IrreversibleChangeReason::Erased));
+        return Ok(irreversible(of, Irreversible::Erased));
     }
     if record.done == ObjectChangeKind::Deleted && end.is_none_or(|end| end == of) {
-        return Ok(irreversible(of, IrreversibleChangeReason::Deletion));
+        return Ok(irreversible(of, Irreversible::Deletion));
     }
     Ok(since(of, record.id, record.kind, None, end))
 }
@@ -194,10 +184,10 @@ fn since<E>(
     revision: Revision,
     id: ObjectId,
     kind: ObjectKind,
-    attribute: Option<crate::schema::AttributeNumberAndName>,
+    attribute: Option<crate::schema::AttributeLabel>,
     later: Option<Revision>,
-) -> OperationExecutionError<E> {
-    OperationExecutionError::Rejected(Rejection::ChangedSince {
+) -> ExecutionError<E> {
+    ExecutionError::Rejected(Rejection::ChangedSince {
         revision,
         id,
         kind,
@@ -208,11 +198,11 @@ fn since<E>(
 
 /// Reverting a creation deletes the object. This check allows it only if the object was neither changed nor added to a
 /// group since its creation.
-fn check_untouched<V: DirectoryStateReader>(
+fn check_untouched<V: StateView>(
     view: &V,
     of: Revision,
     object: &DirectoryObject,
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     let later = match object.version {
         version if version != of => Some(version),
         _ => view.mentions(&object.id, None, 1)?.pop(),
@@ -224,12 +214,12 @@ fn check_untouched<V: DirectoryStateReader>(
 }
 
 /// Checks that the object's attributes still have the values that the change to revert gave them.
-fn check_attributes<V: DirectoryStateReader>(
+fn check_attributes<V: StateView>(
     view: &V,
     of: Revision,
     object: &DirectoryObject,
-    record: &ObjectChangeRecord,
-) -> Result<(), OperationExecutionError<V::Error>> {
+    record: &ChangeRecord,
+) -> Result<(), ExecutionError<V::Error>> {
     let is_another = |number: &AttributeNumber| {
         let left = record.attributes.get(number).map(|it| it.after.as_slice());
         left.is_some_and(|left| left != object.values(*number))
@@ -237,7 +227,7 @@ fn check_attributes<V: DirectoryStateReader>(
     let Some(number) = record.attributes.keys().find(|it| is_another(it)) else {
         return Ok(());
     };
-    let changes_it = |record: &ObjectChangeRecord| record.attributes.contains_key(number);
+    let changes_it = |record: &ChangeRecord| record.attributes.contains_key(number);
     let later = last_that(view, of, object, changes_it)?;
     let name = view.schema().name(*number);
     Err(since(of, object.id, object.kind, Some(name), later))
@@ -245,12 +235,12 @@ fn check_attributes<V: DirectoryStateReader>(
 
 /// Checks that no later change touched the members of the group that the change to revert added or removed, and that
 /// the removed ones still exist.
-fn check_members<V: DirectoryStateReader>(
+fn check_members<V: StateView>(
     view: &V,
     of: Revision,
     group: &DirectoryObject,
     members: &[GroupMemberChange],
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     let current = CurrentGroupMembers::of(view, &group.id)?;
     for change in members {
         let membership = GroupMembership {
@@ -262,7 +252,7 @@ fn check_members<V: DirectoryStateReader>(
         if is_there && current.contains(&membership)? == change.added {
             continue;
         }
-        let moves_it = |record: &ObjectChangeRecord| {
+        let moves_it = |record: &ChangeRecord| {
             let mut members = record.members.iter();
             members.any(|it| it.member == change.member) || record.id == change.member
         };
@@ -274,11 +264,11 @@ fn check_members<V: DirectoryStateReader>(
 
 /// Revision of the newest change of an object after `after` for which `does` returns true; `None` if the history no
 /// longer has it.
-fn last_that<V: DirectoryStateReader>(
+fn last_that<V: StateView>(
     view: &V,
     after: Revision,
     object: &DirectoryObject,
-    does: impl Fn(&ObjectChangeRecord) -> bool,
+    does: impl Fn(&ChangeRecord) -> bool,
 ) -> Result<Option<Revision>, V::Error> {
     let mut version = Some(object.version);
     for _ in 0..LOOKED_THROUGH_MAX {
@@ -296,14 +286,14 @@ fn last_that<V: DirectoryStateReader>(
     Ok(None)
 }
 
-fn edits_back(record: &ObjectChangeRecord) -> Vec<AttributeValuesEdit> {
+fn edits_back(record: &ChangeRecord) -> Vec<AttributeEdit> {
     let attributes = record.attributes.iter();
     attributes
-        .map(|(number, change)| AttributeValuesEdit {
+        .map(|(number, change)| AttributeEdit {
             attribute: *number,
             action: match change.before.is_empty() {
-                true => AttributeEditAction::Clear,
-                false => AttributeEditAction::Replace(change.before.clone()),
+                true => EditAction::Clear,
+                false => EditAction::Replace(change.before.clone()),
             },
         })
         .collect()

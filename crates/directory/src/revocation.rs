@@ -7,14 +7,14 @@ use crate::model::{CommonName, Time};
 
 /// The server or operator to which a certificate of the cluster was issued.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CertificateHolderName {
+pub enum HolderName {
     /// The server with this common name in its certificate.
     Server(CommonName),
     /// The operator with this name in the client certificate.
     Operator(CommonName),
 }
 
-impl CertificateHolderName {
+impl HolderName {
     /// Common name in the subject of the certificate.
     pub fn name(&self) -> &CommonName {
         match self {
@@ -24,7 +24,7 @@ impl CertificateHolderName {
 }
 
 /// Formats the certificate holder for messages: `server s1` or `operator ana`.
-impl fmt::Display for CertificateHolderName {
+impl fmt::Display for HolderName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Server(name) => write!(f, "server {name}"),
@@ -35,9 +35,9 @@ impl fmt::Display for CertificateHolderName {
 
 /// Revocation of the certificates that were issued to one holder up to a given time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CertificateRevocationByHolder {
+pub struct HolderRevocation {
     /// Holder of the revoked certificates.
-    pub holder: CertificateHolderName,
+    pub holder: HolderName,
     /// Issue time up to which certificates of the holder are revoked.
     pub issued_until: Time,
 }

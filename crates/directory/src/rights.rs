@@ -45,24 +45,22 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt;
 
-use crate::command::{PasswordHashChange, Principal};
-use crate::edit::AttributeValuesEdit;
-use crate::execute::{OperationExecutionError, reject};
+use crate::command::{HashChange, Principal};
+use crate::edit::AttributeEdit;
+use crate::execute::{ExecutionError, reject};
 use crate::factor::has_second_factor;
 use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, all_groups_of};
 use crate::model::Time;
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation};
+use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey};
 use crate::privacy::VisibleAttributes;
 use crate::rejection::Rejection;
-use crate::schema::{
-    AttributeNumberAndName, AttributeWriteAccessLevel, LOGIN_NAME, MAIL, ROLE, Schema,
-};
+use crate::schema::{AttributeLabel, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess};
 use crate::settings::DirectorySetting;
 use crate::sso::is_app;
 use crate::token::TokenPurpose;
 use crate::value::AttributeValue;
-use crate::view::DirectoryObjectReader;
+use crate::view::ObjectView;
 
 use by_token::check_token;
 pub use vouching::is_held_by_stranger;
@@ -120,15 +118,11 @@ impl fmt::Display for Role {
 
 /// An operation for which the client's rights are checked.
 #[derive(Debug, Clone, Copy)]
-pub enum AuthorizationAction<'a> {
+pub enum Action<'a> {
     /// Creating an object of this kind with these attributes.
-    Create(ObjectKind, &'a [AttributeValuesEdit]),
+    Create(ObjectKind, &'a [AttributeEdit]),
     /// Changing attributes or the password of this account or group.
-    Change(
-        &'a DirectoryObject,
-        &'a [AttributeValuesEdit],
-        PasswordChangeToAuthorize,
-    ),
+    Change(&'a DirectoryObject, &'a [AttributeEdit], PasswordAction),
     /// Deleting this account or group.
     Delete(&'a DirectoryObject),
     /// Restoring this deleted account or group.
@@ -149,7 +143,7 @@ pub enum AuthorizationAction<'a> {
 
 /// How an operation changes the password of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PasswordChangeToAuthorize {
+pub enum PasswordAction {
     /// The operation does not change the password.
     Keep,
     /// The operation sets a new password.
@@ -158,28 +152,28 @@ pub enum PasswordChangeToAuthorize {
     Remove,
 }
 
-impl From<&PasswordHashChange> for PasswordChangeToAuthorize {
-    fn from(change: &PasswordHashChange) -> Self {
+impl From<&HashChange> for PasswordAction {
+    fn from(change: &HashChange) -> Self {
         match change {
-            PasswordHashChange::Keep => Self::Keep,
-            PasswordHashChange::Set(_) | PasswordHashChange::Rehash(_) => Self::Set,
-            PasswordHashChange::Remove => Self::Remove,
+            HashChange::Keep => Self::Keep,
+            HashChange::Set(_) | HashChange::Rehash(_) => Self::Set,
+            HashChange::Remove => Self::Remove,
         }
     }
 }
 
 /// Checks whether `principal` has the right to do `action` in the current state. `now` is the time on the directory's
 /// clock. The outer error means that the state could not be read; the inner error is the rejection.
-pub fn authorize<O: DirectoryObjectReader>(
+pub fn authorize<O: ObjectView>(
     objects: &O,
     now: Time,
     principal: &Principal,
-    action: AuthorizationAction<'_>,
+    action: Action<'_>,
 ) -> Result<Result<(), Rejection>, O::Error> {
     match check_rights(objects, now, principal, action) {
         Ok(()) => Ok(Ok(())),
-        Err(OperationExecutionError::Rejected(rejection)) => Ok(Err(rejection)),
-        Err(OperationExecutionError::ReadFailed(error)) => Err(error),
+        Err(ExecutionError::Rejected(rejection)) => Ok(Err(rejection)),
+        Err(ExecutionError::ReadFailed(error)) => Err(error),
     }
 }
 
@@ -189,10 +183,7 @@ pub fn authorize<O: DirectoryObjectReader>(
 /// A user manager can add an account to very many groups, which must not make every request of that account slow. So
 /// for members of many groups, the search starts from the groups with roles and follows their nested groups. Only
 /// operators create groups with roles, so there are few.
-pub fn roles_of<O: DirectoryObjectReader>(
-    objects: &O,
-    id: &ObjectId,
-) -> Result<BTreeSet<Role>, O::Error> {
+pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
     let groups = match few_groups_of(objects, id) {
         Ok(groups) => groups,
         Err(GroupRoleLookupError::Many) => return roles_from_above(objects, id),
@@ -213,7 +204,7 @@ enum GroupRoleLookupError<E> {
 }
 
 /// All groups that contain an object, or an error if there are more than [`DirectoryLimit::GroupsOfOne`].
-fn few_groups_of<O: DirectoryObjectReader>(
+fn few_groups_of<O: ObjectView>(
     objects: &O,
     id: &ObjectId,
 ) -> Result<Vec<ObjectId>, GroupRoleLookupError<O::Error>> {
@@ -230,15 +221,12 @@ fn few_groups_of<O: DirectoryObjectReader>(
     })
 }
 
-fn roles_from_above<O: DirectoryObjectReader>(
-    objects: &O,
-    id: &ObjectId,
-) -> Result<BTreeSet<Role>, O::Error> {
+fn roles_from_above<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
     let near: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
-        let groups = objects.indexed(&AttributeSearchIndexKey::of(ROLE, &value))?;
+        let groups = objects.indexed(&SearchKey::of(ROLE, &value))?;
         if contain_any_of(objects, groups, &near)? {
             roles.insert(role);
         }
@@ -248,7 +236,7 @@ fn roles_from_above<O: DirectoryObjectReader>(
 
 /// Whether an object is a member of one of these groups, directly or through other groups. The
 /// search starts from the given groups, because the object may be in very many groups.
-pub(crate) fn is_member_of_any<O: DirectoryObjectReader>(
+pub(crate) fn is_member_of_any<O: ObjectView>(
     objects: &O,
     member: &ObjectId,
     groups: Vec<ObjectId>,
@@ -258,7 +246,7 @@ pub(crate) fn is_member_of_any<O: DirectoryObjectReader>(
 }
 
 /// Whether one of the objects in `wanted` is among these groups and the groups nested in them.
-fn contain_any_of<O: DirectoryObjectReader>(
+fn contain_any_of<O: ObjectView>(
     objects: &O,
     mut groups: Vec<ObjectId>,
     wanted: &BTreeSet<ObjectId>,
@@ -280,12 +268,12 @@ fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
 }
 
 /// Like [`authorize`], but returns both kinds of errors in one type, so that `?` works.
-pub(crate) fn check_rights<O: DirectoryObjectReader>(
+pub(crate) fn check_rights<O: ObjectView>(
     objects: &O,
     now: Time,
     principal: &Principal,
-    action: AuthorizationAction<'_>,
-) -> Result<(), OperationExecutionError<O::Error>> {
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
     if let Principal::Token { id, account } = principal {
         check_token(objects, now, (id, account), action)?;
     }
@@ -293,27 +281,23 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
     let level = |target| asking.level(objects, target);
     let schema = objects.schema();
     match action {
-        AuthorizationAction::Create(_, edits) if asking.has(Role::UserManager) => {
+        Action::Create(_, edits) if asking.has(Role::UserManager) => {
             check_edits(schema, asking.most(), edits)
         }
         // A server proposes the creation of an account by an unauthenticated client only if its configuration has
         // `access = "open"`.
-        AuthorizationAction::Create(ObjectKind::Person, edits)
-            if asking == ClientWithRoles::Anyone =>
-        {
+        Action::Create(ObjectKind::Person, edits) if asking == ClientWithRoles::Anyone => {
             check_edits(schema, ObjectAccessLevel::Owner, edits)
         }
-        AuthorizationAction::Create(..) => Err(role_needed(Role::UserManager)),
-        AuthorizationAction::Change(target, edits, password) => {
+        Action::Create(..) => Err(role_needed(Role::UserManager)),
+        Action::Change(target, edits, password) => {
             let level = level(target)?;
             let least = match password {
-                PasswordChangeToAuthorize::Set => ObjectAccessLevel::Password,
+                PasswordAction::Set => ObjectAccessLevel::Password,
                 // The lowest access level is enough here, because `check_edits` checks the right to
                 // change each attribute.
-                PasswordChangeToAuthorize::Keep if !edits.is_empty() => ObjectAccessLevel::Password,
-                PasswordChangeToAuthorize::Keep | PasswordChangeToAuthorize::Remove => {
-                    ObjectAccessLevel::Owner
-                }
+                PasswordAction::Keep if !edits.is_empty() => ObjectAccessLevel::Password,
+                PasswordAction::Keep | PasswordAction::Remove => ObjectAccessLevel::Owner,
             };
             if level < least {
                 return Err(refused(objects, &asking, target, Role::UserManager)?);
@@ -325,22 +309,20 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
             check_edits(schema, level, edits)
         }
         // A restored account has no second factors, so its password alone must not be enough to delete it.
-        AuthorizationAction::Delete(target)
+        Action::Delete(target)
             if has_second_factor(target) && principal.account() == Some(target.id) =>
         {
             Err(role_needed(Role::UserManager))
         }
-        AuthorizationAction::Delete(target) | AuthorizationAction::ChangeMembers(target) => {
-            match level(target)? {
-                ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
-                    Err(refused(objects, &asking, target, Role::UserManager)?)
-                }
-                ObjectAccessLevel::Owner
-                | ObjectAccessLevel::Manager
-                | ObjectAccessLevel::Operator => Ok(()),
+        Action::Delete(target) | Action::ChangeMembers(target) => match level(target)? {
+            ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
+                Err(refused(objects, &asking, target, Role::UserManager)?)
             }
-        }
-        AuthorizationAction::CreateToken(target, purpose) => {
+            ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Operator => {
+                Ok(())
+            }
+        },
+        Action::CreateToken(target, purpose) => {
             let is_itself = principal.account() == Some(target.id);
             let (least, role) = match target.kind {
                 ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
@@ -363,8 +345,7 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
                 }
                 // Creating a password reset link needs the same right as setting the password.
                 TokenPurpose::PasswordLink => {
-                    let set =
-                        AuthorizationAction::Change(target, &[], PasswordChangeToAuthorize::Set);
+                    let set = Action::Change(target, &[], PasswordAction::Set);
                     check_rights(objects, now, principal, set)
                 }
                 TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant
@@ -391,13 +372,13 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
                 TokenPurpose::Program => Err(refused(objects, &asking, target, role)?),
             }
         }
-        AuthorizationAction::RevokeTokens(target) | AuthorizationAction::ChangeFactors(target) => {
+        Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
             if asking != ClientWithRoles::Anyone && level(target)? >= ObjectAccessLevel::Password {
                 return Ok(());
             }
             Err(refused(objects, &asking, target, Role::HelpDesk)?)
         }
-        AuthorizationAction::Restore(gone) => {
+        Action::Restore(gone) => {
             let privileged = was_privileged(objects, gone)?;
             let Ok(level) = asking.level_of(gone, || Ok::<_, Infallible>(privileged));
             match level {
@@ -412,11 +393,11 @@ pub(crate) fn check_rights<O: DirectoryObjectReader>(
                 | ObjectAccessLevel::Operator => Ok(()),
             }
         }
-        AuthorizationAction::ReadHistory(_) if asking.has(Role::UserManager) => Ok(()),
-        AuthorizationAction::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
-        AuthorizationAction::ReadHistory(_) => Err(role_needed(Role::UserManager)),
-        AuthorizationAction::Operate if asking.has(Role::Operator) => Ok(()),
-        AuthorizationAction::Operate => Err(role_needed(Role::Operator)),
+        Action::ReadHistory(_) if asking.has(Role::UserManager) => Ok(()),
+        Action::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
+        Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
+        Action::Operate if asking.has(Role::Operator) => Ok(()),
+        Action::Operate => Err(role_needed(Role::Operator)),
     }
 }
 
@@ -446,11 +427,11 @@ enum ObjectAccessLevel {
 impl ClientWithRoles {
     /// Determines the roles of `principal`. Rejects an account whose password has changed since the server checked it,
     /// or that is disabled, expired or not valid yet. Tokens must be checked before this call.
-    fn of<O: DirectoryObjectReader>(
+    fn of<O: ObjectView>(
         objects: &O,
         now: Time,
         principal: &Principal,
-    ) -> Result<Self, OperationExecutionError<O::Error>> {
+    ) -> Result<Self, ExecutionError<O::Error>> {
         let (account, ended) = match principal {
             Principal::Unauthenticated => return Ok(Self::Anyone),
             Principal::Operator(_) => return Ok(Self::Operator),
@@ -498,7 +479,7 @@ impl ClientWithRoles {
         }
     }
 
-    fn level<O: DirectoryObjectReader>(
+    fn level<O: ObjectView>(
         &self,
         objects: &O,
         target: &DirectoryObject,
@@ -507,7 +488,7 @@ impl ClientWithRoles {
     }
 
     /// Whether a refusal may reveal that its target has a role, and so is in a group that the client may not see.
-    fn may_learn_roles<O: DirectoryObjectReader>(&self, objects: &O) -> Result<bool, O::Error> {
+    fn may_learn_roles<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
         Ok(match self {
             Self::Account(_, roles) if roles.is_empty() => {
                 VisibleAttributes(objects.setting(DirectorySetting::VisibleAttributes)?)
@@ -543,19 +524,13 @@ impl ClientWithRoles {
     }
 }
 
-fn is_privileged<O: DirectoryObjectReader>(
-    objects: &O,
-    object: &DirectoryObject,
-) -> Result<bool, O::Error> {
+fn is_privileged<O: ObjectView>(objects: &O, object: &DirectoryObject) -> Result<bool, O::Error> {
     Ok(!roles_of(objects, &object.id)?.is_empty())
 }
 
 /// Whether a deleted object would have a role after a restore. Roles of its former groups count even if these groups
 /// are deleted, because they may be restored later. An object with too many former groups is treated as if it had one.
-fn was_privileged<O: DirectoryObjectReader>(
-    objects: &O,
-    gone: &DirectoryObject,
-) -> Result<bool, O::Error> {
+fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<bool, O::Error> {
     let mut next = vec![gone.clone()];
     let mut known = BTreeSet::from([gone.id]);
     while let Some(gone) = next.pop() {
@@ -579,23 +554,17 @@ fn was_privileged<O: DirectoryObjectReader>(
 fn check_edits<E>(
     schema: &Schema,
     level: ObjectAccessLevel,
-    edits: &[AttributeValuesEdit],
-) -> Result<(), OperationExecutionError<E>> {
+    edits: &[AttributeEdit],
+) -> Result<(), ExecutionError<E>> {
     for edit in edits {
         // An unknown attribute needs only the owner's rights here, because the schema check rejects
         // the edit later.
         let row = schema.by_number(edit.attribute);
         let (least, role) = match row.map(|row| row.changed_by) {
-            None | Some(AttributeWriteAccessLevel::Owner) => {
-                (ObjectAccessLevel::Owner, Role::UserManager)
-            }
-            Some(AttributeWriteAccessLevel::Manager) => {
-                (ObjectAccessLevel::Manager, Role::UserManager)
-            }
-            Some(AttributeWriteAccessLevel::Operator) => {
-                (ObjectAccessLevel::Operator, Role::Operator)
-            }
-            Some(AttributeWriteAccessLevel::Server) => {
+            None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
+            Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
+            Some(WriteAccess::Operator) => (ObjectAccessLevel::Operator, Role::Operator),
+            Some(WriteAccess::Server) => {
                 return reject(Rejection::SchemaViolation {
                     attribute: schema.name(edit.attribute),
                     violation: SchemaViolation::ReadOnly,
@@ -611,18 +580,18 @@ fn check_edits<E>(
 
 /// The rejection for a client without rights on an object. An unauthenticated client is asked for the password, if the
 /// account has one. For any other client, the rejection names the missing role.
-fn refused<O: DirectoryObjectReader>(
+fn refused<O: ObjectView>(
     objects: &O,
     asking: &ClientWithRoles,
     target: &DirectoryObject,
     role: Role,
-) -> Result<OperationExecutionError<O::Error>, O::Error> {
+) -> Result<ExecutionError<O::Error>, O::Error> {
     let guarded = target.kind.is_account() && target.password_version.is_some();
     if *asking == ClientWithRoles::Anyone && guarded {
         let account = target.id;
-        return Ok(OperationExecutionError::Rejected(
-            Rejection::PasswordNeeded { account },
-        ));
+        return Ok(ExecutionError::Rejected(Rejection::PasswordNeeded {
+            account,
+        }));
     }
     Ok(
         match asking.may_learn_roles(objects)? && is_privileged(objects, target)? {
@@ -632,12 +601,12 @@ fn refused<O: DirectoryObjectReader>(
     )
 }
 
-fn role_needed<E>(role: Role) -> OperationExecutionError<E> {
+fn role_needed<E>(role: Role) -> ExecutionError<E> {
     let attribute = None;
-    OperationExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
+    ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
 }
 
-fn needed_for<E>(attribute: AttributeNumberAndName, role: Role) -> OperationExecutionError<E> {
+fn needed_for<E>(attribute: AttributeLabel, role: Role) -> ExecutionError<E> {
     let attribute = Some(attribute);
-    OperationExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
+    ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
 }

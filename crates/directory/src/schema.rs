@@ -35,7 +35,7 @@ impl AttributeNumber {
 
 /// Number and name of an attribute, for answers and error messages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AttributeNumberAndName {
+pub struct AttributeLabel {
     /// Number of the attribute.
     pub number: AttributeNumber,
     /// Name of the attribute, such as `login_name`.
@@ -43,14 +43,14 @@ pub struct AttributeNumberAndName {
 }
 
 /// Formats the attribute's name for sentences: `login name` instead of `login_name`.
-impl fmt::Display for AttributeNumberAndName {
+impl fmt::Display for AttributeLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name.replace('_', " "))
     }
 }
 
 /// Finds the name of a built-in attribute.
-impl From<AttributeNumber> for AttributeNumberAndName {
+impl From<AttributeNumber> for AttributeLabel {
     fn from(number: AttributeNumber) -> Self {
         Schema::builtin().name(number)
     }
@@ -156,12 +156,12 @@ impl Schema {
     }
 
     /// Name of the attribute, or a placeholder such as `attribute_1007` if the schema does not have it.
-    pub fn name(&self, number: AttributeNumber) -> AttributeNumberAndName {
+    pub fn name(&self, number: AttributeNumber) -> AttributeLabel {
         let name = match self.by_number(number) {
             Some(row) => row.name.clone(),
             None => Cow::Owned(format!("attribute_{}", number.0)),
         };
-        AttributeNumberAndName { number, name }
+        AttributeLabel { number, name }
     }
 }
 
@@ -205,9 +205,9 @@ pub struct SchemaAttribute {
     /// numbers.
     pub never_reused: bool,
     /// Clients that can change the attribute: the account's owner, managers or operators.
-    pub changed_by: AttributeWriteAccessLevel,
+    pub changed_by: WriteAccess,
     /// Clients that can read the attribute, among those that can read the directory.
-    pub read_by: AttributeReadAccessLevel,
+    pub read_by: ReadAccess,
 }
 
 impl SchemaAttribute {
@@ -227,7 +227,7 @@ impl SchemaAttribute {
 
     /// Whether only the servers change the attribute. Exports leave such an attribute out, and imports ignore it.
     pub fn is_read_only(&self) -> bool {
-        self.changed_by == AttributeWriteAccessLevel::Server
+        self.changed_by == WriteAccess::Server
     }
 
     /// Whether the attribute only describes a person. An invalid value of it is left out of an import or of a new
@@ -255,7 +255,7 @@ impl SchemaAttribute {
 
 /// The clients that can change an attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AttributeWriteAccessLevel {
+pub enum WriteAccess {
     /// The account itself, user managers and operators can change the attribute.
     Owner,
     /// User managers and operators can change the attribute.
@@ -266,7 +266,7 @@ pub enum AttributeWriteAccessLevel {
     Server,
 }
 
-impl AttributeWriteAccessLevel {
+impl WriteAccess {
     /// All values of `changed_by` that a custom attribute can have.
     pub const ALL: [Self; 3] = [Self::Owner, Self::Manager, Self::Operator];
 
@@ -286,7 +286,7 @@ impl AttributeWriteAccessLevel {
     }
 }
 
-impl AttributeReadAccessLevel {
+impl ReadAccess {
     /// All values of `read_by`, for listings such as error messages.
     pub const ALL: [Self; 2] = [Self::Everyone, Self::Staff];
 
@@ -307,7 +307,7 @@ impl AttributeReadAccessLevel {
 /// The clients that can read an attribute if the servers have `access = "closed"`. With `access = "open"`, every client
 /// can read every attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AttributeReadAccessLevel {
+pub enum ReadAccess {
     /// Every client that can read the directory can read the attribute.
     Everyone,
     /// The account itself, every account with a role, and operators can read the attribute.
@@ -438,7 +438,7 @@ fn builtin_rows() -> Vec<SchemaAttribute> {
         },
         SchemaAttribute {
             unique: true,
-            read_by: AttributeReadAccessLevel::Staff,
+            read_by: ReadAccess::Staff,
             ldap: &["employeeNumber"],
             scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber",
             ..managers(
@@ -560,8 +560,8 @@ fn builtin_rows() -> Vec<SchemaAttribute> {
             values_max: 2,
             indexed: true,
             level: FeatureLevel::SECOND_FACTORS,
-            changed_by: AttributeWriteAccessLevel::Server,
-            read_by: AttributeReadAccessLevel::Staff,
+            changed_by: WriteAccess::Server,
+            read_by: ReadAccess::Staff,
             ..owners(
                 36,
                 "second_factors",
@@ -598,15 +598,15 @@ fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAtt
         unique: false,
         indexed: false,
         never_reused: false,
-        changed_by: AttributeWriteAccessLevel::Owner,
-        read_by: AttributeReadAccessLevel::Everyone,
+        changed_by: WriteAccess::Owner,
+        read_by: ReadAccess::Everyone,
     }
 }
 
 /// A single-valued attribute of persons that only user managers and operators can change.
 fn managers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     SchemaAttribute {
-        changed_by: AttributeWriteAccessLevel::Manager,
+        changed_by: WriteAccess::Manager,
         ..owners(number, name, syntax)
     }
 }
@@ -622,7 +622,7 @@ fn of_accounts(row: SchemaAttribute) -> SchemaAttribute {
 /// A single-valued attribute of persons that only operators can change.
 fn operators(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     SchemaAttribute {
-        changed_by: AttributeWriteAccessLevel::Operator,
+        changed_by: WriteAccess::Operator,
         ..owners(number, name, syntax)
     }
 }

@@ -8,14 +8,14 @@ use std::borrow::Cow;
 
 use idna::punycode;
 
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
+use crate::edit::{AttributeEdit, EditAction};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::object::{DirectoryObject, UniqueValueKey};
 use crate::schema::Schema;
 use crate::syntax::AttributeSyntax;
 use crate::value::AttributeValue;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 const DOT_ABOVE: char = '\u{307}';
 /// The lower case of `İ`. It looks like `i`.
@@ -58,7 +58,7 @@ impl AttributeSyntax {
 
 /// The other spellings of a unique value that stand for it, and their owner. The owner of the exact spelling comes first,
 /// even a deleted or former one. Without one, the other spellings count only if they all have the same owner.
-pub fn aliases<V: DirectoryStateReader>(
+pub fn aliases<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
 ) -> Result<Vec<(String, ObjectId)>, V::Error> {
@@ -75,7 +75,7 @@ pub fn aliases<V: DirectoryStateReader>(
 }
 
 /// The other spellings of a unique value that the index has, each with its owner.
-pub(crate) fn stored_spellings<V: DirectoryStateReader>(
+pub(crate) fn stored_spellings<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
 ) -> Result<Vec<(String, ObjectId)>, V::Error> {
@@ -112,16 +112,16 @@ pub(crate) fn stored_spellings<V: DirectoryStateReader>(
 pub(crate) fn respell_removals(
     schema: &Schema,
     object: &DirectoryObject,
-    edits: &mut Cow<'_, [AttributeValuesEdit]>,
+    edits: &mut Cow<'_, [AttributeEdit]>,
 ) {
-    let removes = |it: &AttributeValuesEdit| matches!(it.action, AttributeEditAction::Remove(_));
+    let removes = |it: &AttributeEdit| matches!(it.action, EditAction::Remove(_));
     if !edits.iter().any(removes) {
         return;
     }
     for edit in edits.to_mut() {
         let syntax = AttributeSyntax::Mail;
         let row = schema.by_number(edit.attribute);
-        if let AttributeEditAction::Remove(removed) = &mut edit.action
+        if let EditAction::Remove(removed) = &mut edit.action
             && row.is_some_and(|row| row.syntax == syntax)
         {
             let stored = object.values(edit.attribute);

@@ -6,18 +6,18 @@
 use std::collections::BTreeSet;
 
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, reject};
+use crate::execute::{ExecutionError, OperationExecution, RuleResult, reject};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::model::{Revision, Time};
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, SchemaViolation};
+use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey};
 use crate::recorded::DirectoryWideChange;
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, is_member_of_any};
+use crate::rights::{Action, is_member_of_any};
 use crate::schema::{LOGOUT_NOTICE_ADDRESS, OPENS_APP, REDIRECT_URI};
 use crate::token::{AccountToken, TokenId};
 use crate::value::AttributeValue;
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::view::{ObjectView, StateView};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -71,7 +71,7 @@ pub struct LoginPageAppearance {
 /// Notice that tells an app that a person's single sign-on session has ended. Servers store the
 /// notice until the app has received it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BackChannelLogoutNotice {
+pub struct LogoutNotice {
     /// Id of the single sign-on session that has ended.
     pub session: TokenId,
     /// Object id of the app that receives the logout notice.
@@ -190,7 +190,7 @@ impl SsoConfiguration {
     }
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed since it was read.
     /// A new cluster secret ends all sessions and grants.
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
@@ -201,7 +201,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
                 && it.earlier_secrets == new.earlier_secrets
         });
         if !only_rotates {
-            self.check_rights(AuthorizationAction::Operate)?;
+            self.check_rights(Action::Operate)?;
         }
         let ends_logins = stored.as_ref().is_some_and(|it| it.secret != new.secret)
             && self.view.level()? >= FeatureLevel::GRANT_STATES;
@@ -236,7 +236,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
 
 /// The logout notices to send to apps when tokens of an account end: one for each app and session
 /// in which the person logged in to it.
-pub(crate) fn logout_notices<V: DirectoryStateReader>(
+pub(crate) fn logout_notices<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -256,21 +256,19 @@ pub(crate) fn logout_notices<V: DirectoryStateReader>(
             continue;
         };
         if told.insert((grant.session, grant.app)) && takes_logout_notices(view, &grant.app)? {
-            notices.push(StateChangeEvent::LogoutNoticeStored(
-                BackChannelLogoutNotice {
-                    session: grant.session,
-                    app: grant.app,
-                    account: *account,
-                    since: now,
-                },
-            ));
+            notices.push(StateChangeEvent::LogoutNoticeStored(LogoutNotice {
+                session: grant.session,
+                app: grant.app,
+                account: *account,
+                since: now,
+            }));
         }
     }
     Ok(notices)
 }
 
 /// Whether an app has an address for logout notices.
-pub(crate) fn takes_logout_notices<O: DirectoryObjectReader>(
+pub(crate) fn takes_logout_notices<O: ObjectView>(
     objects: &O,
     app: &ObjectId,
 ) -> Result<bool, O::Error> {
@@ -285,10 +283,10 @@ pub fn is_app(object: &DirectoryObject) -> bool {
 
 /// Refuses to delete the only group with access to an app, because an app without such a group is
 /// open to everybody.
-pub(crate) fn check_apps_of_deleted<V: DirectoryStateReader>(
+pub(crate) fn check_apps_of_deleted<V: StateView>(
     view: &V,
     deleted: &DirectoryObject,
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     for app in deleted.values(OPENS_APP) {
         let id = app.as_text().and_then(|id| id.parse().ok());
         let object = match id {
@@ -296,7 +294,7 @@ pub(crate) fn check_apps_of_deleted<V: DirectoryStateReader>(
             None => None,
         };
         let is_app = object.is_some_and(|it| is_app(&it));
-        if is_app && view.indexed(&AttributeSearchIndexKey::of(OPENS_APP, app))? == [deleted.id] {
+        if is_app && view.indexed(&SearchKey::of(OPENS_APP, app))? == [deleted.id] {
             return reject(Rejection::SchemaViolation {
                 attribute: view.schema().name(OPENS_APP),
                 violation: SchemaViolation::OnlyGroupOfApp,
@@ -309,7 +307,7 @@ pub(crate) fn check_apps_of_deleted<V: DirectoryStateReader>(
 /// Whether an account may log in to an app. If any groups list the app, only their members may,
 /// including members of nested groups. Otherwise every person may. An account that a stranger has created
 /// or taken opens no app.
-pub fn may_open_app<O: DirectoryObjectReader>(
+pub fn may_open_app<O: ObjectView>(
     objects: &O,
     app: &ObjectId,
     account: &ObjectId,
@@ -321,7 +319,7 @@ pub fn may_open_app<O: DirectoryObjectReader>(
         return Ok(false);
     }
     let app = AttributeValue::Text(app.to_string());
-    let groups = objects.indexed(&AttributeSearchIndexKey::of(OPENS_APP, &app))?;
+    let groups = objects.indexed(&SearchKey::of(OPENS_APP, &app))?;
     Ok(groups.is_empty() || is_member_of_any(objects, account, groups)?)
 }
 

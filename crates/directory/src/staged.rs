@@ -7,13 +7,11 @@
 //!
 //! Only accounts are staged. Groups are added and removed by the commit, because they have to be checked for cycles.
 
-use crate::change_record::{GroupMemberChange, ObjectChangeRecord};
-use crate::command::{GroupMemberEdits, ObjectSelector, Operation, PasswordHashChange};
-use crate::edit::AttributeValuesEdit;
+use crate::change_record::{ChangeRecord, GroupMemberChange};
+use crate::command::{GroupMemberEdits, HashChange, ObjectSelector, Operation};
+use crate::edit::AttributeEdit;
 use crate::event::StateChangeEvent;
-use crate::execute::{
-    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
-};
+use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::id::ObjectId;
 use crate::members::{
     GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
@@ -23,8 +21,8 @@ use crate::model::{ChangeMetadata, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
-use crate::rights::AuthorizationAction;
-use crate::view::DirectoryStateReader;
+use crate::rights::Action;
+use crate::view::StateView;
 
 /// Maximum number of staged changes at one time. Every lookup of an account's groups reads them all.
 const STAGED_CHANGES_MAX: usize = 16;
@@ -82,7 +80,7 @@ pub struct StagedChangeCommit {
     /// Refuse the commit unless the existing group has this version; `None` accepts any version.
     pub expected_version: Option<Revision>,
     /// Changes of the group's attributes.
-    pub edits: Vec<AttributeValuesEdit>,
+    pub edits: Vec<AttributeEdit>,
     /// Members that were not staged, because they are groups.
     pub subgroups: GroupMemberEdits,
 }
@@ -102,14 +100,14 @@ impl StagedChangeCommit {
                 target: ObjectSelector::GroupId(self.step.group),
                 expected_version: self.expected_version,
                 edits: self.edits.clone(),
-                verifier: PasswordHashChange::Keep,
+                verifier: HashChange::Keep,
                 members: Some(self.subgroups.clone()),
             },
         }
     }
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Checks accounts that a group gets and loses, and stores those whose membership would change.
     pub(crate) fn stage_members(
         self,
@@ -119,11 +117,11 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let (view, change, group) = (self.view, step.change, step.group);
         match view.object(&group)? {
             Some(group) => {
-                self.check_rights(AuthorizationAction::ChangeMembers(&group))?;
+                self.check_rights(Action::ChangeMembers(&group))?;
                 check_is_group(&group)?;
             }
             None => {
-                self.check_rights(AuthorizationAction::Create(ObjectKind::Group, &[]))?;
+                self.check_rights(Action::Create(ObjectKind::Group, &[]))?;
                 // A deleted group seems to have no members, so their removal would be lost if it is restored.
                 if view.tombstone(&group)?.is_some() {
                     let object = ObjectSelector::GroupId(group);
@@ -222,11 +220,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             ..change.stamp
         };
         let is_changed = !settled.changes.is_empty();
-        Ok(self.with_settled(
-            OperationExecutionResult::unchanged(group),
-            settled,
-            is_changed,
-        ))
+        Ok(self.with_settled(Execution::unchanged(group), settled, is_changed))
     }
 
     /// Removes one step of staged members, and settles them if the change is committed. Stores the change if members
@@ -254,16 +248,16 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     /// version and a history record even if the operation itself changed nothing.
     fn with_settled(
         self,
-        mut executed: OperationExecutionResult,
+        mut executed: Execution,
         settled: GroupMemberChanges,
         is_changed: bool,
-    ) -> OperationExecutionResult {
+    ) -> Execution {
         if let (true, None, Some((_, before))) = (is_changed, &executed.record, &executed.object) {
             let mut after = before.clone();
             set_version(&mut after, self.revision, self.stamp);
-            let record = ObjectChangeRecord::between(Some(before), &after);
+            let record = ChangeRecord::between(Some(before), &after);
             let events = vec![StateChangeEvent::ObjectStored(after.clone())];
-            executed = OperationExecutionResult::object(after, record, events);
+            executed = Execution::object(after, record, events);
         }
         if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
             record.members.extend(settled.changes);
@@ -274,10 +268,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
 }
 
 /// Refuses a step unless its change is open and has exactly the earlier steps.
-fn check_open<E>(
-    all: &[StagedChange],
-    step: &StagedChangeStep,
-) -> Result<(), OperationExecutionError<E>> {
+fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), ExecutionError<E>> {
     let open = StagedChangePhase::Open {
         steps: step.earlier_steps,
     };
@@ -290,7 +281,7 @@ fn check_open<E>(
 
 /// Adds the events that remove a staged member and, if its change is committed, settle it. Returns whether a stored
 /// membership changes.
-fn remove_staged_member<V: DirectoryStateReader>(
+fn remove_staged_member<V: StateView>(
     view: &V,
     change: &StagedChange,
     member: GroupMemberChange,
@@ -321,11 +312,11 @@ fn remove_staged_member<V: DirectoryStateReader>(
 /// settled in the committed ones. Returns the groups that it has left without a history record so far.
 ///
 /// A group with a committed change cannot be deleted yet, because settling continues its history.
-pub(crate) fn prepare_deletion<V: DirectoryStateReader>(
+pub(crate) fn prepare_deletion<V: StateView>(
     view: &V,
     object: &DirectoryObject,
     events: &mut Vec<StateChangeEvent>,
-) -> Result<Vec<ObjectId>, OperationExecutionError<V::Error>> {
+) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
     let mut left = Vec::new();
     if !object.kind.is_account() {
         CurrentGroupMembers::of(view, &object.id)?.check_settled()?;
@@ -341,7 +332,7 @@ pub(crate) fn prepare_deletion<V: DirectoryStateReader>(
 }
 
 /// Whether a committed change has added or removed this object, which its history does not show yet.
-pub(crate) fn is_unsettled_member<V: DirectoryStateReader>(
+pub(crate) fn is_unsettled_member<V: StateView>(
     view: &V,
     object: &DirectoryObject,
 ) -> Result<bool, V::Error> {
@@ -363,7 +354,7 @@ pub(crate) struct CurrentGroupMembers<'v, V> {
     committed: Option<StagedChange>,
 }
 
-impl<'v, V: DirectoryStateReader> CurrentGroupMembers<'v, V> {
+impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
     pub(crate) fn of(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
         let mut all = view.staged_changes()?.into_iter();
         let committed =
@@ -403,7 +394,7 @@ impl<'v, V: DirectoryStateReader> CurrentGroupMembers<'v, V> {
         Ok(member.map(|member| (change, member)))
     }
 
-    fn check_settled(&self) -> Result<(), OperationExecutionError<V::Error>> {
+    fn check_settled(&self) -> Result<(), ExecutionError<V::Error>> {
         match &self.committed {
             Some(StagedChange { id, group, .. }) => reject(Rejection::MembersNotSettled {
                 group: *group,

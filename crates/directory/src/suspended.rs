@@ -9,7 +9,7 @@ use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::GroupMembership;
 use crate::object::{DirectoryObject, ObjectKind};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Maximum number of suspended memberships that one command removes besides its own work. It is small, because
 /// hundreds of commands may share one transaction.
@@ -17,7 +17,7 @@ const REMOVED_MAX: usize = 16;
 
 /// Whether the deletion of an object suspends memberships: it is a group with more than `accounts_max` accounts as
 /// direct members.
-pub(crate) fn is_large_group<V: DirectoryStateReader>(
+pub(crate) fn is_large_group<V: StateView>(
     view: &V,
     object: &DirectoryObject,
     accounts_max: usize,
@@ -30,7 +30,7 @@ pub(crate) fn is_large_group<V: DirectoryStateReader>(
 }
 
 /// The suspended memberships of an account.
-pub(crate) fn suspended_memberships<V: DirectoryStateReader>(
+pub(crate) fn suspended_memberships<V: StateView>(
     view: &V,
     account: &DirectoryObject,
 ) -> Result<Vec<GroupMembership>, V::Error> {
@@ -51,7 +51,7 @@ pub(crate) fn suspended_memberships<V: DirectoryStateReader>(
 
 /// The events that give a restored account a suspended membership in a group that is still deleted. `None` if the group
 /// is small: it has no suspended memberships, and fewer than `former_max` former ones.
-pub(crate) fn rejoin_large_group<V: DirectoryStateReader>(
+pub(crate) fn rejoin_large_group<V: StateView>(
     view: &V,
     membership: GroupMembership,
     former_max: usize,
@@ -69,7 +69,7 @@ pub(crate) fn rejoin_large_group<V: DirectoryStateReader>(
 
 /// Adds events that remove some suspended memberships of a group that can no longer be restored, and the group's mark
 /// with the last ones.
-pub(crate) fn remove_unrestorable<V: DirectoryStateReader>(
+pub(crate) fn remove_unrestorable<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
@@ -92,7 +92,7 @@ pub(crate) fn remove_unrestorable<V: DirectoryStateReader>(
 }
 
 /// The first memberships of accounts in a group, at most `limit`.
-fn first_accounts<V: DirectoryStateReader>(
+fn first_accounts<V: StateView>(
     view: &V,
     group: ObjectId,
     limit: usize,

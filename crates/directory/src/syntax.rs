@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::id::ObjectId;
-use crate::invalid_name::{InvalidNameReason, LoginOrRealNameKind};
+use crate::invalid_name::{InvalidNameReason, NameKind};
 use crate::name::{LoginName, RealName};
 use crate::profile::within_bounds;
 use crate::rights::Role;
@@ -29,7 +29,7 @@ pub enum AttributeSyntax {
     LoginName,
     /// A display name: see [`RealName`].
     RealName,
-    /// A group name: see [`ValidatedGroupName`](crate::ValidatedGroupName).
+    /// A group name: see [`GroupName`](crate::GroupName).
     GroupName,
     /// One line of text in Unicode form C, without white space at either end. Comparisons ignore the case of ASCII
     /// letters.
@@ -82,7 +82,7 @@ pub enum AttributeSyntax {
 
 /// Error for a text that is not a valid value of an attribute. The error messages do not contain the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidAttributeValue {
+pub enum ValueError {
     /// The text is not a valid login name or real name.
     #[error(transparent)]
     Name(#[from] InvalidNameReason),
@@ -209,7 +209,7 @@ impl AttributeSyntax {
     }
 
     /// Parses a text into a normalised attribute value. Parsing the text of that value again returns the same value.
-    pub fn parse(self, text: &str) -> Result<AttributeValue, InvalidAttributeValue> {
+    pub fn parse(self, text: &str) -> Result<AttributeValue, ValueError> {
         match self {
             Self::PosixNumber => posix_number(text).map(AttributeValue::Number),
             Self::LoginName
@@ -236,7 +236,7 @@ impl AttributeSyntax {
     }
 
     /// Normalises the text of an attribute value, or returns the reason why it is invalid.
-    pub(crate) fn normal(self, text: &str) -> Result<String, InvalidAttributeValue> {
+    pub(crate) fn normal(self, text: &str) -> Result<String, ValueError> {
         let line = || self.line(invisible::trim(text));
         if self != Self::LoginName {
             invisible::check_undamaged(text)?;
@@ -269,15 +269,15 @@ impl AttributeSyntax {
     }
 
     /// Normalises a value that has one line.
-    fn line(self, text: &str) -> Result<String, InvalidAttributeValue> {
+    fn line(self, text: &str) -> Result<String, ValueError> {
         plain(text, self.bytes_max(), LINE, |c| !c.is_control())
     }
 
     /// Maximum length in bytes of a value with this syntax.
     pub fn bytes_max(self) -> usize {
         match self {
-            Self::LoginName | Self::Reference => LoginOrRealNameKind::Login.bytes_max(),
-            Self::RealName => LoginOrRealNameKind::Real.bytes_max(),
+            Self::LoginName | Self::Reference => NameKind::Login.bytes_max(),
+            Self::RealName => NameKind::Real.bytes_max(),
             Self::GroupName => 128,
             Self::Line { bytes_max } | Self::Text { bytes_max } => bytes_max,
             Self::Mail => 254,
@@ -308,10 +308,8 @@ impl AttributeSyntax {
             (_, AttributeValue::Text(text)) => text,
         };
         match self {
-            Self::LoginName | Self::Reference => {
-                within_bounds(LoginOrRealNameKind::Login, text).is_ok()
-            }
-            Self::RealName => within_bounds(LoginOrRealNameKind::Real, text).is_ok(),
+            Self::LoginName | Self::Reference => within_bounds(NameKind::Login, text).is_ok(),
+            Self::RealName => within_bounds(NameKind::Real, text).is_ok(),
             Self::GroupName
             | Self::Line { .. }
             | Self::Text { .. }
@@ -340,7 +338,7 @@ impl AttributeSyntax {
     }
 
     /// Checks the length of an attribute value's text.
-    pub(crate) fn within_bounds(self, text: &str) -> Result<(), InvalidAttributeValue> {
+    pub(crate) fn within_bounds(self, text: &str) -> Result<(), ValueError> {
         within(text, self.bytes_max())
     }
 
@@ -389,7 +387,7 @@ fn plain(
     bytes_max: usize,
     expected: &'static str,
     fits: impl Fn(char) -> bool,
-) -> Result<String, InvalidAttributeValue> {
+) -> Result<String, ValueError> {
     let text = text.trim();
     // Refuse very long text before normalising it: Unicode form C never shortens a text to less
     // than a quarter.
@@ -400,35 +398,30 @@ fn plain(
     Ok(text)
 }
 
-fn within(text: &str, bytes_max: usize) -> Result<(), InvalidAttributeValue> {
+fn within(text: &str, bytes_max: usize) -> Result<(), ValueError> {
     match text.len() {
-        0 => Err(InvalidAttributeValue::Empty),
+        0 => Err(ValueError::Empty),
         bytes if bytes <= bytes_max => Ok(()),
-        bytes => Err(InvalidAttributeValue::TooLong { bytes, bytes_max }),
+        bytes => Err(ValueError::TooLong { bytes, bytes_max }),
     }
 }
 
 /// Returns an error with the position of the first character in `text` for which `fits` is false.
-fn all(
-    text: &str,
-    expected: &'static str,
-    fits: impl Fn(char) -> bool,
-) -> Result<(), InvalidAttributeValue> {
+fn all(text: &str, expected: &'static str, fits: impl Fn(char) -> bool) -> Result<(), ValueError> {
     match text.chars().position(|c| !fits(c)) {
         None => Ok(()),
-        Some(index) => Err(InvalidAttributeValue::Character {
+        Some(index) => Err(ValueError::Character {
             position: index + 1,
             expected,
         }),
     }
 }
 
-fn shape(fits: bool, expected: &'static str) -> Result<(), InvalidAttributeValue> {
-    fits.then_some(())
-        .ok_or(InvalidAttributeValue::Shape { expected })
+fn shape(fits: bool, expected: &'static str) -> Result<(), ValueError> {
+    fits.then_some(()).ok_or(ValueError::Shape { expected })
 }
 
-fn posix_number(text: &str) -> Result<u64, InvalidAttributeValue> {
+fn posix_number(text: &str) -> Result<u64, ValueError> {
     let text = text.trim();
     within(text, 10)?;
     all(text, POSIX_NUMBER, |c| c.is_ascii_digit())?;
@@ -437,16 +430,16 @@ fn posix_number(text: &str) -> Result<u64, InvalidAttributeValue> {
     Ok(number)
 }
 
-fn role(text: &str) -> Result<String, InvalidAttributeValue> {
+fn role(text: &str) -> Result<String, ValueError> {
     match Role::parse(text) {
         Some(role) => Ok(role.as_str().to_owned()),
-        None => Err(InvalidAttributeValue::Shape { expected: ROLE }),
+        None => Err(ValueError::Shape { expected: ROLE }),
     }
 }
 
 /// Normalises a group name. Invisible characters are accepted here, so that a group whose stored name has one can be
 /// found and renamed.
-pub(crate) fn group_name(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(crate) fn group_name(text: &str) -> Result<String, ValueError> {
     let text = AttributeSyntax::GroupName.line(text)?;
     shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;
     Ok(text)

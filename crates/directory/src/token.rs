@@ -12,12 +12,12 @@ mod text;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::factor::{LoginMethod, SecondFactorCredential, SecondFactorKind};
+use crate::factor::{FactorCredential, LoginMethod, SecondFactorKind};
 use crate::grant::{GrantState, OauthAppGrant};
 use crate::id::ObjectId;
 use crate::model::{ChangeMetadata, Revision, Time};
-use crate::syntax::{AttributeSyntax, InvalidAttributeValue};
-use crate::view::DirectoryObjectReader;
+use crate::syntax::{AttributeSyntax, ValueError};
+use crate::view::ObjectView;
 
 pub use rules::end_sessions;
 pub(crate) use rules::{
@@ -176,7 +176,7 @@ impl TokenLabel {
     pub const BYTES_MAX: usize = 64;
 
     /// Checks and normalises the description of a token. An empty text is valid.
-    pub fn parse(text: &str) -> Result<Self, InvalidAttributeValue> {
+    pub fn parse(text: &str) -> Result<Self, ValueError> {
         let bytes_max = Self::BYTES_MAX;
         match text {
             "" => Ok(Self::default()),
@@ -228,8 +228,8 @@ pub struct AccountToken {
     /// How the person logged in, for a session and for the access that an app got in it. `Password` for other tokens.
     pub login: LoginMethod,
     /// Data with which servers verify a second factor. Only tokens with the purpose `SecondFactor` have it.
-    pub credential: Option<SecondFactorCredential>,
-    /// The [login epoch](DirectoryObjectReader::login_epoch) in which a session or a grant began; 0 for other tokens.
+    pub credential: Option<FactorCredential>,
+    /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other tokens.
     pub epoch: Revision,
 }
 
@@ -250,11 +250,7 @@ impl AccountToken {
     }
 
     /// Whether the token has expired, or is a login from before the keys of single sign-on were replaced.
-    pub fn has_ended<O: DirectoryObjectReader>(
-        &self,
-        objects: &O,
-        now: Time,
-    ) -> Result<bool, O::Error> {
+    pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
             || self.purpose.is_login() && self.epoch != objects.login_epoch()?)
     }
@@ -349,7 +345,7 @@ pub struct NewTokenSpec {
 
 /// A token that was created or revoked, as a history record contains it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TokenCreationOrRevocation {
+pub struct TokenEffect {
     /// Id of the created or revoked token.
     pub id: TokenId,
     /// Purpose of the created or revoked token.
@@ -360,7 +356,7 @@ pub struct TokenCreationOrRevocation {
     pub created: bool,
 }
 
-impl TokenCreationOrRevocation {
+impl TokenEffect {
     pub(crate) fn of(token: &AccountToken, created: bool) -> Self {
         Self {
             id: token.id,

@@ -1,15 +1,15 @@
 //! Traits for read access to the directory's state, which the rules need.
 
-use crate::change_record::{GroupMemberChange, ObjectChangeRecord};
-use crate::deleted::{LoginNameReservation, Tombstone, TombstoneOrReservationExpiry};
+use crate::change_record::{ChangeRecord, GroupMemberChange};
+use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
 use crate::event::CommandOutcome;
 use crate::history::DirectoryHistoryReader;
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::members::GroupMembership;
-use crate::model::{Revision, StoredPasswordHash, Time};
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind, UniqueValueKey};
-use crate::revocation::CertificateHolderName;
+use crate::model::{Revision, StoredHash, Time};
+use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
+use crate::revocation::HolderName;
 use crate::schema::Schema;
 use crate::settings::DirectorySetting;
 use crate::sso::SsoConfiguration;
@@ -17,7 +17,7 @@ use crate::staged::{StagedChange, StagedChangeId};
 use crate::token::{AccountToken, TokenId};
 
 /// Read access to the objects, groups and tokens in the directory's state.
-pub trait DirectoryObjectReader {
+pub trait ObjectView {
     /// Error type for failures to read the state.
     type Error;
 
@@ -46,7 +46,7 @@ pub trait DirectoryObjectReader {
     fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// Ids of the objects with this value of an indexed attribute, in ascending order.
-    fn indexed(&self, key: &AttributeSearchIndexKey) -> Result<Vec<ObjectId>, Self::Error>;
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// The token with this id; `None` if it does not exist.
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Self::Error>;
@@ -71,7 +71,7 @@ pub trait DirectoryObjectReader {
 
 /// Read access to the directory's state for [`decide`](crate::decide). All earlier commands must have been applied to
 /// the state.
-pub trait DirectoryStateReader: DirectoryHistoryReader {
+pub trait StateView: DirectoryHistoryReader {
     /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member` and `members` find
     /// these memberships.
     fn suspended_groups(&self) -> Result<Vec<ObjectId>, Self::Error>;
@@ -81,7 +81,7 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Self::Error>;
 
     /// The record of an object's change as it is stored, even if its redaction is deferred.
-    fn stored_change(&self, revision: Revision) -> Result<Option<ObjectChangeRecord>, Self::Error>;
+    fn stored_change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Self::Error>;
 
     /// All staged changes, in the order of their ids. Usually there are none.
     fn staged_changes(&self) -> Result<Vec<StagedChange>, Self::Error>;
@@ -114,7 +114,7 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     ) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.
-    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Self::Error>;
+    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Self::Error>;
 
     /// All tokens of an account, in the order of their token ids.
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Self::Error>;
@@ -132,13 +132,10 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Self::Error>;
 
     /// The tombstones and login name reservations that expire first, in the order of their times, at most `limit`.
-    fn next_expirations(
-        &self,
-        limit: usize,
-    ) -> Result<Vec<TombstoneOrReservationExpiry>, Self::Error>;
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Self::Error>;
 
     /// Issue time up to which certificates of this holder are revoked; `None` if none were revoked.
-    fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Self::Error>;
+    fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Self::Error>;
 
     /// Configuration of single sign-on; `None` if it was never set up.
     fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Self::Error>;
@@ -164,7 +161,7 @@ pub trait DirectoryStateReader: DirectoryHistoryReader {
     /// Time up to which outcomes of requests with ids of UUID version 7 may have been removed; 0 if none were removed.
     fn timed_requests_floor(&self) -> Result<Time, Self::Error>;
 
-    /// Total size of the stored history records in bytes, as [`ObjectChangeRecord::bytes`](crate::ObjectChangeRecord::bytes)
+    /// Total size of the stored history records in bytes, as [`ChangeRecord::bytes`](crate::ChangeRecord::bytes)
     /// computes it.
     fn changes_bytes(&self) -> Result<u64, Self::Error>;
 

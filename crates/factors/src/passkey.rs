@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use self::{
     authenticator_data::PasskeyAuthenticatorData,
     origin::WebOrigin,
-    response::{PasskeyClientData, PasskeyRegistrationResponse},
+    response::{PasskeyClientData, RegistrationResponse},
     state::{PasskeyCeremonyKind, PasskeyCeremonyState},
     stored::StoredPasskey,
 };
@@ -144,7 +144,7 @@ impl RelyingParty {
         let PasskeyCeremonyKind::Registration { owner } = state.ceremony else {
             return Err(PasskeyError::InvalidState);
         };
-        let response = PasskeyRegistrationResponse::parse(response)?;
+        let response = RegistrationResponse::parse(response)?;
         self.check_client_data(&response.client_data, "webauthn.create", &state)?;
         let data = PasskeyAuthenticatorData::parse(&response.authenticator_data)?;
         self.check_authenticator_data(&data)?;

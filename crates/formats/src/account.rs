@@ -5,7 +5,7 @@ use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAtt
 use quorid_passwords::is_hash;
 use uuid::Uuid;
 
-use super::{PERSON, SERVICE, columns::ImportColumnAccountField, parse_uuid, values};
+use super::{PERSON, SERVICE, columns::AccountField, parse_uuid, values};
 
 /// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server for the next free
 /// number.
@@ -62,11 +62,7 @@ impl ParsedAccount {
 
     /// Adds the values of a field to an imported account. Several columns can provide values of one attribute. Fails if
     /// a field that can have only one value gets a second one.
-    pub fn put(
-        &mut self,
-        field: ImportColumnAccountField<'_>,
-        values: Vec<String>,
-    ) -> Result<(), String> {
+    pub fn put(&mut self, field: AccountField<'_>, values: Vec<String>) -> Result<(), String> {
         let single = |values: Vec<String>| match <[String; 1]>::try_from(values) {
             Ok([value]) => Ok(value),
             Err(values) => Err(format!(
@@ -76,30 +72,30 @@ impl ParsedAccount {
             )),
         };
         let twice = || Err(format!("{} is given twice", field.name()));
-        let values = if let ImportColumnAccountField::Attribute(attribute) = field {
+        let values = if let AccountField::Attribute(attribute) = field {
             self.usable(attribute, values)
         } else {
             values
         };
         match field {
-            ImportColumnAccountField::Attribute(_) if values.is_empty() => {}
-            ImportColumnAccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
+            AccountField::Attribute(_) if values.is_empty() => {}
+            AccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
                 if !self.login_name.is_empty() {
                     return twice();
                 }
                 self.login_name = single(values)?;
             }
-            ImportColumnAccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
+            AccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
                 if self.real_name.replace(single(values)?).is_some() {
                     return twice();
                 }
             }
-            ImportColumnAccountField::Attribute(attribute)
+            AccountField::Attribute(attribute)
                 if attribute.name == "disabled" || attribute.name == "expires" =>
             {
                 self.limit_logins(&attribute.name, single(values)?);
             }
-            ImportColumnAccountField::Attribute(attribute) => {
+            AccountField::Attribute(attribute) => {
                 let mut known = self.attributes.iter_mut();
                 match known.find(|known| known.name == attribute.name) {
                     Some(_) if field.is_single() => return twice(),
@@ -110,13 +106,13 @@ impl ParsedAccount {
                     }),
                 }
             }
-            ImportColumnAccountField::Id => {
+            AccountField::Id => {
                 let id = parse_uuid(&single(values)?).map_err(|why| format!("id: {why}"))?;
                 if self.id.replace(id).is_some() {
                     return twice();
                 }
             }
-            ImportColumnAccountField::Kind => {
+            AccountField::Kind => {
                 let kind = single(values)?;
                 self.service = match kind.trim().to_lowercase().as_str() {
                     PERSON => Some(false),
@@ -128,35 +124,35 @@ impl ParsedAccount {
                     }
                 };
             }
-            ImportColumnAccountField::Groups => {
+            AccountField::Groups => {
                 let names = values
                     .iter()
                     .map(|it| it.trim())
                     .filter(|it| !it.is_empty());
                 self.groups.extend(names.map(str::to_owned));
             }
-            ImportColumnAccountField::Active => {
+            AccountField::Active => {
                 for value in values {
                     self.limit_logins("disabled", (!values::is_active(&value)?).to_string());
                 }
             }
-            ImportColumnAccountField::UserAccountControl => {
+            AccountField::UserAccountControl => {
                 if values::is_disabled_by_account_control(&single(values)?)? {
                     self.limit_logins("disabled", true.to_string());
                 }
             }
-            ImportColumnAccountField::AccountExpires => {
+            AccountField::AccountExpires => {
                 if let Some(expires) = values::account_expires(&single(values)?)? {
                     self.limit_logins("expires", expires);
                 }
             }
-            ImportColumnAccountField::PasswordHash => {
+            AccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
                 if self.password_hash.replace(hash).is_some() {
                     return twice();
                 }
             }
-            ImportColumnAccountField::Password => {
+            AccountField::Password => {
                 // Many programs keep the hash under this name. As a password, it would admit every reader of the file.
                 let text = single(values)?;
                 let earlier = if is_hash(&text) {

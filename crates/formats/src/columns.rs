@@ -19,7 +19,7 @@ use super::{
 
 /// Account field that a column of an import file provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ImportColumnAccountField<'s> {
+pub enum AccountField<'s> {
     /// Account field that is an attribute of the schema, such as the login name.
     Attribute(&'s SchemaAttribute),
     /// Password in clear text.
@@ -40,7 +40,7 @@ pub enum ImportColumnAccountField<'s> {
     AccountExpires,
 }
 
-impl<'s> ImportColumnAccountField<'s> {
+impl<'s> AccountField<'s> {
     /// Account fields that are not attributes of the schema.
     const OTHERS: [Self; 8] = [
         Self::Password,
@@ -99,9 +99,7 @@ impl<'s> ImportColumnAccountField<'s> {
 
 /// Names of all account fields, separated by commas, for error messages.
 fn names(schema: &Schema) -> String {
-    let names: Vec<_> = ImportColumnAccountField::all(schema)
-        .map(ImportColumnAccountField::name)
-        .collect();
+    let names: Vec<_> = AccountField::all(schema).map(AccountField::name).collect();
     names.join(", ")
 }
 
@@ -132,17 +130,17 @@ pub fn mapping(text: &str) -> Result<ImportColumnMapping, String> {
 
 /// Column of an import file, and the account field of the schema to which the column is mapped.
 #[derive(Clone, Debug)]
-struct ResolvedImportColumnMapping<'s> {
+struct MappedColumn<'s> {
     column: String,
-    field: ImportColumnAccountField<'s>,
+    field: AccountField<'s>,
 }
 
 impl ImportColumnMapping {
     /// Looks up the account field of a column mapping in the schema. The name of the field may have hyphens instead of
     /// underscores.
-    fn by(self, schema: &Schema) -> Result<ResolvedImportColumnMapping<'_>, String> {
+    fn by(self, schema: &Schema) -> Result<MappedColumn<'_>, String> {
         let Self { column, name } = self;
-        let named = |name: &str| ImportColumnAccountField::named(schema, name);
+        let named = |name: &str| AccountField::named(schema, name);
         let field = named(&name.replace('-', "_")).or_else(|| named(&name));
         let field = field.ok_or_else(|| {
             let (name, names) = (name.escape_debug(), names(schema));
@@ -161,7 +159,7 @@ impl ImportColumnMapping {
                 "the column `{column}` has the opposite meaning of {name}, and is read correctly without --map"
             ));
         }
-        Ok(ResolvedImportColumnMapping { column, field })
+        Ok(MappedColumn { column, field })
     }
 }
 
@@ -170,7 +168,7 @@ impl ImportColumnMapping {
 pub struct ImportColumnRules<'s> {
     /// Schema of the directory that the file is imported to.
     pub schema: &'s Schema,
-    mappings: Vec<ResolvedImportColumnMapping<'s>>,
+    mappings: Vec<MappedColumn<'s>>,
     ignored: Vec<String>,
     /// Unknown columns that the import has ignored so far. `None` if an unknown column is an error.
     others: Option<Arc<Mutex<BTreeSet<String>>>>,
@@ -195,7 +193,7 @@ impl<'s> ImportColumnRules<'s> {
                     "--map and --ignore both name the column `{column}`"
                 ));
             }
-            if mapping.field == ImportColumnAccountField::Id && !update {
+            if mapping.field == AccountField::Id && !update {
                 return Err(format!(
                     "the column `{column}` is read as the id, which only --update uses"
                 ));
@@ -253,13 +251,13 @@ impl<'s> ImportColumnRules<'s> {
     }
 
     /// Account fields to which the option `--map` assigns this column of an import file.
-    pub fn mapped(&self, column: &str) -> Vec<ImportColumnAccountField<'s>> {
+    pub fn mapped(&self, column: &str) -> Vec<AccountField<'s>> {
         let of_column = self.mappings.iter().filter(|it| same(&it.column, column));
         of_column.map(|mapping| mapping.field).collect()
     }
 
     /// Whether the option `--map` assigns a column of the import file to this account field.
-    pub(super) fn maps_to(&self, field: ImportColumnAccountField<'_>) -> bool {
+    pub(super) fn maps_to(&self, field: AccountField<'_>) -> bool {
         self.mappings.iter().any(|mapping| mapping.field == field)
     }
 
@@ -270,29 +268,27 @@ impl<'s> ImportColumnRules<'s> {
 
     /// Account fields that a column of an import file provides. Empty for a column that is ignored, `None` for an
     /// unknown column.
-    pub fn fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+    pub fn fields(&self, column: &str) -> Option<Vec<AccountField<'s>>> {
         self.named_fields(column)
             .or_else(|| self.usual_fields(column))
     }
 
     /// Account fields that people and other programs mean by a column, unless `--map` names another column for them.
-    fn usual_fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+    fn usual_fields(&self, column: &str) -> Option<Vec<AccountField<'s>>> {
         let (usual, loose) = (usual_field(column), loosely(column));
-        let is_meant = |field: &ImportColumnAccountField<'s>| {
+        let is_meant = |field: &AccountField<'s>| {
             let name = field.name();
             let is_login = name == "login_name" && same(column, GOOGLE_LOGIN);
             (Some(name) == usual || loosely(name) == loose || is_login)
-                && *field != ImportColumnAccountField::Id
+                && *field != AccountField::Id
                 && !(field.has_one_column() && self.maps_to(*field))
         };
-        let fields: Vec<_> = ImportColumnAccountField::all(self.schema)
-            .filter(is_meant)
-            .collect();
+        let fields: Vec<_> = AccountField::all(self.schema).filter(is_meant).collect();
         (!fields.is_empty()).then_some(fields)
     }
 
     /// Account fields that a column provides by `--map` or by having their name.
-    fn named_fields(&self, column: &str) -> Option<Vec<ImportColumnAccountField<'s>>> {
+    fn named_fields(&self, column: &str) -> Option<Vec<AccountField<'s>>> {
         let mapped = self.mapped(column);
         if !mapped.is_empty() {
             return Some(mapped);
@@ -300,10 +296,8 @@ impl<'s> ImportColumnRules<'s> {
         if self.ignores(column) {
             return Some(Vec::new());
         }
-        let counts = |field: &ImportColumnAccountField<'s>| {
-            self.update || *field != ImportColumnAccountField::Id
-        };
-        let mut fields = ImportColumnAccountField::all(self.schema).filter(counts);
+        let counts = |field: &AccountField<'s>| self.update || *field != AccountField::Id;
+        let mut fields = AccountField::all(self.schema).filter(counts);
         let named = fields.find(|field| same(field.name(), column));
         let servers = COMPUTED_COLUMNS.iter().any(|it| same(it, column))
             || is_read_only_attribute(self.schema, column);
@@ -316,7 +310,7 @@ impl<'s> ImportColumnRules<'s> {
 
 impl<'s> ImportLineParser for ImportColumnRules<'s> {
     type Line = ParsedAccount;
-    type Field = ImportColumnAccountField<'s>;
+    type Field = AccountField<'s>;
     const LIMIT: ImportLineLengthLimit = ACCOUNT_LINE;
     const ARRAY_KEYS: &'static [&'static str] = &[
         "accounts", "data", "items", "people", "records", "users", "value",
@@ -326,7 +320,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         self.fields(column).is_some()
     }
 
-    fn limits_logins(field: ImportColumnAccountField<'s>) -> bool {
+    fn limits_logins(field: AccountField<'s>) -> bool {
         [
             "accountExpires",
             "active",
@@ -338,12 +332,12 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         .contains(&field.name())
     }
 
-    fn values_in(field: ImportColumnAccountField<'s>, cell: &str) -> Vec<String> {
-        let cell = match matches!(field, ImportColumnAccountField::Attribute(_)) {
+    fn values_in(field: AccountField<'s>, cell: &str) -> Vec<String> {
+        let cell = match matches!(field, AccountField::Attribute(_)) {
             true => super::values::without_text_mark(cell.trim()),
             false => cell,
         };
-        let separators: &[char] = match field == ImportColumnAccountField::Groups {
+        let separators: &[char] = match field == AccountField::Groups {
             true => &['\n', ';'],
             false if field.is_single() => return vec![cell.to_owned()],
             // People separate these by semicolons, which no valid value has.
@@ -357,7 +351,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
 
     fn put(
         line: &mut ParsedAccount,
-        field: ImportColumnAccountField<'s>,
+        field: AccountField<'s>,
         values: Vec<String>,
     ) -> Result<(), String> {
         line.put(field, values)
@@ -371,10 +365,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         json::parse(text).map(|members| json::line(members, self))
     }
 
-    fn of_header(
-        &self,
-        header: &[Vec<u8>],
-    ) -> Result<CsvHeader<ImportColumnAccountField<'s>>, String> {
+    fn of_header(&self, header: &[Vec<u8>]) -> Result<CsvHeader<AccountField<'s>>, String> {
         let cells: Vec<_> = header
             .iter()
             .map(|cell| String::from_utf8_lossy(cell).trim().to_owned())
@@ -388,7 +379,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 cells.join("`, `")
             ));
         }
-        let mut fields: Vec<(ImportColumnAccountField<'s>, usize)> = Vec::new();
+        let mut fields: Vec<(AccountField<'s>, usize)> = Vec::new();
         let (mut unnamed, mut unknown) = (Vec::new(), Vec::new());
         let named: Vec<_> = cells
             .iter()
@@ -401,7 +392,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 continue;
             }
             // A column of another program's name yields to any other column for the same field.
-            let is_free = |field: &ImportColumnAccountField<'s>| {
+            let is_free = |field: &AccountField<'s>| {
                 !field.has_one_column()
                     || !named.contains(field) && fields.iter().all(|(other, _)| other != field)
             };
@@ -487,7 +478,7 @@ fn missing_column(name: &str) -> String {
     format!("the column `{name}` is missing; {HEADER}")
 }
 
-fn two_columns(one: &str, other: &str, field: ImportColumnAccountField<'_>) -> String {
+fn two_columns(one: &str, other: &str, field: AccountField<'_>) -> String {
     let name = field.name();
     format!("both columns `{one}` and `{other}` are read as {name}, which has one value")
 }

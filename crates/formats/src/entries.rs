@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
 
 use super::{
-    FileLineAndOffset,
+    FilePosition,
     account::ParsedAccount,
     columns::{ImportColumnRules, unknown_names},
     groups::ParsedGroup,
     ldif::LdifEntry,
     lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
-use crate::ldap::{dn::LdapDistinguishedName, usual_attribute_name};
+use crate::ldap::{dn::Dn, usual_attribute_name};
 use compressed_lines::CompressedImportLines;
 pub use compressed_lines::{ImportBlockStorage, ImportBlocksInMemory};
 use dn_index::{LdifDnIndex, NameDigest, ObjectNamedByDn, digest};
-use names::{LdapAttributeImportMapping, LdapAttributeImportTarget};
+use names::{AttributeMapping, ImportTarget};
 
 /// LDAP object classes of groups, in lower case.
 const GROUPS: [&str; 8] = [
@@ -45,7 +45,7 @@ const PEOPLE: [&str; 4] = [
 /// Converter from the entries of an LDIF file to accounts and groups. Entries refer to each other in any order, so
 /// references are resolved after the last entry.
 pub struct LdifImportConverter<'s> {
-    names: LdapAttributeImportMapping<'s>,
+    names: AttributeMapping<'s>,
     accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
     dns: LdifDnIndex,
@@ -58,9 +58,9 @@ pub struct LdifImportConverter<'s> {
 }
 
 /// Accounts and groups of an LDIF import file.
-pub struct LdifAccountsAndGroups {
+pub struct LdifContent {
     pub(super) accounts: LdifAccounts,
-    pub(super) others: LdifGroupsAndIgnoredCounts,
+    pub(super) others: LdifRemainder,
 }
 
 /// Accounts of an LDIF import file. Their references are resolved as they are read.
@@ -83,7 +83,7 @@ pub enum LdifLoginNamesError {
 
 /// Content of an LDIF import file apart from its accounts.
 #[derive(Default)]
-pub struct LdifGroupsAndIgnoredCounts {
+pub struct LdifRemainder {
     /// Groups of the LDIF file.
     pub groups: Vec<LdifGroup>,
     /// Primary groups of accounts that the LDIF file has no entry for. The directory may have them.
@@ -100,14 +100,14 @@ pub struct LdifGroupsAndIgnoredCounts {
 /// Membership of an account in the group that its `gidNumber` names.
 pub struct PrimaryGroupMembership {
     /// Position of the account's entry in the import file.
-    pub position: FileLineAndOffset,
+    pub position: FilePosition,
     /// POSIX number of the group.
     pub number: String,
     /// Login name of the account.
     pub login_name: String,
 }
 
-impl LdifAccountsAndGroups {
+impl LdifContent {
     /// Makes the import replace existing passwords by the passwords in the LDIF file.
     pub fn replace_passwords(&mut self) {
         self.accounts.replace_passwords = true;
@@ -163,7 +163,7 @@ pub fn normal_name(name: &str) -> String {
 /// Group of an import file. The members of an LDIF group are DNs, which must be resolved first.
 pub struct LdifGroup {
     /// Position of the group's line or entry in the import file.
-    pub position: FileLineAndOffset,
+    pub position: FilePosition,
     /// Name, attributes and members of the group.
     pub line: ParsedGroup,
     /// DNs of an LDIF group's members. After `LdifImportConverter::finish`, only DNs that refer to no account or group. Empty
@@ -203,8 +203,7 @@ struct ParsedLdifEntry<'e> {
 
 impl<'e> ParsedLdifEntry<'e> {
     fn by(entry: &'e LdifEntry) -> Self {
-        let parts =
-            LdapDistinguishedName::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| parts(&dn));
+        let parts = Dn::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| parts(&dn));
         let mut parts = parts.into_iter();
         let own = parts.next();
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
@@ -253,7 +252,7 @@ impl<'e> ParsedLdifEntry<'e> {
     }
 }
 
-fn parts(dn: &LdapDistinguishedName) -> Vec<(String, String)> {
+fn parts(dn: &Dn) -> Vec<(String, String)> {
     let parts = dn.parts().iter();
     parts
         .map(|part| (part.attribute.clone(), part.value.clone()))
@@ -265,7 +264,7 @@ impl<'s> LdifImportConverter<'s> {
     #[must_use]
     pub fn new(columns: ImportColumnRules<'s>, storage: Box<dyn ImportBlockStorage>) -> Self {
         Self {
-            names: LdapAttributeImportMapping::new(columns),
+            names: AttributeMapping::new(columns),
             accounts: CompressedImportLines::new(storage),
             groups: Vec::new(),
             dns: LdifDnIndex::default(),
@@ -277,7 +276,7 @@ impl<'s> LdifImportConverter<'s> {
     }
 
     /// Adds an LDIF entry to the converter, or the syntax error of an invalid entry.
-    pub fn add(&mut self, position: FileLineAndOffset, entry: Result<LdifEntry, String>) {
+    pub fn add(&mut self, position: FilePosition, entry: Result<LdifEntry, String>) {
         let entry = match entry {
             Ok(entry) => entry,
             Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
@@ -312,7 +311,7 @@ impl<'s> LdifImportConverter<'s> {
 
     fn account(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         content: Result<ParsedAccount, InvalidImportLine>,
     ) {
         self.accounts.push(ParsedImportLine {
@@ -322,7 +321,7 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    fn group(&mut self, position: FileLineAndOffset, said: &ParsedLdifEntry<'_>) {
+    fn group(&mut self, position: FilePosition, said: &ParsedLdifEntry<'_>) {
         let names = said.named_by("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn, which would be its name", said.dn);
@@ -376,9 +375,7 @@ impl<'s> LdifImportConverter<'s> {
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
-            Err(LdapAttributeImportTarget::Unknown) if !self.names.is_of_accounts(name) => {
-                self.unknown(name)
-            }
+            Err(ImportTarget::Unknown) if !self.names.is_of_accounts(name) => self.unknown(name),
             Err(_) => self.passed_over.value(format!("{name} of groups")),
         }
     }
@@ -391,7 +388,7 @@ impl<'s> LdifImportConverter<'s> {
 
     /// Resolves the members of groups after the last entry. Fails if the file has unknown attributes, and names them
     /// all.
-    pub fn finish(mut self) -> Result<LdifAccountsAndGroups, String> {
+    pub fn finish(mut self) -> Result<LdifContent, String> {
         if !self.unknown.is_empty() {
             let unknown: Vec<_> = self.unknown.iter().map(String::as_str).collect();
             return Err(unknown_names("attribute", &unknown));
@@ -401,14 +398,14 @@ impl<'s> LdifImportConverter<'s> {
         self.name_members_once();
         let rows = self.names.schema.rows().iter();
         let references = rows.filter(|row| row.syntax == AttributeSyntax::Reference);
-        Ok(LdifAccountsAndGroups {
+        Ok(LdifContent {
             accounts: LdifAccounts {
                 lines: self.accounts,
                 dns: self.dns,
                 references: references.map(|row| row.name.to_string()).collect(),
                 replace_passwords: false,
             },
-            others: LdifGroupsAndIgnoredCounts {
+            others: LdifRemainder {
                 groups: self.groups,
                 primary_groups: self.first_groups,
                 passed_over: self.passed_over,

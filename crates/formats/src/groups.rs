@@ -37,7 +37,7 @@ pub struct ParsedGroup {
 
 /// Field of a group that a column of a CSV file provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ImportColumnGroupField<'s> {
+pub enum GroupField<'s> {
     /// Name of the group.
     Name,
     /// An attribute of the group other than its name and members.
@@ -50,7 +50,7 @@ pub enum ImportColumnGroupField<'s> {
     Id,
 }
 
-impl<'s> ImportColumnGroupField<'s> {
+impl<'s> GroupField<'s> {
     /// All fields of groups, in the column order of an export.
     pub fn all(schema: &'s Schema) -> impl Iterator<Item = Self> {
         let rows = schema.rows().iter();
@@ -96,7 +96,7 @@ pub type GroupImportFileReader<'s, R> = ImportFileReader<R, GroupFileColumns<'s>
 
 impl<'s> ImportLineParser for GroupFileColumns<'s> {
     type Line = ParsedGroup;
-    type Field = ImportColumnGroupField<'s>;
+    type Field = GroupField<'s>;
     /// The limit for lines with groups is high, because a line contains all members of its group.
     const LIMIT: ImportLineLengthLimit = ImportLineLengthLimit {
         bytes: 64 << 20,
@@ -106,16 +106,13 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
 
     fn knows(&self, column: &str) -> bool {
-        ImportColumnGroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
+        GroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
     }
 
-    fn of_header(
-        &self,
-        cells: &[Vec<u8>],
-    ) -> Result<CsvHeader<ImportColumnGroupField<'s>>, String> {
+    fn of_header(&self, cells: &[Vec<u8>]) -> Result<CsvHeader<GroupField<'s>>, String> {
         let cells = cells.iter().map(|cell| String::from_utf8_lossy(cell));
         let cells: Vec<_> = cells.map(|cell| cell.trim().to_owned()).collect();
-        let known: Vec<_> = ImportColumnGroupField::all(self.0.schema).collect();
+        let known: Vec<_> = GroupField::all(self.0.schema).collect();
         let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for (index, cell) in cells.iter().enumerate() {
             let exact = known.iter().find(|it| it.name().eq_ignore_ascii_case(cell));
@@ -133,19 +130,14 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
             }
         }
         if !unknown.is_empty() {
-            let known: Vec<_> = known
-                .into_iter()
-                .map(ImportColumnGroupField::name)
-                .collect();
+            let known: Vec<_> = known.into_iter().map(GroupField::name).collect();
             let unknown = not_recognised("column", &unknown);
             return Err(format!(
                 "{unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
                 known.join(", ")
             ));
         }
-        let name = fields
-            .iter()
-            .find(|(field, _)| *field == ImportColumnGroupField::Name);
+        let name = fields.iter().find(|(field, _)| *field == GroupField::Name);
         let Some(name) = name.map(|(_, index)| *index) else {
             return Err("the header has no column `group_name`".to_owned());
         };
@@ -157,34 +149,32 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         })
     }
 
-    fn values_in(field: ImportColumnGroupField<'s>, cell: &str) -> Vec<String> {
+    fn values_in(field: GroupField<'s>, cell: &str) -> Vec<String> {
         let cell = values::without_text_mark(cell.trim());
         match field {
             // No login name has one of these characters.
-            ImportColumnGroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
-            ImportColumnGroupField::Attribute(attribute) if attribute.values_max == 1 => {
+            GroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
+            GroupField::Attribute(attribute) if attribute.values_max == 1 => {
                 vec![values::usual(attribute, cell)]
             }
-            ImportColumnGroupField::Attribute(_) | ImportColumnGroupField::MemberGroups => {
-                split_cell(cell, &['\n'])
-            }
-            ImportColumnGroupField::Name | ImportColumnGroupField::Id => vec![cell.to_owned()],
+            GroupField::Attribute(_) | GroupField::MemberGroups => split_cell(cell, &['\n']),
+            GroupField::Name | GroupField::Id => vec![cell.to_owned()],
         }
     }
 
     fn put(
         line: &mut ParsedGroup,
-        field: ImportColumnGroupField<'s>,
+        field: GroupField<'s>,
         values: Vec<String>,
     ) -> Result<(), String> {
         match field {
-            ImportColumnGroupField::Name => line.group_name = values.concat(),
-            ImportColumnGroupField::Attribute(attribute) => {
+            GroupField::Name => line.group_name = values.concat(),
+            GroupField::Attribute(attribute) => {
                 line.attributes.insert(attribute.name.to_string(), values);
             }
-            ImportColumnGroupField::Members => line.members = values,
-            ImportColumnGroupField::MemberGroups => line.member_groups = values,
-            ImportColumnGroupField::Id => line.id = values.concat(),
+            GroupField::Members => line.members = values,
+            GroupField::MemberGroups => line.member_groups = values,
+            GroupField::Id => line.id = values.concat(),
         }
         Ok(())
     }
@@ -247,8 +237,8 @@ mod tests {
             member_groups: vec!["dev".to_owned()],
             id: "0199".to_owned(),
         };
-        let fields = || ImportColumnGroupField::all(Schema::builtin());
-        let names: Vec<_> = fields().map(ImportColumnGroupField::name).collect();
+        let fields = || GroupField::all(Schema::builtin());
+        let names: Vec<_> = fields().map(GroupField::name).collect();
         let texts: Vec<_> = fields()
             .map(|field| format!("\"{}\"", field.text(&group)))
             .collect();

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     account::ParsedAccount,
-    columns::{ImportColumnAccountField, ImportColumnRules, unknown_names},
+    columns::{AccountField, ImportColumnRules, unknown_names},
     lines::InvalidImportLine,
 };
 
@@ -105,7 +105,7 @@ pub(super) fn line(
 /// Adds the value of a JSON member to an imported account. An empty text counts as no value.
 fn put(
     line: &mut ParsedAccount,
-    field: ImportColumnAccountField<'_>,
+    field: AccountField<'_>,
     key: &str,
     value: &Value,
 ) -> Result<(), String> {
@@ -142,9 +142,7 @@ fn put_attributes(
             return Err(format!("{key} is given twice"));
         }
         match columns.schema.by_name(&key) {
-            Ok(row) if !row.required => {
-                put(line, ImportColumnAccountField::Attribute(row), &key, &value)?
-            }
+            Ok(row) if !row.required => put(line, AccountField::Attribute(row), &key, &value)?,
             Err(_) if columns.ignores_unknown(&key) => {}
             Ok(_) | Err(_) => {
                 let values = texts(&key, &value)?;

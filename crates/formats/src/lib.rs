@@ -94,7 +94,7 @@ impl AccountFileFormat {
 
 /// Position in an import file: line number and byte offset.
 #[derive(Clone, Copy, Debug)]
-pub struct FileLineAndOffset {
+pub struct FilePosition {
     /// Line number in the import file, from 1.
     pub line: u64,
     /// Position in the import file at which this line ends, in bytes.
@@ -106,11 +106,11 @@ pub struct FileLineAndOffset {
 pub fn format_of(
     input: &mut TextDecodingReader<impl BufRead>,
 ) -> io::Result<Option<AccountFileFormat>> {
-    let ahead = input.ahead_until(|ahead| said(ahead).is_some())?;
+    let ahead = input.ahead_until(|ahead| first_content_line(ahead).is_some())?;
     if ahead.trim_ascii_start().is_empty() {
         return Ok(None);
     }
-    let first = said(ahead).unwrap_or_else(|| ahead.trim_ascii_start());
+    let first = first_content_line(ahead).unwrap_or_else(|| ahead.trim_ascii_start());
     Ok(Some(match first {
         [b'{' | b'[', ..] => AccountFileFormat::Jsonl,
         [b'd' | b'D', b'n' | b'N', b':', ..] => AccountFileFormat::Ldif,
@@ -120,7 +120,7 @@ pub fn format_of(
 
 /// Returns the first line of an import file that is neither empty, a comment nor the LDIF version. `None` if `ahead` is
 /// too short to decide that.
-fn said(ahead: &[u8]) -> Option<&[u8]> {
+fn first_content_line(ahead: &[u8]) -> Option<&[u8]> {
     let mut lines = ahead.split_inclusive(|byte| *byte == b'\n');
     let says_nothing = |line: &&[u8]| {
         let text = line.trim_ascii();

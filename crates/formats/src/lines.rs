@@ -6,15 +6,14 @@ use std::{
 };
 
 use super::{
-    AccountFileFormat, FileLineAndOffset,
+    AccountFileFormat, FilePosition,
     account::ParsedAccount,
     array_reader::{JsonArrayReadError, JsonArrayReader, JsonFileShape},
     columns::ImportColumnRules,
     csv_reader::{CsvReadError, CsvReader, CsvRecord},
     dialect::TITLE_LINES_MAX,
     entries::{
-        ImportBlockStorage, ImportBlocksInMemory, LdifAccountsAndGroups,
-        LdifGroupsAndIgnoredCounts, LdifImportConverter,
+        ImportBlockStorage, ImportBlocksInMemory, LdifContent, LdifImportConverter, LdifRemainder,
     },
     json,
     ldif::{LdifReader, LdifRecord},
@@ -177,13 +176,13 @@ pub type AccountImportFileReader<'s, R> = ImportFileReader<R, ImportColumnRules<
 /// Iterator over the accounts or groups of an import file. It ends after the last line, or after an error that makes
 /// the rest of the file unreadable.
 pub struct ImportFileReader<R, C: ImportLineParser> {
-    format: FormatSpecificImportReader<R, C>,
+    format: FormatReader<R, C>,
     ended: bool,
     /// Groups and numbers of ignored entries in an LDIF file. `None` for other formats.
-    pub others: Option<LdifGroupsAndIgnoredCounts>,
+    pub others: Option<LdifRemainder>,
 }
 
-enum FormatSpecificImportReader<R, C: ImportLineParser> {
+enum FormatReader<R, C: ImportLineParser> {
     Csv {
         reader: CsvReader<R>,
         header: CsvHeader<C::Field>,
@@ -208,9 +207,9 @@ type BoxedImportLines<L> =
 
 impl<R> AccountImportFileReader<'_, R> {
     /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
-    pub fn of(found: LdifAccountsAndGroups) -> Self {
+    pub fn of(found: LdifContent) -> Self {
         Self {
-            format: FormatSpecificImportReader::Entries(Box::new(found.accounts.into_lines())),
+            format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
             others: Some(found.others),
         }
@@ -248,7 +247,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
         let mut reader = CsvReader::open(input, C::LIMIT).map_err(|error| error.to_string())?;
         let (names, _) = read_header(&mut reader, columns)?;
-        Ok(Self::with(FormatSpecificImportReader::Csv {
+        Ok(Self::with(FormatReader::Csv {
             reader,
             header: columns.of_header(&names)?,
             names,
@@ -264,10 +263,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         let ahead = ahead.map_err(failed)?;
         if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, is_array_key) {
             let reader = JsonArrayReader::open(input, offset, C::LIMIT.bytes).map_err(failed)?;
-            return Ok(Self::with(FormatSpecificImportReader::Array {
-                reader,
-                columns,
-            }));
+            return Ok(Self::with(FormatReader::Array { reader, columns }));
         }
         match ahead.trim_ascii_start().split(|byte| *byte == b'\n').next() {
             Some([]) | None => return Err(EMPTY.to_owned()),
@@ -281,14 +277,14 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             Some(_) => {}
         }
         let line = 0;
-        Ok(Self::with(FormatSpecificImportReader::Jsonl {
+        Ok(Self::with(FormatReader::Jsonl {
             input,
             line,
             columns,
         }))
     }
 
-    fn with(format: FormatSpecificImportReader<R, C>) -> Self {
+    fn with(format: FormatReader<R, C>) -> Self {
         Self {
             format,
             ended: false,
@@ -305,18 +301,18 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
             return None;
         }
         let next = match &mut self.format {
-            FormatSpecificImportReader::Csv {
+            FormatReader::Csv {
                 reader,
                 header,
                 names,
             } => next_csv::<R, C>(reader, header, names),
-            FormatSpecificImportReader::Jsonl {
+            FormatReader::Jsonl {
                 input,
                 line,
                 columns,
             } => next_json(input, line, columns),
-            FormatSpecificImportReader::Array { reader, columns } => next_element(reader, columns),
-            FormatSpecificImportReader::Entries(lines) => lines.next().transpose(),
+            FormatReader::Array { reader, columns } => next_element(reader, columns),
+            FormatReader::Entries(lines) => lines.next().transpose(),
         };
         self.ended = !matches!(next, Ok(Some(_)));
         next.transpose()
@@ -347,7 +343,7 @@ fn read_entries<R: BufRead>(
     input: TextDecodingReader<R>,
     columns: ImportColumnRules<'_>,
     storage: Box<dyn ImportBlockStorage>,
-) -> Result<LdifAccountsAndGroups, String> {
+) -> Result<LdifContent, String> {
     let mut reader = LdifReader::new(input);
     let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
@@ -355,7 +351,7 @@ fn read_entries<R: BufRead>(
         reader.next_record().map_err(|it| it.to_string())?
     {
         let bytes = reader.input().position();
-        entries.add(FileLineAndOffset { line, bytes }, content);
+        entries.add(FilePosition { line, bytes }, content);
         is_empty = false;
     }
     if is_empty {

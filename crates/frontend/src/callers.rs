@@ -6,31 +6,29 @@ use quorid_api::IF_NOT_LEADER_HEADER;
 use quorid_directory::{
     ClearTextPassword, ClientAddress, CommonName, LoginName, PresentedToken, TokenPurpose,
 };
-use quorid_net::{ports::RemotePartyInfoAndLimits, tls::TlsCertificateHolderRole};
+use quorid_net::{ports::Remote, tls::Holder};
 use quorid_runtime::access::AccessDenied;
-use quorid_service::{
-    Fault, ForwardOrRefusePolicy, LoginCredentials, RequestingClient, ServiceError,
-};
+use quorid_service::{Caller, Fault, IfNotLeader, LoginCredentials, ServiceError};
 use zeroize::Zeroizing;
 
 /// Identifies the client of a request by its connection: address and certificate, without a login.
-pub fn caller(remote: &RemotePartyInfoAndLimits) -> Result<RequestingClient, ServiceError> {
+pub fn caller(remote: &Remote) -> Result<Caller, ServiceError> {
     if remote.is_revoked() {
         return Err(AccessDenied::CertificateRevoked.into());
     }
     let address = ClientAddress::parse(&remote.address.to_string())
         .map_err(|error| Fault::new("reading a connection's address", error))?;
     let operator = match &remote.holder {
-        TlsCertificateHolderRole::Operator(name) => Some(CommonName::of_certificate(name)),
-        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Other => None,
+        Holder::Operator(name) => Some(CommonName::of_certificate(name)),
+        Holder::Server(_) | Holder::Other => None,
     };
-    Ok(RequestingClient {
+    Ok(Caller {
         address,
         certificate: remote.certificate.clone().filter(|_| operator.is_some()),
         operator,
         login: None,
         principal: None,
-        if_not_leader: ForwardOrRefusePolicy::Forward,
+        if_not_leader: IfNotLeader::Forward,
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,
@@ -40,10 +38,8 @@ pub fn caller(remote: &RemotePartyInfoAndLimits) -> Result<RequestingClient, Ser
 
 /// Identifies the client of a request from a browser or an app. Operators' certificates are ignored, because anybody at
 /// an unattended browser could use them.
-pub fn caller_without_certificate(
-    remote: &RemotePartyInfoAndLimits,
-) -> Result<RequestingClient, ServiceError> {
-    Ok(RequestingClient {
+pub fn caller_without_certificate(remote: &Remote) -> Result<Caller, ServiceError> {
+    Ok(Caller {
         operator: None,
         certificate: None,
         in_browser: true,
@@ -52,12 +48,9 @@ pub fn caller_without_certificate(
 }
 
 /// Returns the client of an HTTP request, with the login of its header `Authorization`.
-pub fn caller_of(
-    headers: &HeaderMap,
-    extensions: &Extensions,
-) -> Result<RequestingClient, ServiceError> {
+pub fn caller_of(headers: &HeaderMap, extensions: &Extensions) -> Result<Caller, ServiceError> {
     let remote = extensions
-        .get::<RemotePartyInfoAndLimits>()
+        .get::<Remote>()
         .ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
     let login = match headers.get("authorization") {
         Some(header) => {
@@ -67,11 +60,11 @@ pub fn caller_of(
         None => None,
     };
     let if_not_leader = headers.get(IF_NOT_LEADER_HEADER);
-    Ok(RequestingClient {
+    Ok(Caller {
         login,
         if_not_leader: match if_not_leader.is_some_and(|it| it == "refuse") {
-            true => ForwardOrRefusePolicy::Refuse,
-            false => ForwardOrRefusePolicy::Forward,
+            true => IfNotLeader::Refuse,
+            false => IfNotLeader::Forward,
         },
         ..caller(remote)?
     })

@@ -5,32 +5,32 @@
 
 use std::time::Duration;
 
-use quorid_net::ports::{ClientRequestPermit, RemotePartyInfoAndLimits};
+use quorid_net::ports::{ClientRequestPermit, Remote};
 use quorid_runtime::traces::{self, ParentSpanContext};
 use tokio::time::{Instant, timeout};
 use tonic::Code;
 use tracing::debug;
 
-use super::SharedFrontendServices;
-use crate::metrics::RequestMethodMetricLabel;
+use super::Frontend;
+use crate::metrics::MethodLabel;
 
 /// Properties of a client request that limits, metrics and traces need.
 pub struct RequestEnvelope<'a> {
     /// Shared state, with the metrics and the tracer.
-    pub frontend: &'a SharedFrontendServices,
+    pub frontend: &'a Frontend,
     /// Name of the request's type in metrics, traces and the debug log.
-    pub method: RequestMethodMetricLabel,
+    pub method: MethodLabel,
     /// Parent span for the request's trace, if the client sent a trace context.
     pub parent: Option<ParentSpanContext>,
     /// Remote end of the connection, whose concurrent requests are limited. `None` only in tests
     /// without a connection.
-    pub remote: Option<&'a RemotePartyInfoAndLimits>,
+    pub remote: Option<&'a Remote>,
     /// Time-out for the whole request.
     pub deadline: Duration,
 }
 
 /// Reason why the shared request middleware refused or aborted a client's request.
-pub enum RequestRefusalOrTimeout {
+pub enum EnvelopeError {
     /// Too many requests from the client's address are still running.
     Refused,
     /// The request exceeded its time-out.
@@ -46,19 +46,19 @@ impl RequestEnvelope<'_> {
     pub async fn run<T>(
         self,
         work: impl Future<Output = T>,
-        unanswered: impl FnOnce(RequestRefusalOrTimeout) -> T,
+        unanswered: impl FnOnce(EnvelopeError) -> T,
         code: impl FnOnce(&T) -> Code,
     ) -> (T, Option<ClientRequestPermit>) {
         let started = Instant::now();
         let traces = self.frontend.traces.as_ref();
         let trace = traces.and_then(|it| it.begin(self.method.name(), self.parent));
-        let permit = self.remote.map(RemotePartyInfoAndLimits::begin);
+        let permit = self.remote.map(Remote::begin);
         let response = match permit {
-            Some(None) => unanswered(RequestRefusalOrTimeout::Refused),
+            Some(None) => unanswered(EnvelopeError::Refused),
             Some(Some(_)) | None => {
                 let work = traces::within(trace.as_ref(), work);
                 let answered = timeout(self.deadline, work).await;
-                answered.unwrap_or_else(|_| unanswered(RequestRefusalOrTimeout::TimedOut))
+                answered.unwrap_or_else(|_| unanswered(EnvelopeError::TimedOut))
             }
         };
         let code = code(&response);

@@ -1,10 +1,10 @@
 //! Reset of an account's second factors, with a mail to its owner. The web console and the API share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
-use quorid_service::{RequestingClient, ResultWithRevision, SecondFactorReset, ServiceError};
+use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 
-use super::SharedFrontendServices;
+use super::Frontend;
 
 /// Whether the owner of an account was told by mail that their second factors were reset.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,20 +17,14 @@ pub enum FactorResetMailOutcome {
     NotSent(String),
 }
 
-impl SharedFrontendServices {
+impl Frontend {
     /// Resets the second factors of an account, and tells its owner. A reset stays valid if the mail fails.
     pub async fn reset_factors(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<
-        (
-            ResultWithRevision<SecondFactorReset>,
-            FactorResetMailOutcome,
-        ),
-        ServiceError,
-    > {
+    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetMailOutcome), ServiceError> {
         let reset = self.service.reset_factors(caller, account, request).await?;
         if !reset.value.had_factors || caller.dry_run {
             return Ok((reset, FactorResetMailOutcome::NotNeeded));

@@ -17,24 +17,22 @@ pub mod servers;
 use std::sync::Arc;
 
 use quorid_net::{
-    ports::{ConcurrentLargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
+    ports::{LargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
     tls::CertificateExpiryMonitor,
 };
 use quorid_outbound::mail::MailClient;
-use quorid_runtime::{
-    access::AnonymousAccessMode, seams::ServerWorkExecutor, traces::RequestTracer,
-};
-use quorid_service::{DirectoryService, RaftHeartbeatAndElectionTiming};
+use quorid_runtime::{access::AccessMode, seams::Executor, traces::RequestTracer};
+use quorid_service::{DirectoryService, Timing};
 use tokio::{sync::watch, time::Instant};
 
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
-    servers::ClusterStatusReportCache,
+    servers::StatusCache,
 };
 use crate::metrics::Metrics;
 
 /// State and services that all client interfaces share.
-pub struct SharedFrontendServices {
+pub struct Frontend {
     /// Name of the server that runs this front end.
     pub name: String,
     /// Settings that a new server receives, so that it can be configured like this one.
@@ -56,18 +54,18 @@ pub struct SharedFrontendServices {
     /// Phase of the server: whether it is serving or shutting down.
     pub phase: watch::Receiver<ShutdownPhase>,
     /// Limits the number of large responses that are held in memory until clients have read them.
-    pub long_answers: ConcurrentLargeResponseLimit,
+    pub long_answers: LargeResponseLimit,
     /// Time at which the server started.
     pub started: Instant,
     /// Folder for this server's scheduled backups. Empty if no backups are scheduled.
     pub backup_directory: String,
     /// Status of all servers in the cluster, cached for a second.
-    pub servers: ClusterStatusReportCache,
+    pub servers: StatusCache,
     /// Thread pool for work that would block the thread of a connection.
-    pub threads: Arc<dyn ServerWorkExecutor>,
+    pub threads: Arc<dyn Executor>,
 }
 
-impl SharedFrontendServices {
+impl Frontend {
     /// The current phase of the shutdown.
     #[must_use]
     pub fn phase(&self) -> ShutdownPhase {
@@ -79,11 +77,11 @@ impl SharedFrontendServices {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterWideSettings {
     /// Access mode of the directory: whether clients without a login may read and change it.
-    pub access: AnonymousAccessMode,
+    pub access: AccessMode,
     /// True if accounts without a role may change their own login names in a closed directory.
     pub self_rename: bool,
     /// Heartbeat interval and election time-outs of Raft.
-    pub timing: RaftHeartbeatAndElectionTiming,
+    pub timing: Timing,
     /// Base DN of the LDAP entries; empty if LDAP is disabled.
     pub ldap_base: String,
     /// Port numbers of the LDAP interface.

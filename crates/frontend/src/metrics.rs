@@ -12,7 +12,7 @@ use prometheus::{
 use quorid_directory::Revision;
 use quorid_net::tls::CertificateExpiryTimes;
 use quorid_runtime::{audit::AuditMetrics, seams::Clock};
-use quorid_service::{FailedLoginCounts, ObservedLeaderAndMembers, RaftRole, ServerStatus};
+use quorid_service::{FailedLoginCounts, ObservedCluster, RaftRole, ServerStatus};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
@@ -31,9 +31,9 @@ const LATENCIES: [f64; 16] = [
 
 /// Name of a gRPC method or of another request, as a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RequestMethodMetricLabel(&'static str);
+pub struct MethodLabel(&'static str);
 
-impl RequestMethodMetricLabel {
+impl MethodLabel {
     /// Creates the metric label for a request of another protocol than gRPC, such as `ldap/search`
     /// or `scim/patch`.
     #[must_use]
@@ -359,13 +359,13 @@ impl Metrics {
     /// Returns the metric label for the gRPC method at this path. Unknown methods get the label
     /// `other`, so that clients cannot create labels.
     #[must_use]
-    pub fn method(&self, path: &str) -> RequestMethodMetricLabel {
+    pub fn method(&self, path: &str) -> MethodLabel {
         let known = path.strip_prefix('/').and_then(|name| METHODS.get(name));
-        RequestMethodMetricLabel(known.map_or("other", String::as_str))
+        MethodLabel(known.map_or("other", String::as_str))
     }
 
     /// Counts a completed request, with its status code and duration.
-    pub fn answered(&self, method: RequestMethodMetricLabel, code: Code, took: Duration) {
+    pub fn answered(&self, method: MethodLabel, code: Code, took: Duration) {
         self.requests
             .with_label_values(&[method.0, code_name(code)])
             .inc();
@@ -390,7 +390,7 @@ impl Metrics {
     /// each minute. Returns when the node stops.
     pub async fn follow(
         &self,
-        mut cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+        mut cluster: watch::Receiver<Arc<ObservedCluster>>,
         clock: &dyn Clock,
         revision: impl Fn() -> Revision,
     ) {

@@ -8,13 +8,12 @@ use std::{sync::Arc, time::Duration};
 use prost::Message as _;
 use quorid_api::proto::ServerStatus;
 use quorid_service::{
-    ClusterMember, ObservedLeaderAndMembers, ServerStatusForPeers, ServerStatusWithChecksums,
-    ServiceError,
+    ClusterMember, ObservedCluster, ServerStatusForPeers, ServerStatusWithChecksums, ServiceError,
 };
 use tokio::{sync::Mutex, time::Instant};
 
 pub use self::messages::view;
-use super::SharedFrontendServices;
+use super::Frontend;
 
 /// Maximum age of the cached server status. Other servers get one status request in this time, however many clients ask
 /// for the status.
@@ -22,12 +21,12 @@ const FRESH: Duration = Duration::from_secs(1);
 
 /// Cache of the last status of all servers in the cluster.
 #[derive(Default)]
-pub struct ClusterStatusReportCache(Mutex<Option<Arc<ClusterStatusReport>>>);
+pub struct StatusCache(Mutex<Option<Arc<ClusterStatusReport>>>);
 
 /// Members of the Raft cluster with the status of each server.
 pub struct ClusterStatusReport {
     /// Leader and members at the time of the report.
-    pub cluster: Arc<ObservedLeaderAndMembers>,
+    pub cluster: Arc<ObservedCluster>,
     /// Members of the cluster, ordered by server id.
     pub members: Vec<ClusterMemberStatusReport>,
     asked: Instant,
@@ -68,7 +67,7 @@ impl ClusterStatusReport {
     }
 }
 
-impl SharedFrontendServices {
+impl Frontend {
     /// Makes this server answer status requests from other servers.
     pub fn serve_status_requests(self: &Arc<Self>) {
         // The status callback holds a weak reference to `self`. A strong one would be a reference

@@ -7,7 +7,7 @@ use quorid_api::proto::{
 use quorid_directory::InvalidSearchFilter;
 
 use super::{
-    InvalidGrpcRequestReason,
+    RequestError,
     call::{GrpcCall, GrpcResult, grpc_service},
     convert::{self, pages},
 };
@@ -57,7 +57,7 @@ impl GrpcCall<'_> {
             schema = self.service.fresh_schema(self.caller, consistency).await?;
         }
         let filter = match convert::filter(&schema, &request.filter) {
-            Err(InvalidGrpcRequestReason::Filter(InvalidSearchFilter::Attribute(_))) => {
+            Err(RequestError::Filter(InvalidSearchFilter::Attribute(_))) => {
                 let schema = self.service.fresh_schema(self.caller, consistency).await?;
                 convert::filter(&schema, &request.filter)?
             }

@@ -4,9 +4,7 @@ use futures_util::{Stream, StreamExt as _, future, stream};
 use quorid_api::proto::{
     BackupHead, BackupPart, BackupRows, BackupSecret, BackupTail, backup_part::Part,
 };
-use quorid_service::{
-    Fault, ROW_FORMATS, SnapshotChunk, SnapshotRowCountAndChecksum, StateBackupReader,
-};
+use quorid_service::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotTotals, StateBackupReader};
 
 /// Converts a backup into a stream of messages. The stream ends after an error.
 pub fn parts(
@@ -33,7 +31,7 @@ pub fn parts(
         match backup.next().await {
             Ok(Some(chunk)) => Some((Ok(part(Part::Rows(rows_of(chunk)))), Some(backup))),
             Ok(None) => {
-                let SnapshotRowCountAndChecksum { rows, crc32 } = backup.totals();
+                let SnapshotTotals { rows, crc32 } = backup.totals();
                 let tail = BackupTail { rows, crc32 };
                 Some((Ok(part(Part::Tail(tail))), None))
             }

@@ -1,26 +1,24 @@
 //! Unary gRPC calls, which clients send either as separate calls or on a stream of requests.
 
 use quorid_directory::Schema;
-use quorid_frontend::SharedFrontendServices;
-use quorid_service::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-};
+use quorid_frontend::Frontend;
+use quorid_service::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
 
 use crate::errors::CallError;
 
 /// Result of a unary gRPC call. The revision becomes a header of the response.
-pub(super) type GrpcResult<T> = Result<ResultWithRevision<T>, CallError>;
+pub(super) type GrpcResult<T> = Result<AtRevision<T>, CallError>;
 
 /// A unary gRPC call of one client. Each unary method of the API is a method of this type, in the file of its service.
 #[derive(Clone, Copy)]
 pub(super) struct GrpcCall<'a> {
-    pub(super) frontend: &'a SharedFrontendServices,
+    pub(super) frontend: &'a Frontend,
     pub(super) service: &'a DirectoryService,
-    pub(super) caller: &'a RequestingClient,
+    pub(super) caller: &'a Caller,
 }
 
 impl<'a> GrpcCall<'a> {
-    pub(super) fn new(frontend: &'a SharedFrontendServices, caller: &'a RequestingClient) -> Self {
+    pub(super) fn new(frontend: &'a Frontend, caller: &'a Caller) -> Self {
         Self {
             frontend,
             service: &frontend.service,

@@ -10,10 +10,10 @@ use axum::{
 };
 use http::{HeaderMap, HeaderValue};
 use quorid_frontend::{
-    SharedFrontendServices,
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    Frontend,
+    envelope::{EnvelopeError, RequestEnvelope},
 };
-use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
 use tonic::{Code, Status};
 
@@ -33,15 +33,12 @@ const MEMBERS_METHODS: [&str; 4] = [
 ];
 
 pub(super) async fn wrap(
-    State(frontend): State<Arc<SharedFrontendServices>>,
+    State(frontend): State<Arc<Frontend>>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let method = frontend.metrics.method(request.uri().path());
-    let remote = request
-        .extensions()
-        .get::<RemotePartyInfoAndLimits>()
-        .cloned();
+    let remote = request.extensions().get::<Remote>().cloned();
     let deadline = deadline(request.headers(), deadline_max(request.uri().path()));
     let envelope = RequestEnvelope {
         frontend: &frontend,
@@ -78,8 +75,8 @@ pub(super) async fn wrap(
         malformed.map_or(response, Status::into_http)
     };
     let unanswered = |why| match why {
-        RequestRefusalOrTimeout::Refused => errors::too_many_requests().into_http(),
-        RequestRefusalOrTimeout::TimedOut => errors::deadline_exceeded(deadline).into_http(),
+        EnvelopeError::Refused => errors::too_many_requests().into_http(),
+        EnvelopeError::TimedOut => errors::deadline_exceeded(deadline).into_http(),
     };
     let code = |response: &Response| failed(response).map_or(Code::Ok, |status| status.code());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;

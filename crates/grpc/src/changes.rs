@@ -9,7 +9,7 @@ use quorid_api::proto::{
     changes_server::Changes,
 };
 use quorid_directory::Revision;
-use quorid_frontend::SharedFrontendServices;
+use quorid_frontend::Frontend;
 use quorid_net::ports::ShutdownPhase;
 use quorid_service::{ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart};
 use tokio::sync::watch;
@@ -106,7 +106,7 @@ impl GrpcCall<'_> {
 
 /// State of a `WatchChanges` gRPC stream.
 struct WatchChangesStreamState {
-    frontend: Arc<SharedFrontendServices>,
+    frontend: Arc<Frontend>,
     phase: watch::Receiver<ShutdownPhase>,
     watch: ChangeSubscription,
 }

@@ -12,25 +12,22 @@ use quorid_api::proto::{
     TransferLeadershipRequest, WatchClusterRequest, cluster_server::Cluster, revocation,
 };
 use quorid_directory::{
-    CertificateHolderName, CommonName, DirectorySetting, FeatureLevel, Revision, SettingChange,
+    CommonName, DirectorySetting, FeatureLevel, HolderName, Revision, SettingChange,
     SettingValueUnit, Time,
 };
 use quorid_frontend::servers::view;
 use quorid_net::{
-    named_server::{
-        InvalidServerNameOrAddress, ServerNameAndAddresses, check_name, check_reachable,
-    },
+    named_server::{NamedServer, NamedServerError, check_name, check_reachable},
     ports::ShutdownPhase,
 };
 use quorid_service::{
-    ObservedLeaderAndMembers, ResultWithRevision, RevocationTimesByHolder,
-    ServerReplacementRequest, ServiceError,
+    AtRevision, ObservedCluster, RevocationTimesByHolder, ServerReplacementRequest, ServiceError,
 };
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    InvalidGrpcRequestReason, answer, backup,
+    RequestError, answer, backup,
     call::{GrpcCall, GrpcResult, grpc_service},
     caller, convert, errors,
 };
@@ -104,7 +101,7 @@ impl GrpcCall<'_> {
             .report(self.caller, request.digest, min_revision)
             .await?;
         let value = self.frontend.status(report);
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             revision: Revision(value.applied_index),
             value,
         })
@@ -113,16 +110,16 @@ impl GrpcCall<'_> {
     /// Returns the response to a membership change, with the current revision of this server.
     fn changed(
         self,
-        cluster: Result<Arc<ObservedLeaderAndMembers>, ServiceError>,
+        cluster: Result<Arc<ObservedCluster>, ServiceError>,
     ) -> GrpcResult<ClusterView> {
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             value: view(&*cluster?),
             revision: self.service.revision(),
         })
     }
 
     async fn add_server(self, request: AddServerRequest) -> GrpcResult<ClusterView> {
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: checked_field("server_name", request.server_name, check_name)?,
             client_address: checked_field(
                 "client_address",
@@ -215,7 +212,7 @@ impl GrpcCall<'_> {
 
 /// State of a `WatchCluster` gRPC stream.
 struct WatchClusterStreamState {
-    cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    cluster: watch::Receiver<Arc<ObservedCluster>>,
     phase: watch::Receiver<ShutdownPhase>,
     /// Members and leader of the Raft cluster, as last sent to the client.
     last_view: Option<ClusterView>,
@@ -243,13 +240,11 @@ async fn next_view(
     }
 }
 
-fn holder(
-    asked: Option<revocation::Holder>,
-) -> Result<CertificateHolderName, InvalidGrpcRequestReason> {
+fn holder(asked: Option<revocation::Holder>) -> Result<HolderName, RequestError> {
     let (name, holder): (_, fn(CommonName) -> _) = match asked {
-        Some(revocation::Holder::Server(name)) => (name, CertificateHolderName::Server),
-        Some(revocation::Holder::Operator(name)) => (name, CertificateHolderName::Operator),
-        None => (String::new(), CertificateHolderName::Operator),
+        Some(revocation::Holder::Server(name)) => (name, HolderName::Server),
+        Some(revocation::Holder::Operator(name)) => (name, HolderName::Operator),
+        None => (String::new(), HolderName::Operator),
     };
     let known = CommonName::of_certificate(&name);
     if name.is_empty() || known.as_str() != name {
@@ -258,16 +253,16 @@ fn holder(
             "revocation names no holder of a certificate; give the name of a server or an operator, of {most} \
              characters at most"
         );
-        return Err(InvalidGrpcRequestReason::CertificateHolder(why));
+        return Err(RequestError::CertificateHolder(why));
     }
     Ok(holder(known))
 }
 
 fn revocations(all: &RevocationTimesByHolder) -> Revocations {
-    let shown = |(holder, until): (&CertificateHolderName, &Time)| proto::Revocation {
+    let shown = |(holder, until): (&HolderName, &Time)| proto::Revocation {
         holder: Some(match holder {
-            CertificateHolderName::Server(name) => revocation::Holder::Server(name.to_string()),
-            CertificateHolderName::Operator(name) => revocation::Holder::Operator(name.to_string()),
+            HolderName::Server(name) => revocation::Holder::Server(name.to_string()),
+            HolderName::Operator(name) => revocation::Holder::Operator(name.to_string()),
         }),
         issued_until_ms: until.0,
     };
@@ -299,12 +294,10 @@ fn settings(values: &[quorid_service::SettingValue]) -> Settings {
     }
 }
 
-fn setting_changes(
-    changes: &[proto::SettingChange],
-) -> Result<Vec<SettingChange>, InvalidGrpcRequestReason> {
+fn setting_changes(changes: &[proto::SettingChange]) -> Result<Vec<SettingChange>, RequestError> {
     if changes.is_empty() {
         let why = "changes is empty; name a setting and its value".to_owned();
-        return Err(InvalidGrpcRequestReason::Edit(why));
+        return Err(RequestError::Edit(why));
     }
     let change = |it: &proto::SettingChange| {
         let setting = DirectorySetting::parse(&it.name)?;
@@ -313,29 +306,21 @@ fn setting_changes(
     changes.iter().map(change).collect()
 }
 
-fn needed(field: &str, value: String) -> Result<String, InvalidGrpcRequestReason> {
+fn needed(field: &str, value: String) -> Result<String, RequestError> {
     if value.is_empty() {
-        return Err(InvalidGrpcRequestReason::ServerName(format!(
-            "{field} is missing"
-        )));
+        return Err(RequestError::ServerName(format!("{field} is missing")));
     }
     Ok(value)
 }
 
-type ServerNameOrAddressValidator = fn(&str) -> Result<(), InvalidServerNameOrAddress>;
+type Validator = fn(&str) -> Result<(), NamedServerError>;
 
 /// Checks a required text field of a gRPC request. Fails if the field is empty or invalid.
-fn checked_field(
-    field: &str,
-    value: String,
-    rule: ServerNameOrAddressValidator,
-) -> Result<String, InvalidGrpcRequestReason> {
+fn checked_field(field: &str, value: String, rule: Validator) -> Result<String, RequestError> {
     let value = needed(field, value)?;
     match rule(&value) {
         Ok(()) => Ok(value),
-        Err(bad) => Err(InvalidGrpcRequestReason::ServerName(format!(
-            "{field}: {bad}"
-        ))),
+        Err(bad) => Err(RequestError::ServerName(format!("{field}: {bad}"))),
     }
 }
 
@@ -343,8 +328,8 @@ fn checked_field(
 fn optional_field(
     field: &str,
     value: String,
-    rule: ServerNameOrAddressValidator,
-) -> Result<Option<String>, InvalidGrpcRequestReason> {
+    rule: Validator,
+) -> Result<Option<String>, RequestError> {
     if value.is_empty() {
         return Ok(None);
     }

@@ -13,15 +13,13 @@ mod tokens;
 use prost_types::{FieldMask, Timestamp};
 use quorid_api::proto;
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
-    ClearTextPassword, GROUP_NAME, InvalidAttributeValue, LOGIN_NAME, LoginName, ObjectKind,
-    ObjectSelector, REAL_NAME, RequestId, Revision, Schema, SchemaAttribute, SearchFilter,
-    StoredPasswordHash, Time,
+    AttributeEdit, AttributeValue, ChangeAuthor, ChangeMetadata, ClearTextPassword, EditAction,
+    GROUP_NAME, LOGIN_NAME, LoginName, ObjectKind, ObjectSelector, REAL_NAME, RequestId, Revision,
+    Schema, SchemaAttribute, SearchFilter, StoredHash, Time, ValueError,
 };
 use quorid_passwords::given_hash;
 use quorid_service::{
-    ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
-    ReadConsistency, RequestedPasswordChange,
+    ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ReadConsistency, VisibleObject,
 };
 use zeroize::Zeroizing;
 
@@ -35,20 +33,20 @@ pub(super) use self::{
     sso::{sso_change, sso_configuration},
     tokens::{listed_purpose, new_password_link, new_token, password_link, revoked_tokens, token},
 };
-use super::InvalidGrpcRequestReason;
+use super::RequestError;
 
 /// Values of the gRPC field `kind` of accounts.
 const PERSON: &str = "person";
 const SERVICE: &str = "service";
 
 /// Returns the kinds of accounts that a gRPC list request selects.
-pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], InvalidGrpcRequestReason> {
+pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], RequestError> {
     use proto::AccountKinds as Kinds;
     match Kinds::try_from(asked) {
         Ok(Kinds::Unspecified) => Ok(ObjectKind::ACCOUNTS),
         Ok(Kinds::Persons) => Ok(ObjectKind::PERSONS),
         Ok(Kinds::Services) => Ok(&[ObjectKind::Service]),
-        Err(_) => Err(InvalidGrpcRequestReason::Message(format!(
+        Err(_) => Err(RequestError::Message(format!(
             "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or leave it out"
         ))),
     }
@@ -58,14 +56,14 @@ pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], InvalidGrpcRequ
 pub fn new_account(
     schema: &Schema,
     mut request: proto::CreateAccountRequest,
-) -> Result<ObjectCreationRequest, InvalidGrpcRequestReason> {
+) -> Result<CreateRequest, RequestError> {
     let asked = request.account.unwrap_or_default();
     let kind = match asked.kind.as_str() {
         "" | PERSON => ObjectKind::Person,
         SERVICE => ObjectKind::Service,
         other => {
             let kind = shown(other);
-            return Err(InvalidGrpcRequestReason::Message(format!(
+            return Err(RequestError::Message(format!(
                 "account.kind is `{kind}`; use {PERSON} or {SERVICE}"
             )));
         }
@@ -79,17 +77,17 @@ pub fn new_account(
         given(schema, &asked.attributes)?,
         assigned(request.assign_posix_number),
     ];
-    Ok(ObjectCreationRequest {
+    Ok(CreateRequest {
         verifier: password_hash(&request.password, &mut request.password_hash)?,
         password: password(&mut request.password)?,
         request: request_id(&request.request_id)?,
-        ..ObjectCreationRequest::new(kind, edits.concat())
+        ..CreateRequest::new(kind, edits.concat())
     })
 }
 
 /// Creates the edit that assigns the next free POSIX number, if the gRPC request asks for it.
-fn assigned(posix_number: bool) -> Vec<AttributeValuesEdit> {
-    let edit = posix_number.then(AttributeValuesEdit::assign_posix_number);
+fn assigned(posix_number: bool) -> Vec<AttributeEdit> {
+    let edit = posix_number.then(AttributeEdit::assign_posix_number);
     edit.into_iter().collect()
 }
 
@@ -97,14 +95,14 @@ fn assigned(posix_number: bool) -> Vec<AttributeValuesEdit> {
 fn given(
     schema: &Schema,
     attributes: &[proto::Attribute],
-) -> Result<Vec<AttributeValuesEdit>, InvalidGrpcRequestReason> {
+) -> Result<Vec<AttributeEdit>, RequestError> {
     let given = attributes.iter().map(|given| {
         let (attribute, values) = named_values(schema, &given.name, &given.values)?;
         match values.is_empty() {
             true => Err(without_values(&attribute.name)),
-            false => Ok(AttributeValuesEdit {
+            false => Ok(AttributeEdit {
                 attribute: attribute.number,
-                action: AttributeEditAction::Add(values),
+                action: EditAction::Add(values),
             }),
         }
     });
@@ -116,14 +114,14 @@ fn named_values<'s>(
     schema: &'s Schema,
     name: &str,
     values: &[String],
-) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), InvalidGrpcRequestReason> {
+) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), RequestError> {
     let attribute = schema.by_name(name)?;
     let values = values.iter().map(|text| value(attribute, text));
     Ok((attribute, values.collect::<Result<_, _>>()?))
 }
 
-fn without_values(attribute: &str) -> InvalidGrpcRequestReason {
-    InvalidGrpcRequestReason::Edit(format!(
+fn without_values(attribute: &str) -> RequestError {
+    RequestError::Edit(format!(
         "the edit of {attribute} has no values; give some, or clear it"
     ))
 }
@@ -132,7 +130,7 @@ fn without_values(attribute: &str) -> InvalidGrpcRequestReason {
 pub(super) fn account_change(
     schema: &Schema,
     mut request: proto::UpdateAccountRequest,
-) -> Result<ObjectChangeRequest, InvalidGrpcRequestReason> {
+) -> Result<ChangeRequest, RequestError> {
     let asked = request.account.unwrap_or_default();
     let account = account_name(&asked.name)?;
     let new_hash = password_hash(&request.new_password, &mut request.new_password_hash)?;
@@ -144,7 +142,7 @@ pub(super) fn account_change(
         request.update_mask,
         &request.edits,
     )?;
-    Ok(ObjectChangeRequest {
+    Ok(ChangeRequest {
         target: account,
         expected_version: expected_version(&asked.etag)?,
         edits,
@@ -158,8 +156,8 @@ pub(super) fn account_change(
 /// Converts a gRPC request to delete an account.
 pub(super) fn account_removal(
     mut request: proto::DeleteAccountRequest,
-) -> Result<ObjectDeletionRequest, InvalidGrpcRequestReason> {
-    Ok(ObjectDeletionRequest {
+) -> Result<DeleteRequest, RequestError> {
+    Ok(DeleteRequest {
         target: account_name(&request.name)?,
         expected_version: expected_version(&request.etag)?,
         current_password: password(&mut request.current_password)?,
@@ -168,9 +166,9 @@ pub(super) fn account_removal(
 }
 
 /// Parses the resource name of an account: `accounts/{id}` or `accounts/login:{login_name}`.
-pub(super) fn account_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let malformed = || {
-        InvalidGrpcRequestReason::AccountName(format!(
+        RequestError::AccountName(format!(
             "`{}` does not name an account; write accounts/{{id}} or accounts/login:{{login_name}}",
             shown(name)
         ))
@@ -181,7 +179,7 @@ pub(super) fn account_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequ
     }
     let id = rest
         .parse()
-        .map_err(|error| InvalidGrpcRequestReason::AccountName(format!("{error}")))?;
+        .map_err(|error| RequestError::AccountName(format!("{error}")))?;
     Ok(ObjectSelector::AccountId(id))
 }
 
@@ -199,75 +197,63 @@ fn shown(name: &str) -> String {
     shown
 }
 
-pub(super) fn login_name(text: &str) -> Result<LoginName, InvalidGrpcRequestReason> {
+pub(super) fn login_name(text: &str) -> Result<LoginName, RequestError> {
     Ok(LoginName::parse(text)?)
 }
 
 /// Converts an attribute edit of a gRPC request.
-fn edit(
-    schema: &Schema,
-    asked: &proto::AttributeEdit,
-) -> Result<AttributeValuesEdit, InvalidGrpcRequestReason> {
+fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, RequestError> {
     use proto::attribute_edit::Action;
     let (attribute, values) = named_values(schema, &asked.attribute, &asked.values)?;
     let action = Action::try_from(asked.action).unwrap_or_default();
     let name = &attribute.name;
     let action = match action {
         Action::Unspecified => {
-            return Err(InvalidGrpcRequestReason::Edit(format!(
+            return Err(RequestError::Edit(format!(
                 "the edit of {name} has the action {}; use ACTION_ADD (1), ACTION_REMOVE (2), \
                  ACTION_REPLACE (3), ACTION_CLEAR (4) or ACTION_ASSIGN (5)",
                 asked.action
             )));
         }
-        Action::Clear if values.is_empty() => AttributeEditAction::Clear,
-        Action::Assign if values.is_empty() => AttributeEditAction::Assign,
+        Action::Clear if values.is_empty() => EditAction::Clear,
+        Action::Assign if values.is_empty() => EditAction::Assign,
         Action::Clear | Action::Assign => {
-            return Err(InvalidGrpcRequestReason::Edit(format!(
+            return Err(RequestError::Edit(format!(
                 "the edit of {name} clears or assigns it and has values; leave them out, or remove them"
             )));
         }
         Action::Add | Action::Remove | Action::Replace if values.is_empty() => {
             return Err(without_values(name));
         }
-        Action::Add => AttributeEditAction::Add(values),
-        Action::Remove => AttributeEditAction::Remove(values),
-        Action::Replace => AttributeEditAction::Replace(values),
+        Action::Add => EditAction::Add(values),
+        Action::Remove => EditAction::Remove(values),
+        Action::Replace => EditAction::Replace(values),
     };
-    Ok(AttributeValuesEdit {
+    Ok(AttributeEdit {
         attribute: attribute.number,
         action,
     })
 }
 
 /// Creates the edit that replaces all values of an attribute by one value.
-fn set(
-    schema: &Schema,
-    name: &str,
-    text: &str,
-) -> Result<AttributeValuesEdit, InvalidGrpcRequestReason> {
+fn set(schema: &Schema, name: &str, text: &str) -> Result<AttributeEdit, RequestError> {
     let attribute = schema.by_name(name)?;
-    Ok(AttributeValuesEdit::set(
+    Ok(AttributeEdit::set(
         attribute.number,
         value(attribute, text)?,
     ))
 }
 
-fn value(
-    attribute: &SchemaAttribute,
-    text: &str,
-) -> Result<AttributeValue, InvalidGrpcRequestReason> {
+fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, RequestError> {
     attribute.syntax.parse(text).map_err(|why| match why {
-        InvalidAttributeValue::Name(why) if attribute.number == LOGIN_NAME => {
-            InvalidGrpcRequestReason::LoginName(why)
-        }
-        InvalidAttributeValue::Name(why) => InvalidGrpcRequestReason::RealName(why),
-        InvalidAttributeValue::Empty
-        | InvalidAttributeValue::TooLong { .. }
-        | InvalidAttributeValue::Character { .. }
-        | InvalidAttributeValue::Invisible { .. }
-        | InvalidAttributeValue::Damaged { .. }
-        | InvalidAttributeValue::Shape { .. } => InvalidGrpcRequestReason::Value {
+        ValueError::Name(why) if attribute.number == LOGIN_NAME => RequestError::LoginName(why),
+        ValueError::Name(why) => RequestError::RealName(why),
+        ValueError::Empty
+        | ValueError::TooLong { .. }
+        | ValueError::Character { .. }
+        | ValueError::Invisible { .. }
+        | ValueError::Damaged { .. }
+        | ValueError::Shape { .. } => RequestError::Value {
             attribute: attribute.name.to_string(),
             why,
         },
@@ -275,42 +261,36 @@ fn value(
 }
 
 /// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field is empty.
-fn password(field: &mut String) -> Result<Option<ClearTextPassword>, InvalidGrpcRequestReason> {
+fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
     let typed = Zeroizing::new(std::mem::take(field));
     if typed.is_empty() {
         return Ok(None);
     }
     ClearTextPassword::parse(&typed)
         .map(Some)
-        .map_err(|error| InvalidGrpcRequestReason::Password(error.to_string()))
+        .map_err(|error| RequestError::Password(error.to_string()))
 }
 
 /// Parses a password hash that another program computed. `None` if the gRPC request has no hash. Fails if the request
 /// also has a clear-text password.
-fn password_hash(
-    password: &str,
-    field: &mut String,
-) -> Result<Option<StoredPasswordHash>, InvalidGrpcRequestReason> {
+fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
     let hash = std::mem::take(field);
     match (password, hash.as_str()) {
         (_, "") => Ok(None),
         ("", hash) => Ok(Some(given_hash(hash)?)),
-        (_, _) => Err(InvalidGrpcRequestReason::Password(
+        (_, _) => Err(RequestError::Password(
             "a password and a password_hash are given; give one of them".to_owned(),
         )),
     }
 }
 
 /// Removes a required password from a gRPC message. Fails if the field is empty.
-pub(super) fn needed_password(
-    field: &mut String,
-) -> Result<ClearTextPassword, InvalidGrpcRequestReason> {
-    password(field)?
-        .ok_or_else(|| InvalidGrpcRequestReason::Password("the password is missing".to_owned()))
+pub(super) fn needed_password(field: &mut String) -> Result<ClearTextPassword, RequestError> {
+    password(field)?.ok_or_else(|| RequestError::Password("the password is missing".to_owned()))
 }
 
 /// Parses a request id, by which the server recognizes a repeated request. `None` if the client sent none.
-pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, InvalidGrpcRequestReason> {
+pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, RequestError> {
     if field.is_empty() {
         return Ok(None);
     }
@@ -319,7 +299,7 @@ pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, InvalidGrpcRe
 
 /// Parses an etag to the version that the object must have. `None` if the etag is empty. The etag may have quotes, as
 /// in HTTP headers.
-pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, InvalidGrpcRequestReason> {
+pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestError> {
     if etag.is_empty() {
         return Ok(None);
     }
@@ -334,7 +314,7 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, InvalidGr
         .filter(|version| hexadecimal && *version != 0)
         .map(|version| Some(Revision(version)))
         .ok_or_else(|| {
-            InvalidGrpcRequestReason::Etag(format!(
+            RequestError::Etag(format!(
                 "`{}` is not an etag of this directory; send one as it came with an account",
                 shown(etag)
             ))
@@ -344,10 +324,10 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, InvalidGr
 /// Parses the read consistency that a gRPC request asks for. The default is linearizable.
 pub(super) fn consistency(
     read: Option<proto::ReadOptions>,
-) -> Result<ReadConsistency, InvalidGrpcRequestReason> {
+) -> Result<ReadConsistency, RequestError> {
     let read = read.unwrap_or_default();
     let asked = proto::Consistency::try_from(read.consistency)
-        .map_err(|_| InvalidGrpcRequestReason::ReadOptions(read.consistency))?;
+        .map_err(|_| RequestError::ReadOptions(read.consistency))?;
     Ok(match asked {
         proto::Consistency::Unspecified | proto::Consistency::Linearizable => {
             ReadConsistency::Linearizable
@@ -360,10 +340,7 @@ pub(super) fn consistency(
 }
 
 /// Parses a search filter. `None` if the text is empty.
-pub(super) fn filter(
-    schema: &Schema,
-    text: &str,
-) -> Result<Option<SearchFilter>, InvalidGrpcRequestReason> {
+pub(super) fn filter(schema: &Schema, text: &str) -> Result<Option<SearchFilter>, RequestError> {
     match text.trim() {
         "" => Ok(None),
         text => Ok(Some(SearchFilter::parse(schema, text)?)),
@@ -376,10 +353,10 @@ fn update(
     schema: &Schema,
     account: &proto::Account,
     new_password: &mut String,
-    new_hash: Option<StoredPasswordHash>,
+    new_hash: Option<StoredHash>,
     mask: Option<FieldMask>,
     edits: &[proto::AttributeEdit],
-) -> Result<(Vec<AttributeValuesEdit>, RequestedPasswordChange), InvalidGrpcRequestReason> {
+) -> Result<(Vec<AttributeEdit>, PasswordChange), RequestError> {
     let new_password = password(new_password)?;
     let mut paths = mask.unwrap_or_default().paths;
     if paths.is_empty() {
@@ -395,26 +372,26 @@ fn update(
             .collect();
     }
     if paths.is_empty() && edits.is_empty() {
-        return Err(InvalidGrpcRequestReason::FieldMask(
+        return Err(RequestError::FieldMask(
             "nothing to change: update_mask is empty, and so are the fields and the edits; \
              name some of login_name, real_name, password, or make edits"
                 .to_owned(),
         ));
     }
-    let (mut changes, mut password) = (Vec::new(), RequestedPasswordChange::Keep);
+    let (mut changes, mut password) = (Vec::new(), PasswordChange::Keep);
     for path in &paths {
         match path.as_str() {
             "login_name" => changes.push(set(schema, "login_name", &account.login_name)?),
             "real_name" => changes.push(set(schema, "real_name", &account.real_name)?),
             "password" => {
                 password = match (&new_password, &new_hash) {
-                    (Some(new), _) => RequestedPasswordChange::Set(new.clone()),
-                    (None, Some(hash)) => RequestedPasswordChange::SetVerifier(hash.clone()),
-                    (None, None) => RequestedPasswordChange::Remove,
+                    (Some(new), _) => PasswordChange::Set(new.clone()),
+                    (None, Some(hash)) => PasswordChange::SetVerifier(hash.clone()),
+                    (None, None) => PasswordChange::Remove,
                 }
             }
             unknown => {
-                return Err(InvalidGrpcRequestReason::FieldMask(format!(
+                return Err(RequestError::FieldMask(format!(
                     "update_mask has `{}`; what can be changed is login_name, real_name and \
                      password, each by its name",
                     shown(unknown)
@@ -423,8 +400,8 @@ fn update(
         }
     }
     let given = new_password.is_some() || new_hash.is_some();
-    if given && matches!(password, RequestedPasswordChange::Keep) {
-        return Err(InvalidGrpcRequestReason::FieldMask(
+    if given && matches!(password, PasswordChange::Keep) {
+        return Err(RequestError::FieldMask(
             "new_password or its hash is given, but update_mask does not have `password`"
                 .to_owned(),
         ));
@@ -436,7 +413,7 @@ fn update(
 }
 
 /// Converts an account to a gRPC message, without the password hash.
-pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
+pub(super) fn account(shown: &VisibleObject) -> proto::Account {
     let account = &shown.object;
     proto::Account {
         name: format!("accounts/{}", account.id),
@@ -466,7 +443,7 @@ pub(super) fn account(shown: &ClientViewOfObject) -> proto::Account {
 }
 
 /// Returns the accounts that created an object and last changed it.
-fn actors(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
+fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let stamps = [
         ("create_actor", &shown.object.created),
         ("update_actor", &shown.object.changed),
@@ -489,7 +466,7 @@ fn actors(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
 
 /// Returns the accounts to which attributes of an object refer, with their login names. Accounts that no longer exist
 /// are left out.
-fn referenced(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
+fn referenced(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let accounts = shown.referenced.iter();
     accounts
         .map(|it| proto::ReferencedAccount {
@@ -501,7 +478,7 @@ fn referenced(shown: &ClientViewOfObject) -> Vec<proto::ReferencedAccount> {
 }
 
 /// Returns the attributes of an object that have no separate field in the gRPC message.
-fn other_attributes(shown: &ClientViewOfObject) -> Vec<proto::Attribute> {
+fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
     let object = &shown.object;
     let rows = shown.schema.rows().iter();
     let others =
@@ -520,7 +497,7 @@ fn other_attributes(shown: &ClientViewOfObject) -> Vec<proto::Attribute> {
 }
 
 /// Client address from which an object was created or changed. Empty if the reader may not see addresses.
-fn address(shown: &ClientViewOfObject, stamp: &ChangeMetadata) -> String {
+fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
     let address = shown.addresses.then(|| stamp.client.to_string());
     address.unwrap_or_default()
 }

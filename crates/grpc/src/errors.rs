@@ -6,15 +6,14 @@ use std::{collections::HashMap, time::Duration};
 
 use quorid_api::{Reason, SHORT_PAGE};
 use quorid_directory::{
-    InvalidAttributeDefinition, InvalidAttributeValue, InvalidNameReason, InvalidRequestId,
-    InvalidSearchFilter, InvalidSettingChangeReason, InvalidTokenId, UnknownAttributeError,
+    InvalidAttributeDefinition, InvalidNameReason, InvalidRequestId, InvalidSearchFilter,
+    InvalidSettingChangeReason, InvalidTokenId, UnknownAttributeError, ValueError,
 };
 use quorid_oidc::InvalidOidcIssuerUrl;
-use quorid_passwords::{PasswordHashingError, UnsupportedPasswordHashReason};
+use quorid_passwords::{PasswordHashingError, UnsupportedHash};
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
-    ClusterMembershipChangeError, InvalidLoginPageAppearance, ServerUnavailable, ServiceError,
-    SsoConfigurationChangeError,
+    InvalidLoginPageAppearance, MembershipError, ServerUnavailable, ServiceError, SsoUpdateError,
 };
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -33,7 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
     missing_docs,
     reason = "each is named after its reason; the sentence says the rest"
 )]
-pub enum InvalidGrpcRequestReason {
+pub enum RequestError {
     #[error(transparent)]
     LoginName(#[from] InvalidNameReason),
     #[error(transparent)]
@@ -41,10 +40,7 @@ pub enum InvalidGrpcRequestReason {
     #[error(transparent)]
     Attribute(#[from] UnknownAttributeError),
     #[error("{}: {why}", .attribute.replace('_', " "))]
-    Value {
-        attribute: String,
-        why: InvalidAttributeValue,
-    },
+    Value { attribute: String, why: ValueError },
     #[error(transparent)]
     Definition(#[from] InvalidAttributeDefinition),
     #[error("{0}")]
@@ -54,7 +50,7 @@ pub enum InvalidGrpcRequestReason {
     #[error("{0}")]
     Password(String),
     #[error("password_hash: {0}")]
-    PasswordHash(#[from] UnsupportedPasswordHashReason),
+    PasswordHash(#[from] UnsupportedHash),
     #[error("{0}")]
     AccountName(String),
     #[error("{0}")]
@@ -93,7 +89,7 @@ pub enum InvalidGrpcRequestReason {
     Message(String),
 }
 
-impl InvalidGrpcRequestReason {
+impl RequestError {
     /// gRPC error reason for the invalid request.
     #[must_use]
     pub fn reason(&self) -> Reason {
@@ -128,9 +124,9 @@ impl InvalidGrpcRequestReason {
     clippy::wildcard_enum_match_arm,
     reason = "most messages say everything themselves"
 )]
-impl From<InvalidGrpcRequestReason> for Status {
-    fn from(invalid: InvalidGrpcRequestReason) -> Self {
-        use InvalidGrpcRequestReason::{Appearance, Attribute, Issuer, Setting, Value};
+impl From<RequestError> for Status {
+    fn from(invalid: RequestError) -> Self {
+        use RequestError::{Appearance, Attribute, Issuer, Setting, Value};
         let info = info(Code::InvalidArgument, invalid.reason());
         let info = match &invalid {
             Value { attribute, .. } => info.with("attribute", attribute),
@@ -156,8 +152,8 @@ impl From<CallError> for Status {
     }
 }
 
-impl From<InvalidGrpcRequestReason> for CallError {
-    fn from(error: InvalidGrpcRequestReason) -> Self {
+impl From<RequestError> for CallError {
+    fn from(error: RequestError) -> Self {
         Self(error.into())
     }
 }
@@ -213,18 +209,15 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
     info.status(message)
 }
 
-impl From<SsoConfigurationChangeError> for CallError {
-    fn from(error: SsoConfigurationChangeError) -> Self {
+impl From<SsoUpdateError> for CallError {
+    fn from(error: SsoUpdateError) -> Self {
         let message = error.to_string();
         let (code, reason) = match error {
-            SsoConfigurationChangeError::NoIssuer
-            | SsoConfigurationChangeError::IssuerIsSet { .. } => {
+            SsoUpdateError::NoIssuer | SsoUpdateError::IssuerIsSet { .. } => {
                 (Code::FailedPrecondition, Reason::InvalidSetting)
             }
-            SsoConfigurationChangeError::ChangedMeanwhile => {
-                (Code::Aborted, Reason::ChangeInProgress)
-            }
-            SsoConfigurationChangeError::Failed(error) => return error.into(),
+            SsoUpdateError::ChangedMeanwhile => (Code::Aborted, Reason::ChangeInProgress),
+            SsoUpdateError::Failed(error) => return error.into(),
         };
         Self(info(code, reason).with("setting", "issuer").status(message))
     }
@@ -302,7 +295,7 @@ pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
         return None;
     };
     let is_of_library = status.details().is_empty();
-    is_of_library.then(|| InvalidGrpcRequestReason::Message(why).into())
+    is_of_library.then(|| RequestError::Message(why).into())
 }
 
 fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
@@ -353,22 +346,21 @@ fn unavailable_as(unavailable: &ServerUnavailable) -> GrpcErrorInfo {
     }
 }
 
-fn membership(refused: &ClusterMembershipChangeError) -> GrpcErrorInfo {
+fn membership(refused: &MembershipError) -> GrpcErrorInfo {
     match refused {
-        ClusterMembershipChangeError::InProgress => info(Code::Aborted, Reason::ChangeInProgress),
-        ClusterMembershipChangeError::NotFound(_) => info(Code::NotFound, Reason::ServerNotFound),
-        ClusterMembershipChangeError::Exists(_) => info(Code::AlreadyExists, Reason::ServerExists),
-        ClusterMembershipChangeError::NotReady { .. }
-        | ClusterMembershipChangeError::Needed { .. } => {
+        MembershipError::InProgress => info(Code::Aborted, Reason::ChangeInProgress),
+        MembershipError::NotFound(_) => info(Code::NotFound, Reason::ServerNotFound),
+        MembershipError::Exists(_) => info(Code::AlreadyExists, Reason::ServerExists),
+        MembershipError::NotReady { .. } | MembershipError::Needed { .. } => {
             info(Code::FailedPrecondition, Reason::ServerNotReady)
         }
-        ClusterMembershipChangeError::CatchingUp { name } => {
+        MembershipError::CatchingUp { name } => {
             info(Code::FailedPrecondition, Reason::ServerNotReady).with("catching_up", name)
         }
-        ClusterMembershipChangeError::LevelNotSupported { name, .. } => {
+        MembershipError::LevelNotSupported { name, .. } => {
             info(Code::FailedPrecondition, Reason::LevelNotSupported).with("server", name)
         }
-        ClusterMembershipChangeError::Unavailable(unavailable) => unavailable_as(unavailable),
+        MembershipError::Unavailable(unavailable) => unavailable_as(unavailable),
     }
 }
 

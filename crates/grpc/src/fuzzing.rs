@@ -15,11 +15,11 @@ use quorid_api::proto::{
     TransferLeadershipRequest, UpdateAccountRequest, exchange_request::Request as Asked,
 };
 use quorid_directory::{
-    ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, InMemoryDirectoryState, ObjectId,
+    ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, MemoryState, ObjectId,
     ObjectKind, ObjectSelector, Revision, Schema, Time,
 };
 use quorid_runtime::fuzzing::seed;
-use quorid_service::{ObjectHistoryCursor, RequestedPasswordChange};
+use quorid_service::{ObjectHistoryCursor, PasswordChange};
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
@@ -218,7 +218,7 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
             attributes: BTreeMap::new(),
         };
         // A filter that requires a certain value of a unique attribute must not match an account without attributes.
-        let Ok(fits) = filter.matches(&InMemoryDirectoryState::new(), &somebody);
+        let Ok(fits) = filter.matches(&MemoryState::new(), &somebody);
         assert!(!fits || filter.unique_key(Schema::builtin()).is_none());
     }
     if let Some(after) = pages::ACCOUNTS.start(&request.page_token)? {
@@ -230,7 +230,7 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
 fn change(request: UpdateAccountRequest) -> Result<(), Status> {
     let asked = request.account.clone().unwrap_or_default();
     let change = convert::account_change(Schema::builtin(), request)?;
-    assert!(!change.edits.is_empty() || !matches!(change.password, RequestedPasswordChange::Keep));
+    assert!(!change.edits.is_empty() || !matches!(change.password, PasswordChange::Keep));
     match change.expected_version {
         None => assert_eq!(asked.etag, ""),
         Some(version) => {

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     ListGroupsRequest, ListGroupsResponse, ListMembersRequest, ListMembersResponse,
     UpdateGroupRequest, groups_server::Groups,
 };
-use quorid_service::{ObjectChangeRequest, ObjectDeletionRequest};
+use quorid_service::{ChangeRequest, DeleteRequest};
 
 use super::{
     call::{GrpcCall, GrpcResult, grpc_service},
@@ -95,7 +95,7 @@ impl GrpcCall<'_> {
     }
 
     pub(super) async fn delete_group(self, request: DeleteGroupRequest) -> GrpcResult<()> {
-        let removal = ObjectDeletionRequest {
+        let removal = DeleteRequest {
             target: convert::group_name(&request.name)?,
             expected_version: convert::expected_version(&request.etag)?,
             current_password: None,
@@ -109,11 +109,11 @@ impl GrpcCall<'_> {
         self,
         request: ChangeMembersRequest,
     ) -> GrpcResult<proto::Group> {
-        let change = ObjectChangeRequest {
+        let change = ChangeRequest {
             expected_version: convert::expected_version(&request.etag)?,
             members: Some(convert::members(&request.add, &request.remove)?),
             request: convert::request_id(&request.request_id)?,
-            ..ObjectChangeRequest::new(convert::group_name(&request.name)?, Vec::new())
+            ..ChangeRequest::new(convert::group_name(&request.name)?, Vec::new())
         };
         let changed = self.service.modify(self.caller, change).await?;
         Ok(changed.map(|shown| convert::group(&shown)))

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorid_frontend::{SharedFrontendServices, methods::API_SERVICES};
+use quorid_frontend::{Frontend, methods::API_SERVICES};
 use quorid_net::ports::ShutdownPhase;
 use tonic_health::{
     ServingStatus,
@@ -15,13 +15,13 @@ use tonic_health::{
 const WHOLE_SERVER: &str = "";
 
 /// Creates the gRPC health service and starts a task that updates its status.
-pub(super) fn service(frontend: &Arc<SharedFrontendServices>) -> HealthServer<impl Health> {
+pub(super) fn service(frontend: &Arc<Frontend>) -> HealthServer<impl Health> {
     let (reporter, service) = tonic_health::server::health_reporter();
     tokio::spawn(follow(Arc::clone(frontend), reporter));
     service
 }
 
-async fn follow(frontend: Arc<SharedFrontendServices>, reporter: HealthReporter) {
+async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
     let mut cluster = frontend.service.cluster();
     let mut phase = frontend.phase.clone();
     loop {

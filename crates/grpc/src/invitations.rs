@@ -5,10 +5,10 @@ use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedSettings, TakeRequest, TakeResponse,
     invitations_server::Invitations,
 };
-use quorid_service::{InvitationId, InviteCommandMessage, InviteeRequestAndAnswer};
+use quorid_service::{Exchange, InvitationId, InviteCommandMessage};
 use tonic::{Request, Response, Status};
 
-use super::{GrpcApiServices, InvalidGrpcRequestReason, caller, errors::to_status};
+use super::{GrpcApiServices, RequestError, caller, errors::to_status};
 
 #[tonic::async_trait]
 impl Invitations for GrpcApiServices {
@@ -23,7 +23,7 @@ impl Invitations for GrpcApiServices {
         } = request.into_inner();
         let id = id(&invitation_id)?;
         let said = InviteCommandMessage {
-            answer: (!answer.is_empty()).then_some(InviteeRequestAndAnswer { request, answer }),
+            answer: (!answer.is_empty()).then_some(Exchange { request, answer }),
             last,
         };
         let waiting = self.0.service.renew_invitation(&caller, id, &invited, said);
@@ -84,9 +84,9 @@ impl Invitations for GrpcApiServices {
     }
 }
 
-fn id(bytes: &[u8]) -> Result<InvitationId, InvalidGrpcRequestReason> {
+fn id(bytes: &[u8]) -> Result<InvitationId, RequestError> {
     InvitationId::try_from(bytes).map_err(|_| {
         let why = format!("invitation_id has {} bytes, and not 32", bytes.len());
-        InvalidGrpcRequestReason::Message(why)
+        RequestError::Message(why)
     })
 }

@@ -33,8 +33,8 @@ use quorid_api::proto::{
     schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
-use quorid_frontend::{SharedFrontendServices, caller_of, methods::DESCRIPTORS};
-use quorid_service::RequestingClient;
+use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
+use quorid_service::Caller;
 use tonic::{
     Request, Response, Status,
     metadata::{AsciiMetadataValue, MetadataMap},
@@ -43,7 +43,7 @@ use tonic::{
 use tonic_reflection::server as reflection;
 
 pub use self::convert::{change as change_message, new_account};
-use self::errors::InvalidGrpcRequestReason;
+use self::errors::RequestError;
 
 /// Maximum size in bytes of a gRPC message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -52,10 +52,10 @@ const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 const REVISION_HEADER: &str = "quorid-revision";
 
 /// Implementation of all gRPC services of the package `quorid.v1`.
-struct GrpcApiServices(Arc<SharedFrontendServices>);
+struct GrpcApiServices(Arc<Frontend>);
 
 /// Creates the router for all gRPC services, with the middleware for their calls.
-pub fn router(frontend: &Arc<SharedFrontendServices>) -> axum::Router {
+pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
     let api = Arc::new(GrpcApiServices(Arc::clone(frontend)));
     let mut routes = Routes::default();
     macro_rules! add_services {
@@ -109,7 +109,7 @@ pub fn router(frontend: &Arc<SharedFrontendServices>) -> axum::Router {
 }
 
 /// Identifies the client of a gRPC call by its certificate and its `authorization` header.
-fn caller<T>(request: &Request<T>) -> Result<RequestingClient, Status> {
+fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     caller_of(request.metadata().as_ref(), request.extensions()).map_err(errors::to_status)
 }
 

@@ -22,18 +22,18 @@ use quorid_api::{
     },
 };
 use quorid_frontend::{
-    SharedFrontendServices,
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    Frontend,
+    envelope::{EnvelopeError, RequestEnvelope},
 };
 use quorid_net::{
-    ports::{ClientRequestPermit, IDLE, RemotePartyInfoAndLimits, ShutdownPhase},
-    tls::TlsCertificateHolderRole,
+    ports::{ClientRequestPermit, IDLE, Remote, ShutdownPhase},
+    tls::Holder,
 };
 use quorid_runtime::{
     access::AccessDenied,
     traces::{self, ParentSpanContext},
 };
-use quorid_service::{RequestingClient, ResultWithRevision};
+use quorid_service::{AtRevision, Caller};
 use tokio::{
     task::{AbortHandle, JoinSet},
     time::{Duration, Instant, Sleep, sleep},
@@ -41,7 +41,7 @@ use tokio::{
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
-    InvalidGrpcRequestReason,
+    RequestError,
     call::{GrpcCall, grpc_service},
     call_middleware::DEADLINE_MAX,
     caller, errors, revision_in,
@@ -68,7 +68,7 @@ grpc_service!(Requests {
         let caller = caller(&request)?;
         let parent = traces::parent(request.metadata().as_ref());
         let mut phase = self.0.phase.clone();
-        let remote = request.extensions().get::<RemotePartyInfoAndLimits>().cloned();
+        let remote = request.extensions().get::<Remote>().cloned();
         let asking = RequestStreamCallerInfo {
             frontend: Arc::clone(&self.0),
             caller,
@@ -102,9 +102,9 @@ grpc_service!(Requests {
 
 /// Client of a gRPC request stream, and the shared server state needed to execute its requests.
 struct RequestStreamCallerInfo {
-    frontend: Arc<SharedFrontendServices>,
-    caller: RequestingClient,
-    remote: Option<RemotePartyInfoAndLimits>,
+    frontend: Arc<Frontend>,
+    caller: Caller,
+    remote: Option<Remote>,
     /// Trace context of the gRPC call that opened the stream.
     parent: Option<ParentSpanContext>,
 }
@@ -255,7 +255,7 @@ impl MultiplexedResponseStream {
         self.final_error = last_word;
     }
 
-    fn begin(&mut self, request: ExchangeRequest) -> Result<(), InvalidGrpcRequestReason> {
+    fn begin(&mut self, request: ExchangeRequest) -> Result<(), RequestError> {
         self.idle_timer.ends();
         let id = request.id;
         if request.cancel {
@@ -267,12 +267,12 @@ impl MultiplexedResponseStream {
         let Some(asked) = request.request else {
             let what =
                 format!("request {id} on the stream is of a type that this server does not know");
-            return Err(InvalidGrpcRequestReason::Message(what));
+            return Err(RequestError::Message(what));
         };
         if self.under_way.contains_key(&id) {
             let what =
                 format!("request {id} on the stream is still under way; give each its own id");
-            return Err(InvalidGrpcRequestReason::Message(what));
+            return Err(RequestError::Message(what));
         }
         let asking = Arc::clone(&self.asking);
         if let Err(refusal) = self.check_limits(&asked) {
@@ -296,8 +296,8 @@ impl MultiplexedResponseStream {
             };
             let unanswered = |why| {
                 Err(match why {
-                    RequestRefusalOrTimeout::Refused => errors::too_many_requests(),
-                    RequestRefusalOrTimeout::TimedOut => errors::deadline_exceeded(deadline),
+                    EnvelopeError::Refused => errors::too_many_requests(),
+                    EnvelopeError::TimedOut => errors::deadline_exceeded(deadline),
                 })
             };
             let code = |answered: &Result<_, Status>| {
@@ -314,7 +314,7 @@ impl MultiplexedResponseStream {
     /// Checks whether the gRPC stream accepts another request of this kind now.
     fn check_limits(&self, asked: &Asked) -> Result<(), Status> {
         let max = match &self.asking.remote {
-            Some(remote) if remote.holder == TlsCertificateHolderRole::Other => UNAUTHENTICATED_MAX,
+            Some(remote) if remote.holder == Holder::Other => UNAUTHENTICATED_MAX,
             _ => UNDER_WAY_MAX,
         };
         if self.under_way.len() >= max {
@@ -324,13 +324,13 @@ impl MultiplexedResponseStream {
         if let Asked::ListAccounts(list) = asked
             && !(1..=SHORT_PAGE).contains(&list.page_size)
         {
-            return Err(InvalidGrpcRequestReason::LongPage(list.page_size).into());
+            return Err(RequestError::LongPage(list.page_size).into());
         }
         Ok(())
     }
 }
 
-type GrpcCallFuture = BoxFuture<'static, Result<ResultWithRevision<Answered>, Status>>;
+type GrpcCallFuture = BoxFuture<'static, Result<AtRevision<Answered>, Status>>;
 
 /// Starts a request from a gRPC stream. Returns the path of the equivalent gRPC method, for metrics, and the future
 /// response.
@@ -369,11 +369,11 @@ fn start_call(
 
 fn response(
     id: u64,
-    answered: Result<ResultWithRevision<Answered>, Status>,
-    frontend: &SharedFrontendServices,
+    answered: Result<AtRevision<Answered>, Status>,
+    frontend: &Frontend,
 ) -> ExchangeResponse {
     let (revision, answer) = match answered {
-        Ok(ResultWithRevision { value, revision }) => (revision.0, value),
+        Ok(AtRevision { value, revision }) => (revision.0, value),
         Err(status) => {
             let revision = revision_in(status.metadata());
             let error = ExchangeError {

@@ -4,23 +4,23 @@ use quorid_api::proto::{
     self, ValidateRequest, ValidateResponse, validate_request::Request as Change,
     validate_response::Result as Validated,
 };
-use quorid_service::RequestingClient;
+use quorid_service::Caller;
 
 use super::{
-    InvalidGrpcRequestReason,
+    RequestError,
     call::{GrpcCall, GrpcResult},
 };
 
 impl GrpcCall<'_> {
     pub(super) async fn validate(self, request: ValidateRequest) -> GrpcResult<ValidateResponse> {
-        let caller = &RequestingClient {
+        let caller = &Caller {
             dry_run: true,
             ..self.caller.clone()
         };
         let call = GrpcCall { caller, ..self };
         let Some(change) = request.request else {
             let what = "the request has no change that this server can validate";
-            return Err(InvalidGrpcRequestReason::Message(what.to_owned()).into());
+            return Err(RequestError::Message(what.to_owned()).into());
         };
         let is_new = matches!(change, Change::CreateAccount(_) | Change::CreateGroup(_));
         // A dry run returns no etag and no id for a new object, because the real change would get

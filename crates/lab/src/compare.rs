@@ -25,7 +25,7 @@ use crate::{
 
 /// Two kinds of requests that a benchmark compares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BenchmarkComparisonKind {
+pub enum ComparisonKind {
     /// Compares adding a member to a large group with changing an attribute of an account.
     Member,
     /// Compares a lookup of an account with all its groups with a lookup without them.
@@ -45,7 +45,7 @@ pub enum BenchmarkRelativeCostLimit {
     Extra(Duration),
 }
 
-impl BenchmarkComparisonKind {
+impl ComparisonKind {
     /// Labels for the two kinds of requests that the benchmark compares: first the baseline, then
     /// the kind whose additional cost is limited.
     pub fn sides(self) -> [&'static str; 2] {
@@ -85,9 +85,9 @@ impl BenchmarkComparisonKind {
 #[derive(Clone, Debug)]
 pub struct ComparisonBenchmarkOptions {
     /// The two kinds of requests to compare.
-    pub pair: BenchmarkComparisonKind,
+    pub pair: ComparisonKind,
     /// Number of concurrent clients. Each has its own session and makes one request after the other.
-    /// [`BenchmarkComparisonKind::Groups`] uses only one client, because it compares latencies and not throughput.
+    /// [`ComparisonKind::Groups`] uses only one client, because it compares latencies and not throughput.
     pub clients: u32,
     /// Number of rounds of the comparison. Each kind of requests runs once per round.
     pub rounds: u32,
@@ -151,7 +151,7 @@ pub async fn run(
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
     let set_up = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
-    let measuring = match options.pair == BenchmarkComparisonKind::Groups {
+    let measuring = match options.pair == ComparisonKind::Groups {
         true => sessions.get(..1).unwrap_or_default(),
         false => &sessions,
     };

@@ -16,11 +16,11 @@ use std::{env, path::PathBuf, time::Duration};
 
 use clap::Args;
 use quorid_node::RaftTimingPreset;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::{
     error::{IoErrorContextExt as _, LabResult},
-    terminal::TextOrJsonPrinter,
+    terminal::Printer,
     testbed::{Testbed, TestbedBuilder},
 };
 
@@ -53,7 +53,7 @@ pub struct DemoCommandArgs {
     /// Clients that may look up and create accounts: `closed` only with a login or an operator's
     /// certificate, `open` all [default: closed, or as in the files of --dir]
     #[arg(long, value_enum)]
-    access: Option<AnonymousAccessMode>,
+    access: Option<AccessMode>,
     /// Preset of the servers' time-outs [default: lan, or as in the files of --dir; busy for --tour]
     #[arg(long, value_enum, conflicts_with_all = ["stage", "trace"])]
     timing: Option<RaftTimingPreset>,
@@ -89,7 +89,7 @@ pub struct DemoCommandArgs {
 }
 
 /// Runs `quorid demo` until it is complete or interrupted.
-pub fn run(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult {
+pub fn run(args: DemoCommandArgs, out: Printer) -> LabResult {
     let runtime = tokio::runtime::Runtime::new().or_fail("cannot start")?;
     let result = runtime.block_on(demonstrate(args, out));
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
@@ -97,11 +97,11 @@ pub fn run(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult {
     result
 }
 
-async fn demonstrate(args: DemoCommandArgs, out: TextOrJsonPrinter) -> LabResult {
+async fn demonstrate(args: DemoCommandArgs, out: Printer) -> LabResult {
     let program = env::current_exe().or_fail("cannot find the path of this program")?;
     let mut builder = Testbed::builder(&program)
         .servers(usize::from(args.servers))
-        .default_setting("access", AnonymousAccessMode::default().to_string());
+        .default_setting("access", AccessMode::default().to_string());
     if let Some(access) = args.access {
         builder = builder.setting("access", access.to_string());
     }

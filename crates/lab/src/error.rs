@@ -7,11 +7,11 @@ use tokio::task::JoinError;
 use crate::testbed::TestbedError;
 
 /// Result of a step of a demonstration or a load test.
-pub type LabResult<T = ()> = Result<T, DemoOrLoadTestError>;
+pub type LabResult<T = ()> = Result<T, LabError>;
 
 /// Error of a demonstration or a load test.
 #[derive(Debug, thiserror::Error)]
-pub enum DemoOrLoadTestError {
+pub enum LabError {
     /// The testbed failed to start or control the servers.
     #[error(transparent)]
     Testbed(#[from] TestbedError),
@@ -79,7 +79,7 @@ pub enum DemoOrLoadTestError {
     },
 }
 
-impl DemoOrLoadTestError {
+impl LabError {
     /// Whether the error is that standard output is a pipe whose reader has ended.
     #[must_use]
     pub fn is_closed_pipe(&self) -> bool {
@@ -91,7 +91,7 @@ impl DemoOrLoadTestError {
     }
 }
 
-impl From<JoinError> for DemoOrLoadTestError {
+impl From<JoinError> for LabError {
     fn from(error: JoinError) -> Self {
         Self::fault(format!("a task ended: {error}"))
     }
@@ -106,7 +106,7 @@ pub(crate) trait IoErrorContextExt<T> {
 
 impl<T> IoErrorContextExt<T> for io::Result<T> {
     fn or_fail(self, what: impl fmt::Display) -> LabResult<T> {
-        self.map_err(|error| DemoOrLoadTestError::Io {
+        self.map_err(|error| LabError::Io {
             what: what.to_string(),
             error,
         })

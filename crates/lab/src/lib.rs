@@ -12,5 +12,5 @@ pub mod table;
 pub mod terminal;
 pub mod testbed;
 
-pub use error::{DemoOrLoadTestError, LabResult};
+pub use error::{LabError, LabResult};
 pub use signals::interrupted;

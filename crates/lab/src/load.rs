@@ -25,7 +25,7 @@ pub use self::{
     quorid::{LoadTestConnections, LoadTestLookupOptions, QuoridLoadTestClient},
     threads::LoadTestThreads,
 };
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::error::{LabError, LabResult};
 
 /// Largest latency that a load test can record, in microseconds: five minutes.
 const LATENCY_MAX_US: u64 = 300_000_000;
@@ -62,7 +62,7 @@ pub struct FailedLoadTestRequest {
     /// Name under which the load test counts this error.
     pub name: String,
     /// Error with which the request failed.
-    pub error: Box<DemoOrLoadTestError>,
+    pub error: Box<LabError>,
 }
 
 /// Kind of requests that a load test sends.
@@ -140,14 +140,14 @@ pub struct LoadTestResult {
     pub errors: BTreeMap<String, u64>,
     /// Longest time without a successful response to any client.
     pub longest_gap: Duration,
-    first_error: Option<DemoOrLoadTestError>,
+    first_error: Option<LabError>,
 }
 
 impl LoadTestResult {
     /// Returns measurements that contain no request yet.
     pub fn new() -> LabResult<Self> {
         let latency = Histogram::new_with_max(LATENCY_MAX_US, 3)
-            .map_err(|error| DemoOrLoadTestError::fault(format!("no histogram: {error}")))?;
+            .map_err(|error| LabError::fault(format!("no histogram: {error}")))?;
         Ok(Self {
             elapsed: Duration::ZERO,
             latency,
@@ -164,9 +164,9 @@ impl LoadTestResult {
 
     pub(crate) fn add(&mut self, other: Self) -> LabResult {
         self.elapsed += other.elapsed;
-        self.latency.add(&other.latency).map_err(|error| {
-            DemoOrLoadTestError::fault(format!("histograms do not add up: {error}"))
-        })?;
+        self.latency
+            .add(&other.latency)
+            .map_err(|error| LabError::fault(format!("histograms do not add up: {error}")))?;
         for (reason, count) in other.errors {
             *self.errors.entry(reason).or_default() += count;
         }
@@ -216,7 +216,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         known: Vec<String>,
     ) -> LabResult<Self> {
         if known.is_empty() && options.kind == LoadTestRequestKind::Lookup {
-            return Err(DemoOrLoadTestError::NoAccounts);
+            return Err(LabError::NoAccounts);
         }
         if options.count.is_none() {
             options.duration.get_or_insert(USUAL_DURATION);
@@ -363,7 +363,7 @@ mod tests {
             let mut measured = LoadTestResult::new().expect("the bounds are valid");
             measured.failed(FailedLoadTestRequest {
                 name: "TLS".to_owned(),
-                error: Box::new(DemoOrLoadTestError::fault("no certificate")),
+                error: Box::new(LabError::fault("no certificate")),
             });
             measured
         };

@@ -8,7 +8,7 @@ use std::{
 use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::error::{LabError, LabResult};
 
 /// Bold terminal text, for emphasis.
 pub const STRONG: Style = Style::new().bold();
@@ -19,22 +19,22 @@ pub const BAD: Style = AnsiColor::Red.on_default().bold();
 
 /// Output settings of a command: results and notes are written for people or as JSON.
 #[derive(Clone, Copy, Debug)]
-pub struct TextOrJsonPrinter {
+pub struct Printer {
     /// Whether results are written as JSON.
     pub json: bool,
 }
 
-impl TextOrJsonPrinter {
+impl Printer {
     /// Writes a line of text to standard output. The caller must escape control characters in it.
     pub fn line(self, text: impl AsRef<str>) -> LabResult {
         let mut out = anstream::stdout().lock();
-        writeln!(out, "{}", text.as_ref()).map_err(DemoOrLoadTestError::Output)
+        writeln!(out, "{}", text.as_ref()).map_err(LabError::Output)
     }
 
     /// Writes a value as one line of JSON to standard output.
     pub fn write_json(self, value: &impl Serialize) -> LabResult {
         let mut out = io::stdout().lock();
-        writeln!(out, "{}", to_json(value)?).map_err(DemoOrLoadTestError::Output)
+        writeln!(out, "{}", to_json(value)?).map_err(LabError::Output)
     }
 
     /// Writes a note for people to standard error. Does nothing with JSON output.
@@ -48,9 +48,8 @@ impl TextOrJsonPrinter {
 
 /// Formats a value as one line of JSON that is safe to print on a terminal.
 pub fn to_json(value: &impl Serialize) -> LabResult<String> {
-    let text = serde_json::to_string(value).map_err(|error| {
-        DemoOrLoadTestError::fault(format!("cannot write the result as JSON: {error}"))
-    })?;
+    let text = serde_json::to_string(value)
+        .map_err(|error| LabError::fault(format!("cannot write the result as JSON: {error}")))?;
     Ok(escape_json(text))
 }
 

@@ -50,7 +50,7 @@ use std::{
 };
 
 use quorid_api::Client;
-use quorid_net::certs::CertificateAndKeyPaths;
+use quorid_net::certs::CertPaths;
 use rustix::process::Signal;
 
 pub use self::{
@@ -58,7 +58,7 @@ pub use self::{
     clients::StateDigestsByServer,
     error::{TestbedError, TestbedResult},
     log_events::{ParsedServerLogLine, TestbedServerLogReader},
-    stage::TestbedNetworkPartitionKind,
+    stage::PartitionKind,
 };
 use self::{
     error::IntoTestbedIoError, server::TestbedServerDescription, stage::RemoteTestbedServers,
@@ -75,18 +75,18 @@ const START_TRIES: usize = 5;
 
 /// A test cluster whose servers can be started, killed, paused and cut off from the network.
 pub struct Testbed {
-    machines: LocalOrRemoteTestbedServers,
+    machines: Placement,
     operator: Client,
 }
 
 /// Where the servers of a test cluster run: on the local machine, or on other hosts or in
 /// containers.
-enum LocalOrRemoteTestbedServers {
+enum Placement {
     Here(LocalTestbedServers),
     Stage(RemoteTestbedServers),
 }
 
-impl LocalOrRemoteTestbedServers {
+impl Placement {
     fn places(&self) -> &[TestbedServerDescription] {
         match self {
             Self::Here(here) => &here.layout.places,
@@ -101,7 +101,7 @@ impl LocalOrRemoteTestbedServers {
         }
     }
 
-    fn operator(&self) -> CertificateAndKeyPaths {
+    fn operator(&self) -> CertPaths {
         match self {
             Self::Here(here) => here.layout.operator(),
             Self::Stage(stage) => stage.operator.clone(),
@@ -134,10 +134,10 @@ impl Testbed {
     /// None of these servers may be running yet.
     pub fn on_stage(file: &Path) -> TestbedResult<Self> {
         let stage = RemoteTestbedServers::open(file)?;
-        Self::new(LocalOrRemoteTestbedServers::Stage(stage))
+        Self::new(Placement::Stage(stage))
     }
 
-    fn new(machines: LocalOrRemoteTestbedServers) -> TestbedResult<Self> {
+    fn new(machines: Placement) -> TestbedResult<Self> {
         let operator = clients::config(&machines, Some(machines.operator()))?;
         Ok(Self {
             operator: Client::new(operator)?,
@@ -148,8 +148,8 @@ impl Testbed {
     /// Whether the given directory already contained a cluster, from an earlier run.
     pub fn existed(&self) -> bool {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.layout.existed,
-            LocalOrRemoteTestbedServers::Stage(_) => false,
+            Placement::Here(here) => here.layout.existed,
+            Placement::Stage(_) => false,
         }
     }
 
@@ -157,14 +157,14 @@ impl Testbed {
     /// the file that lists remote servers.
     pub fn what(&self) -> &str {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(_) => "process",
-            LocalOrRemoteTestbedServers::Stage(stage) => &stage.what,
+            Placement::Here(_) => "process",
+            Placement::Stage(stage) => &stage.what,
         }
     }
 
     /// Whether servers can be cut off from each other. That needs servers on hosts or in containers.
     pub fn has_network(&self) -> bool {
-        matches!(self.machines, LocalOrRemoteTestbedServers::Stage(_))
+        matches!(self.machines, Placement::Stage(_))
     }
 
     /// Number of servers in the cluster, running or not.
@@ -185,8 +185,8 @@ impl Testbed {
     /// Indices of the running servers that clients can reach.
     pub fn reachable(&self) -> impl Iterator<Item = usize> + '_ {
         self.running().filter(|server| match &self.machines {
-            LocalOrRemoteTestbedServers::Here(_) => true,
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.is_reachable(*server),
+            Placement::Here(_) => true,
+            Placement::Stage(stage) => stage.is_reachable(*server),
         })
     }
 
@@ -207,7 +207,7 @@ impl Testbed {
 
     /// Base DN of the LDAP entries, if the servers run on this machine and offer LDAP.
     pub fn ldap_base(&self) -> Option<String> {
-        let LocalOrRemoteTestbedServers::Here(here) = &self.machines else {
+        let Placement::Here(here) = &self.machines else {
             return None;
         };
         let config = here.layout.read_config(self.name(0)).ok()?;
@@ -225,16 +225,16 @@ impl Testbed {
     /// certificates and data.
     pub fn directory(&self) -> &Path {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.layout.path(),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.directory.path(),
+            Placement::Here(here) => here.layout.path(),
+            Placement::Stage(stage) => stage.directory.path(),
         }
     }
 
     /// Keeps the servers' directory when the testbed is dropped, even if it is a temporary one.
     pub fn keep_directory(&mut self) {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.layout.keep(),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.directory.disable_cleanup(true),
+            Placement::Here(here) => here.layout.keep(),
+            Placement::Stage(stage) => stage.directory.disable_cleanup(true),
         }
     }
 
@@ -244,7 +244,7 @@ impl Testbed {
     }
 
     /// Paths of the operator's certificate and key.
-    pub fn operator_files(&self) -> CertificateAndKeyPaths {
+    pub fn operator_files(&self) -> CertPaths {
         self.machines.operator()
     }
 
@@ -252,8 +252,8 @@ impl Testbed {
     /// program can connect itself.
     pub fn command(&self) -> Option<&[String]> {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(_) => None,
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.command.as_deref(),
+            Placement::Here(_) => None,
+            Placement::Stage(stage) => stage.command.as_deref(),
         }
     }
 
@@ -270,8 +270,8 @@ impl Testbed {
     /// Process id of a server that runs on this machine.
     pub fn process_id(&self, server: usize) -> Option<u32> {
         match &self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.process_id(server),
-            LocalOrRemoteTestbedServers::Stage(_) => None,
+            Placement::Here(here) => here.process_id(server),
+            Placement::Stage(_) => None,
         }
     }
 
@@ -279,8 +279,8 @@ impl Testbed {
     pub async fn start_all(&mut self) -> TestbedResult {
         for _ in 1..START_TRIES {
             let first = match &self.machines {
-                LocalOrRemoteTestbedServers::Here(here) => here.holds_ports(),
-                LocalOrRemoteTestbedServers::Stage(_) => false,
+                Placement::Here(here) => here.holds_ports(),
+                Placement::Stage(_) => false,
             };
             match self.try_start_all().await {
                 Err(TestbedError::Ended { .. }) if first => self.give_other_ports()?,
@@ -301,7 +301,7 @@ impl Testbed {
     }
 
     fn give_other_ports(&mut self) -> TestbedResult {
-        if let LocalOrRemoteTestbedServers::Here(here) = &mut self.machines {
+        if let Placement::Here(here) = &mut self.machines {
             here.give_other_ports()?;
         }
         self.operator = self.operator()?;
@@ -311,11 +311,11 @@ impl Testbed {
     /// Sets the `quorid` program that a server on this machine runs from its next start on, such as another version.
     pub fn set_program(&mut self, server: usize, program: impl Into<PathBuf>) -> TestbedResult {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => {
+            Placement::Here(here) => {
                 here.programs[server] = program.into();
                 Ok(())
             }
-            LocalOrRemoteTestbedServers::Stage(_) => Err(TestbedError::ProgramOfStage),
+            Placement::Stage(_) => Err(TestbedError::ProgramOfStage),
         }
     }
 
@@ -323,8 +323,8 @@ impl Testbed {
     pub async fn start(&mut self, server: usize) -> TestbedResult {
         self.refuse_running(server)?;
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.start(server),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.start(server).await,
+            Placement::Here(here) => here.start(server),
+            Placement::Stage(stage) => stage.start(server).await,
         }
     }
 
@@ -332,19 +332,19 @@ impl Testbed {
     pub async fn kill9(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => {
+            Placement::Here(here) => {
                 here.kill9(server);
                 Ok(())
             }
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.end("kill", server).await,
+            Placement::Stage(stage) => stage.end("kill", server).await,
         }
     }
 
     /// Kills all running servers with SIGKILL at the same time and waits until their processes have ended.
     pub async fn kill9_all(&mut self) -> TestbedResult {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.kill9_all(),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.kill9_all().await,
+            Placement::Here(here) => here.kill9_all(),
+            Placement::Stage(stage) => stage.kill9_all().await,
         }
     }
 
@@ -352,18 +352,18 @@ impl Testbed {
     pub async fn stop(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => {
+            Placement::Here(here) => {
                 here.signal(server, Signal::TERM)?;
                 here.wait_stopped(server, STOP_TIMEOUT).await
             }
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.end("stop", server).await,
+            Placement::Stage(stage) => stage.end("stop", server).await,
         }
     }
 
     /// Stops all running servers with SIGTERM and waits until their processes have ended.
     pub async fn stop_all(&mut self) -> TestbedResult {
         let running: Vec<_> = self.running().collect();
-        if let LocalOrRemoteTestbedServers::Here(here) = &mut self.machines {
+        if let Placement::Here(here) = &mut self.machines {
             for server in &running {
                 here.signal(*server, Signal::TERM)?;
             }
@@ -382,8 +382,8 @@ impl Testbed {
     pub async fn pause(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.signal(server, Signal::STOP),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.drive("pause", server).await,
+            Placement::Here(here) => here.signal(server, Signal::STOP),
+            Placement::Stage(stage) => stage.drive("pause", server).await,
         }
     }
 
@@ -391,13 +391,13 @@ impl Testbed {
     pub async fn resume(&mut self, server: usize) -> TestbedResult {
         self.refuse_stopped(server)?;
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.signal(server, Signal::CONT),
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.drive("resume", server).await,
+            Placement::Here(here) => here.signal(server, Signal::CONT),
+            Placement::Stage(stage) => stage.drive("resume", server).await,
         }
     }
 
     /// Cuts a server off from the network. `cut` selects which traffic is dropped.
-    pub async fn cut(&mut self, server: usize, cut: TestbedNetworkPartitionKind) -> TestbedResult {
+    pub async fn cut(&mut self, server: usize, cut: PartitionKind) -> TestbedResult {
         self.stage()?.cut(server, cut).await
     }
 
@@ -415,11 +415,11 @@ impl Testbed {
     /// connections.
     pub async fn clear(&mut self) -> TestbedResult {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => {
+            Placement::Here(here) => {
                 here.kill9_all()?;
                 (0..here.layout.places.len()).try_for_each(|server| here.wipe(server))
             }
-            LocalOrRemoteTestbedServers::Stage(stage) => stage.clear().await,
+            Placement::Stage(stage) => stage.clear().await,
         }
     }
 
@@ -462,11 +462,11 @@ impl Testbed {
     /// running.
     pub fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(here) => here.take_ended(),
+            Placement::Here(here) => here.take_ended(),
             // Servers on other hosts or in containers are not checked for an exit, because each
             // check would run a slow external program. If such a server has exited, a later wait
             // fails.
-            LocalOrRemoteTestbedServers::Stage(_) => Ok(Vec::new()),
+            Placement::Stage(_) => Ok(Vec::new()),
         }
     }
 
@@ -493,8 +493,8 @@ impl Testbed {
 
     fn stage(&mut self) -> TestbedResult<&mut RemoteTestbedServers> {
         match &mut self.machines {
-            LocalOrRemoteTestbedServers::Here(_) => Err(TestbedError::NoNetwork),
-            LocalOrRemoteTestbedServers::Stage(stage) => Ok(stage),
+            Placement::Here(_) => Err(TestbedError::NoNetwork),
+            Placement::Stage(stage) => Ok(stage),
         }
     }
 

@@ -12,14 +12,14 @@ use ldap3_lber::{
 
 use super::connection::DEPTH_MAX;
 
-/// Number of bytes that the tag and length of a BER value take when [`begun`] encodes them.
+/// Number of bytes that the tag and length of a BER value take when [`encode_header`] encodes them.
 pub(super) const HEAD: usize = 6;
 pub(super) const OCTETS: u8 = 0x04;
 pub(super) const SEQUENCE: u8 = 0x30;
 pub(super) const SET: u8 = 0x31;
 
 /// Encodes the tag and length of a BER value. Both together always take six bytes, however short the value is.
-pub(super) fn begun(tag: u8, length: u32) -> [u8; HEAD] {
+pub(super) fn encode_header(tag: u8, length: u32) -> [u8; HEAD] {
     let [a, b, c, d] = length.to_be_bytes();
     [tag, 0x84, a, b, c, d]
 }
@@ -59,7 +59,7 @@ pub(super) fn texts(value: StructureTag) -> Option<Vec<String>> {
     value.expect_constructed()?.into_iter().map(text).collect()
 }
 
-pub(super) fn written(value: Tag) -> Vec<u8> {
+pub(super) fn to_bytes(value: Tag) -> Vec<u8> {
     let mut bytes = BytesMut::new();
     encode_into(&mut bytes, value.into_structure()).expect("memory takes everything");
     bytes.to_vec()

@@ -8,13 +8,12 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{
-    AttributeValue, AttributeValuesEdit, DirectoryObject, GroupMemberEdits, LoginName, ObjectKind,
+    AttributeEdit, AttributeValue, DirectoryObject, GroupMemberEdits, LoginName, ObjectKind,
     ObjectSelector, POSIX_NUMBER, Rejection, SearchFilter,
 };
-use quorid_formats::ldap::dn::same;
+use quorid_formats::ldap::dn::eq_normalized;
 use quorid_service::{
-    ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest,
-    RequestedPasswordChange, ServiceError,
+    ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError, VisibleObject,
 };
 
 use super::{
@@ -24,11 +23,11 @@ use super::{
         LdapAttributeModification, LdapEntryChanges, LdapEntryDraft, LdapModificationKind, added,
         invalid, password,
     },
-    read_controls::LdapPreReadAndPostReadState,
+    read_controls::ReadControlState,
     results::{LdapError, success},
     search::{find_object, parse},
-    session::{LdapRequestFailure, LdapServerSession},
-    tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
+    session::{Failure, LdapServerSession},
+    tree::{DnTarget, OrgUnit},
 };
 
 /// Number of attempts at a modification if other changes of the entry intervene. Each failed attempt means that another
@@ -40,13 +39,13 @@ impl LdapServerSession {
     pub(super) async fn add(
         &self,
         asked: LdapAddRequest,
-        beside: LdapRequestControls,
-    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
+        request_controls: LdapRequestControls,
+    ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
         let (unit, own, changes) = self.new_entry(asked)?;
         let asked =
             LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
-        let mut new = ObjectCreationRequest::new(unit.kind(), asked.edits);
+        let mut new = CreateRequest::new(unit.kind(), asked.edits);
         for change in &asked.members {
             // Some programs make an empty group its own member.
             let members = named_members(tree, change)?.into_iter();
@@ -54,19 +53,16 @@ impl LdapServerSession {
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
-        match asked
-            .password
-            .filter(|_| unit != LdapOrganizationalUnit::Groups)
-        {
-            Some(RequestedPasswordChange::Set(password)) => new.password = Some(password),
-            Some(RequestedPasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
-            Some(RequestedPasswordChange::Keep | RequestedPasswordChange::Remove) | None => {}
+        match asked.password.filter(|_| unit != OrgUnit::Groups) {
+            Some(PasswordChange::Set(password)) => new.password = Some(password),
+            Some(PasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
+            Some(PasswordChange::Keep | PasswordChange::Remove) | None => {}
         }
         let group = self.primary_group(asked.primary_group).await?;
         let added = service.create(&self.caller()?, new).await?.value;
         self.join(group, &added.object).await?;
         let result = success_with_warnings(&added, &asked.left_out);
-        let before = LdapPreReadAndPostReadState::new_entry(beside);
+        let before = ReadControlState::new_entry(request_controls);
         Ok((result, self.response_controls(before, &added.object).await))
     }
 
@@ -75,26 +71,17 @@ impl LdapServerSession {
     fn new_entry(
         &self,
         asked: LdapAddRequest,
-    ) -> Result<
-        (
-            LdapOrganizationalUnit,
-            ObjectSelector,
-            Vec<LdapAttributeModification>,
-        ),
-        LdapError,
-    > {
+    ) -> Result<(OrgUnit, ObjectSelector, Vec<LdapAttributeModification>), LdapError> {
         let tree = &self.ldap.settings.tree;
         let dn = parse(&asked.dn)?;
-        let (LdapEntryNamedByDn::Object(unit, named), [own, ..]) =
-            (tree.entry_kind(&dn), dn.parts())
-        else {
+        let (DnTarget::Object(unit, named), [own, ..]) = (tree.entry_kind(&dn), dn.parts()) else {
             return Err(match tree.entry_kind(&dn.parent()) {
-                LdapEntryNamedByDn::Nowhere { matched } => LdapError::no_such_object(matched),
-                LdapEntryNamedByDn::Root
-                | LdapEntryNamedByDn::Schema
-                | LdapEntryNamedByDn::Base
-                | LdapEntryNamedByDn::Unit(_)
-                | LdapEntryNamedByDn::Object(..) => tree.misplaced(),
+                DnTarget::Nowhere { matched } => LdapError::no_such_object(matched),
+                DnTarget::Root
+                | DnTarget::Schema
+                | DnTarget::Base
+                | DnTarget::Unit(_)
+                | DnTarget::Object(..) => tree.misplaced_error(),
             });
         };
         let schema = self.ldap.frontend.service.schema();
@@ -104,7 +91,8 @@ impl LdapServerSession {
             .into_iter()
             .partition(|it| it.name == own.attribute);
         let names = names.into_iter().flat_map(|it| it.values);
-        let (mut values, others): (Vec<_>, Vec<_>) = names.partition(|it| same(it, &own.value));
+        let (mut values, others): (Vec<_>, Vec<_>) =
+            names.partition(|it| eq_normalized(it, &own.value));
         if values.is_empty() && !others.is_empty() {
             let why = format!("{} does not have the value of the DN", own.attribute);
             return Err(LdapError::new(LdapResultCode::NamingViolation, why));
@@ -123,7 +111,7 @@ impl LdapServerSession {
     async fn primary_group(
         &self,
         number: Option<AttributeValue>,
-    ) -> Result<Option<DirectoryObject>, LdapRequestFailure> {
+    ) -> Result<Option<DirectoryObject>, Failure> {
         let Some(number) = number else {
             return Ok(None);
         };
@@ -147,11 +135,11 @@ impl LdapServerSession {
         &self,
         group: Option<DirectoryObject>,
         account: &DirectoryObject,
-    ) -> Result<(), LdapRequestFailure> {
+    ) -> Result<(), Failure> {
         let Some(group) = group else {
             return Ok(());
         };
-        let change = ObjectChangeRequest::adding_member(
+        let change = ChangeRequest::adding_member(
             ObjectSelector::GroupId(group.id),
             ObjectSelector::AccountId(account.id),
         );
@@ -175,8 +163,8 @@ impl LdapServerSession {
     pub(super) async fn modify(
         &mut self,
         asked: LdapModifyRequest,
-        beside: LdapRequestControls,
-    ) -> Result<(LdapResult, Vec<LdapControl>), LdapRequestFailure> {
+        request_controls: LdapRequestControls,
+    ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (unit, named) = self.object(&asked.dn)?;
         let schema = self.ldap.frontend.service.schema();
         let changes = asked.changes.into_iter().map(|it| {
@@ -187,9 +175,11 @@ impl LdapServerSession {
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
         let mut tries = 1;
         loop {
-            let before = self.evaluate_controls(unit, &named, &beside).await?;
+            let before = self
+                .evaluate_controls(unit, &named, &request_controls)
+                .await?;
             let (mut change, group) = self
-                .plan(unit, &named, &changes, beside.is_permissive)
+                .plan(unit, &named, &changes, request_controls.is_permissive)
                 .await?;
             change.expected_version = before.version.or(change.expected_version);
             let group = self.primary_group(group).await?;
@@ -214,11 +204,11 @@ impl LdapServerSession {
     /// group that the account is to join.
     async fn plan(
         &self,
-        unit: LdapOrganizationalUnit,
+        unit: OrgUnit,
         named: &ObjectSelector,
         changes: &[LdapAttributeModification],
         is_permissive: bool,
-    ) -> Result<(ObjectChangeRequest, Option<AttributeValue>), LdapRequestFailure> {
+    ) -> Result<(ChangeRequest, Option<AttributeValue>), Failure> {
         let (reading, tree) = (self.reading().await?, &self.ldap.settings.tree);
         let object = find_object(&reading, tree, unit, named)?;
         let mut asked =
@@ -234,7 +224,7 @@ impl LdapServerSession {
         };
         let by_version = asked.depends_on_version || asked.members.iter().any(replaces);
         let group = asked.primary_group.take();
-        let change = ObjectChangeRequest {
+        let change = ChangeRequest {
             expected_version: by_version.then_some(object.version),
             members,
             ..asked.into_request(named.clone())
@@ -245,13 +235,12 @@ impl LdapServerSession {
     pub(super) async fn rename(
         &mut self,
         asked: LdapModifyDNRequest,
-        beside: LdapRequestControls,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let (unit, named) = self.existing(&asked.dn).await?;
+        request_controls: LdapRequestControls,
+    ) -> Result<Vec<LdapControl>, Failure> {
+        let (unit, named) = self.resolve_dn(&asked.dn).await?;
         let tree = &self.ldap.settings.tree;
         let above = asked.new_superior.as_deref().map(parse).transpose()?;
-        let stays =
-            above.is_none_or(|above| tree.entry_kind(&above) == LdapEntryNamedByDn::Unit(unit));
+        let stays = above.is_none_or(|above| tree.entry_kind(&above) == DnTarget::Unit(unit));
         let new = parse(&asked.newrdn)?;
         let schema = self.ldap.frontend.service.schema();
         let row = schema
@@ -260,17 +249,19 @@ impl LdapServerSession {
         let edit = match (new.parts(), row) {
             ([part], Some(row)) if stays && part.attribute == unit.named_by() => {
                 let name = row.syntax.parse(&part.value);
-                AttributeValuesEdit::set(
+                AttributeEdit::set(
                     row.number,
                     name.map_err(|why| invalid(&part.attribute, &why))?,
                 )
             }
-            _ => return Err(tree.misplaced().into()),
+            _ => return Err(tree.misplaced_error().into()),
         };
-        let before = self.evaluate_controls(unit, &named, &beside).await?;
-        let change = ObjectChangeRequest {
+        let before = self
+            .evaluate_controls(unit, &named, &request_controls)
+            .await?;
+        let change = ChangeRequest {
             expected_version: before.version,
-            ..ObjectChangeRequest::new(named, vec![edit])
+            ..ChangeRequest::new(named, vec![edit])
         };
         let changed = self.change_object(change).await?;
         Ok(self.response_controls(before, &changed.object).await)
@@ -279,11 +270,13 @@ impl LdapServerSession {
     pub(super) async fn delete(
         &self,
         dn: &str,
-        beside: LdapRequestControls,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let (unit, named) = self.existing(dn).await?;
-        let before = self.evaluate_controls(unit, &named, &beside).await?;
-        let removal = ObjectDeletionRequest {
+        request_controls: LdapRequestControls,
+    ) -> Result<Vec<LdapControl>, Failure> {
+        let (unit, named) = self.resolve_dn(dn).await?;
+        let before = self
+            .evaluate_controls(unit, &named, &request_controls)
+            .await?;
+        let removal = DeleteRequest {
             target: named,
             expected_version: before.version,
             current_password: None,
@@ -298,7 +291,7 @@ impl LdapServerSession {
     pub(super) async fn change_password(
         &mut self,
         asked: &LdapExtendedRequest,
-    ) -> Result<LdapResult, LdapRequestFailure> {
+    ) -> Result<LdapResult, Failure> {
         let without_password = || {
             let why = "this server does not generate passwords: send the new one";
             LdapError::new(LdapResultCode::UnwillingToPerform, why)
@@ -324,7 +317,7 @@ impl LdapServerSession {
             },
         };
         let change = LdapEntryChanges {
-            password: Some(RequestedPasswordChange::Set(password(&new)?)),
+            password: Some(PasswordChange::Set(password(&new)?)),
             current_password: asked.old_password.as_deref().map(password).transpose()?,
             ..LdapEntryChanges::default()
         };
@@ -334,9 +327,9 @@ impl LdapServerSession {
 
     async fn change_object(
         &mut self,
-        change: ObjectChangeRequest,
-    ) -> Result<ClientViewOfObject, ServiceError> {
-        let sets_password = matches!(change.password, RequestedPasswordChange::Set(_));
+        change: ChangeRequest,
+    ) -> Result<VisibleObject, ServiceError> {
+        let sets_password = matches!(change.password, PasswordChange::Set(_));
         let service = &self.ldap.frontend.service;
         let changed = service.modify(&self.caller()?, change).await?.value;
         if sets_password {
@@ -347,19 +340,16 @@ impl LdapServerSession {
 
     /// Returns the organizational unit and name of the account or group to which a DN refers. The object need not
     /// exist.
-    fn object(&self, dn: &str) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+    fn object(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), LdapError> {
         let tree = &self.ldap.settings.tree;
         tree.object(tree.entry_kind(&parse(dn)?))
     }
 
     /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the login name of a
     /// service, or one below `ou=services` that of a person, because people and services share one set of login names.
-    async fn existing(
-        &self,
-        dn: &str,
-    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapRequestFailure> {
+    async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
         let (unit, named) = self.object(dn)?;
-        if unit != LdapOrganizationalUnit::Groups {
+        if unit != OrgUnit::Groups {
             let found = self.reading().await?.find(&named)?;
             if found.is_some_and(|it| it.kind != unit.kind()) {
                 let above = self.ldap.settings.tree.unit(unit);
@@ -371,7 +361,7 @@ impl LdapServerSession {
 }
 
 /// Result of a successful change. Its diagnostic message names a weak password and the values that were left out.
-fn success_with_warnings(changed: &ClientViewOfObject, left_out: &[String]) -> LdapResult {
+fn success_with_warnings(changed: &VisibleObject, left_out: &[String]) -> LdapResult {
     let mut warnings = Vec::new();
     if !left_out.is_empty() {
         warnings.push(format!("values were left out: {}", left_out.join("; ")));

@@ -2,7 +2,7 @@
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{DirectoryObject, ObjectKind, POSIX_NUMBER, Schema};
-use quorid_formats::ldap::dn::same;
+use quorid_formats::ldap::dn::eq_normalized;
 
 use super::{
     modifications::{LdapAttributeModification, LdapModificationKind},
@@ -46,7 +46,7 @@ pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModifica
         .iter()
         .filter(|it| it.action != LdapModificationKind::Delete);
     let mut classes = added.flat_map(|it| &it.values);
-    classes.any(|class| same(class, posix(kind)[0]))
+    classes.any(|class| eq_normalized(class, posix(kind)[0]))
 }
 
 /// Refuses changes of `objectClass` that the entry would not show. `after` is the object with the other changes of the
@@ -58,7 +58,7 @@ pub(super) fn check_changes(
     changes: &[LdapAttributeModification],
     is_permissive: bool,
 ) -> Result<(), LdapError> {
-    let has = |classes: &[&str], class: &str| classes.iter().any(|it| same(it, class));
+    let has = |classes: &[&str], class: &str| classes.iter().any(|it| eq_normalized(it, class));
     let (had, will_have) = (of(schema, before), of(schema, after));
     let possible = with(before.kind, true, true);
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
@@ -89,7 +89,7 @@ pub(super) fn check_changes(
     }
     if let Some(class) = wanted
         .iter()
-        .find(|it| !has(&possible, it) && !same(it, "extensibleObject"))
+        .find(|it| !has(&possible, it) && !eq_normalized(it, "extensibleObject"))
     {
         let possible = possible.join(", ");
         return violation(format!(

@@ -17,15 +17,14 @@ use ldap3_proto::{
     proto::{LdapExtendedResponse, LdapMsg, LdapOp, LdapResultCode},
 };
 use quorid_net::ports::{
-    ConcurrentLargeResponseLimit, IDLE, LargeResponsePermits, OPENING_TIMEOUT,
-    RemotePartyInfoAndLimits, TlsOrPlaintextStream,
+    IDLE, LargeResponseLimit, LargeResponsePermits, MaybeTlsStream, OPENING_TIMEOUT, Remote,
 };
 use quorid_runtime::seams::BoxedIo;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::codec::{Decoder, Encoder, Framed};
 use zeroize::Zeroize as _;
 
-use super::{ber, controls::UndecodedLdapControl, results::LdapError, session::LdapRequestFailure};
+use super::{ber, controls::UndecodedLdapControl, results::LdapError, session::Failure};
 
 /// Maximum nesting depth of the BER values in an LDAP message. Each level of a search filter adds one.
 pub(super) const DEPTH_MAX: usize = 64;
@@ -58,9 +57,9 @@ const REQUESTS: [(u64, bool); 10] = [
 
 /// Reads requests from an LDAP connection and writes responses to it.
 pub(super) struct LdapMessageStream {
-    io: Framed<TlsOrPlaintextStream, LdapRequestDecoder>,
-    remote: RemotePartyInfoAndLimits,
-    all: ConcurrentLargeResponseLimit,
+    io: Framed<MaybeTlsStream, LdapRequestDecoder>,
+    remote: Remote,
+    all: LargeResponseLimit,
     /// Memory reservation for the current LDAP request, if the request or its response is long.
     held: Option<LargeResponsePermits>,
     /// Maximum time to wait for the next request of the LDAP client.
@@ -76,11 +75,7 @@ pub(super) struct LdapRequest {
 }
 
 impl LdapMessageStream {
-    pub(super) fn new(
-        stream: TlsOrPlaintextStream,
-        remote: RemotePartyInfoAndLimits,
-        all: ConcurrentLargeResponseLimit,
-    ) -> Self {
+    pub(super) fn new(stream: MaybeTlsStream, remote: Remote, all: LargeResponseLimit) -> Self {
         Self {
             io: Framed::new(stream, LdapRequestDecoder::up_to(SHORT_BYTES_MAX)),
             remote,
@@ -138,8 +133,8 @@ impl LdapMessageStream {
     /// LDAP programs close both sides at once. While requests are unread, the closed side may go unnoticed.
     pub(super) fn has_hung_up(&self) -> bool {
         match self.io.get_ref() {
-            TlsOrPlaintextStream::Left(encrypted) => encrypted.get_ref().0.has_hung_up(),
-            TlsOrPlaintextStream::Right(plain) => plain.has_hung_up(),
+            MaybeTlsStream::Left(encrypted) => encrypted.get_ref().0.has_hung_up(),
+            MaybeTlsStream::Right(plain) => plain.has_hung_up(),
         }
     }
 
@@ -148,32 +143,30 @@ impl LdapMessageStream {
     pub(super) fn into_stream(self) -> Option<BoxedIo> {
         let parts = self.io.into_parts();
         parts.read_buf.is_empty().then(|| match parts.io {
-            TlsOrPlaintextStream::Right(plain) => plain.into_io(),
-            encrypted @ TlsOrPlaintextStream::Left(_) => Box::new(encrypted),
+            MaybeTlsStream::Right(plain) => plain.into_io(),
+            encrypted @ MaybeTlsStream::Left(_) => Box::new(encrypted),
         })
     }
 
     /// Writes an LDAP message to the send buffer. The buffer is sent when it is full or flushed.
-    pub(super) async fn queue(&mut self, id: i32, op: LdapOp) -> Result<(), LdapRequestFailure> {
+    pub(super) async fn queue(&mut self, id: i32, op: LdapOp) -> Result<(), Failure> {
         self.feed(LdapMsg::new(id, op)).await
     }
 
     /// Writes an LDAP message, or some raw bytes of a message, to the send buffer.
-    pub(super) async fn feed<M>(&mut self, message: M) -> Result<(), LdapRequestFailure>
+    pub(super) async fn feed<M>(&mut self, message: M) -> Result<(), Failure>
     where
         LdapRequestDecoder: Encoder<M, Error = io::Error>,
     {
         let fed = timeout(TAKEN_WITHIN, self.io.feed(message)).await;
-        fed.map_or(Err(LdapRequestFailure::Gone), |fed| {
-            fed.map_err(|_| LdapRequestFailure::Gone)
-        })
+        fed.map_or(Err(Failure::Gone), |fed| fed.map_err(|_| Failure::Gone))
     }
 
-    pub(super) async fn flush(&mut self) -> Result<(), LdapRequestFailure> {
+    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
         let flush = SinkExt::<LdapMsg>::flush(&mut self.io);
         let flushed = timeout(TAKEN_WITHIN, flush).await;
-        flushed.map_or(Err(LdapRequestFailure::Gone), |flushed| {
-            flushed.map_err(|_| LdapRequestFailure::Gone)
+        flushed.map_or(Err(Failure::Gone), |flushed| {
+            flushed.map_err(|_| Failure::Gone)
         })
     }
 
@@ -388,11 +381,8 @@ mod tests {
         let protocol = || PortProtocolConfig {
             handler: Box::new(|stream, remote, _| {
                 Box::pin(async move {
-                    let mut wire = LdapMessageStream::new(
-                        stream,
-                        remote,
-                        ConcurrentLargeResponseLimit::default(),
-                    );
+                    let mut wire =
+                        LdapMessageStream::new(stream, remote, LargeResponseLimit::default());
                     while let Some(Ok(_)) = wire.next().await {}
                     None
                 })

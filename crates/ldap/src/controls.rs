@@ -9,7 +9,7 @@ use quorid_directory::Schema;
 
 use super::{
     ber,
-    entry::RequestedLdapAttributes,
+    entry::AttributeSelection,
     filter_limits::is_bounded,
     results::LdapError,
     sorting::{LdapSortControl, LdapSortKey},
@@ -73,9 +73,9 @@ pub(super) struct LdapRequestControls {
     /// Filter of the LDAP assertion control. The request fails unless the entry matches this filter.
     pub(super) assertion: Option<LdapFilter>,
     /// Attributes that the LDAP pre-read control returns, with their values before the change.
-    pub(super) before: Option<RequestedLdapAttributes>,
+    pub(super) before: Option<AttributeSelection>,
     /// Attributes that the LDAP post-read control returns, with their values after the change.
-    pub(super) after: Option<RequestedLdapAttributes>,
+    pub(super) after: Option<AttributeSelection>,
     /// Conditions of the LDAP matched values control. A search returns an attribute value if it meets one of them.
     pub(super) values: Vec<LdapFilter>,
     pub(super) derefs: Vec<LdapDereferenceSpec>,
@@ -101,13 +101,13 @@ pub(super) struct LdapPagedResultsControl {
 #[derive(Debug)]
 pub(super) struct LdapDereferenceSpec {
     pub(super) attribute: String,
-    pub(super) wanted: RequestedLdapAttributes,
+    pub(super) wanted: AttributeSelection,
 }
 
 /// Error codes of the LDAP password policy control. Codes that would help an attacker, such as "password expired", are
 /// left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LdapPasswordPolicyErrorCode {
+pub(super) enum PolicyError {
     AccountLocked = 1,
     NotAllowed = 3,
     OldPasswordNeeded = 4,
@@ -180,10 +180,10 @@ impl LdapRequestControls {
         op: &LdapOp,
         controls: &[UndecodedLdapControl],
     ) -> Result<Self, LdapError> {
-        let mut beside = Self::default();
+        let mut request_controls = Self::default();
         for control in controls {
             if control.is_for(op) {
-                let understood = beside.add(schema, control);
+                let understood = request_controls.add(schema, control);
                 understood.ok_or_else(|| {
                     let why = format!("the value of the control {} is malformed", control.oid);
                     LdapError::new(LdapResultCode::ProtocolError, why)
@@ -195,18 +195,23 @@ impl LdapRequestControls {
                 return Err(LdapError::new(code, why));
             }
         }
-        let mut filters = beside.assertion.iter().chain(&beside.values);
-        let derefs = beside.derefs.iter().map(|it| &it.wanted);
-        let mut wanted = derefs.chain(&beside.before).chain(&beside.after);
-        if beside.values.len() > VALUES_MAX
-            || beside.derefs.len() > DEREFS_MAX
-            || !wanted.all(RequestedLdapAttributes::is_bounded)
+        let mut filters = request_controls
+            .assertion
+            .iter()
+            .chain(&request_controls.values);
+        let derefs = request_controls.derefs.iter().map(|it| &it.wanted);
+        let mut wanted = derefs
+            .chain(&request_controls.before)
+            .chain(&request_controls.after);
+        if request_controls.values.len() > VALUES_MAX
+            || request_controls.derefs.len() > DEREFS_MAX
+            || !wanted.all(AttributeSelection::is_bounded)
             || !filters.all(is_bounded)
         {
             let why = "a control of the request has too many conditions, or too many attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why));
         }
-        Ok(beside)
+        Ok(request_controls)
     }
 
     /// Decodes the value of one LDAP control. `None` if the value is invalid.
@@ -239,14 +244,14 @@ impl LdapRequestControls {
                 self.assertion = Some(LdapFilter::try_from(filter).ok()?);
             }
             PRE_READ => {
-                self.before = Some(RequestedLdapAttributes::new(
+                self.before = Some(AttributeSelection::new(
                     schema,
                     &ber::texts(value??)?,
                     false,
                 ))
             }
             POST_READ => {
-                self.after = Some(RequestedLdapAttributes::new(
+                self.after = Some(AttributeSelection::new(
                     schema,
                     &ber::texts(value??)?,
                     false,
@@ -276,13 +281,13 @@ impl LdapDereferenceSpec {
         let [attribute, wanted] = value.expect_constructed()?.try_into().ok()?;
         Some(Self {
             attribute: ber::text(attribute)?,
-            wanted: RequestedLdapAttributes::new(schema, &ber::texts(wanted)?, false),
+            wanted: AttributeSelection::new(schema, &ber::texts(wanted)?, false),
         })
     }
 }
 
 fn answer(oid: &str, value: Tag) -> LdapControl {
-    of_value(oid, ber::written(value))
+    of_value(oid, ber::to_bytes(value))
 }
 
 fn of_value(oid: &str, value: Vec<u8>) -> LdapControl {
@@ -302,7 +307,7 @@ pub(super) fn next_page(cookie: Vec<u8>) -> LdapControl {
 
 /// Creates the LDAP response control for sorting, with a result code and, after a failure, the attribute that caused
 /// it.
-pub(super) fn sorted(code: LdapResultCode, attribute: Option<&str>) -> LdapControl {
+pub(super) fn sort_response(code: LdapResultCode, attribute: Option<&str>) -> LdapControl {
     let attribute = attribute.map(|name| ber::tagged(0, ber::octets(name)));
     let code = ber::enumerated(code as i64);
     let parts = [code].into_iter().chain(attribute).collect();
@@ -316,17 +321,17 @@ pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
 
 /// Creates the LDAP response control for dereferencing. `values` holds the encoded attributes of the referenced
 /// entries.
-pub(super) fn dereferenced(values: &[Vec<u8>]) -> LdapControl {
+pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
     let values = values.concat();
     let length = u32::try_from(values.len()).expect("they are bounded");
     of_value(
         DEREF,
-        [&ber::begun(ber::SEQUENCE, length)[..], &values].concat(),
+        [&ber::encode_header(ber::SEQUENCE, length)[..], &values].concat(),
     )
 }
 
 /// Creates the LDAP response control for password policy. `error` is the reason for a refused password.
-pub(super) fn password_policy(error: Option<LdapPasswordPolicyErrorCode>) -> LdapControl {
+pub(super) fn password_policy(error: Option<PolicyError>) -> LdapControl {
     let error = error.map(|error| ber::tagged(1, ber::enumerated(error as i64)));
     answer(PASSWORD_POLICY, ber::sequence(error.into_iter().collect()))
 }

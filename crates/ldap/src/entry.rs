@@ -6,7 +6,7 @@ use quorid_directory::{
     POSIX_NUMBER, Schema,
 };
 use quorid_formats::ldap::LOCKED_FOR_GOOD;
-use quorid_service::{AccessCheckedDirectoryReader, GroupMemberCursor, ServiceError};
+use quorid_service::{GroupMemberCursor, Reader, ServiceError};
 
 use super::{
     classes,
@@ -27,7 +27,7 @@ const AT_ONCE: usize = 250;
 
 /// Selection of the LDAP attributes that a search returns.
 #[derive(Debug, Default, Clone)]
-pub(super) struct RequestedLdapAttributes {
+pub(super) struct AttributeSelection {
     /// Whether the client selected all user attributes: the LDAP request lists `*` or no attribute names.
     all: bool,
     /// Whether the client selected all operational attributes: the LDAP request lists `+`.
@@ -42,19 +42,19 @@ pub(super) struct RequestedLdapAttributes {
 }
 
 /// LDAP entry of an account or group.
-pub(super) struct AccountOrGroupLdapEntry {
+pub(super) struct ObjectEntry {
     pub(super) entry: LdapSearchResultEntry,
     /// Member lists that are too long to hold in memory. They are read while the LDAP entry is sent.
-    pub(super) lists: Vec<LargeGroupMembersAttribute>,
+    pub(super) lists: Vec<MemberList>,
 }
 
 /// LDAP attribute that lists the members of a large group.
-pub(super) struct LargeGroupMembersAttribute {
+pub(super) struct MemberList {
     pub(super) name: &'static str,
     pub(super) members: GroupMemberCursor,
 }
 
-impl RequestedLdapAttributes {
+impl AttributeSelection {
     pub(super) fn new(schema: &Schema, asked: &[String], only_types: bool) -> Self {
         let names: Vec<_> = asked
             .iter()
@@ -107,13 +107,13 @@ impl RequestedLdapAttributes {
 
 /// Builder for an LDAP entry. It adds only the attributes that the client selected.
 pub(super) struct LdapEntryBuilder<'a> {
-    wanted: &'a RequestedLdapAttributes,
+    wanted: &'a AttributeSelection,
     entry: LdapSearchResultEntry,
-    lists: Vec<LargeGroupMembersAttribute>,
+    lists: Vec<MemberList>,
 }
 
 impl<'a> LdapEntryBuilder<'a> {
-    pub(super) fn new(dn: String, wanted: &'a RequestedLdapAttributes) -> Self {
+    pub(super) fn new(dn: String, wanted: &'a AttributeSelection) -> Self {
         Self {
             wanted,
             entry: LdapSearchResultEntry {
@@ -174,7 +174,7 @@ impl<'a> LdapEntryBuilder<'a> {
         tree: &LdapTreeLayout,
         name: &'static str,
         members: &GroupMemberCursor,
-        few: Option<&[GroupMemberKindAndName]>,
+        few: Option<&[NamedMember]>,
     ) -> Result<(), ServiceError> {
         let Some(few) = few else {
             match self.wanted.only_types {
@@ -182,7 +182,7 @@ impl<'a> LdapEntryBuilder<'a> {
                     atype: name.to_owned(),
                     vals: Vec::new(),
                 }),
-                false => self.lists.push(LargeGroupMembersAttribute {
+                false => self.lists.push(MemberList {
                     name,
                     members: members.clone(),
                 }),
@@ -190,11 +190,11 @@ impl<'a> LdapEntryBuilder<'a> {
             return Ok(());
         };
         self.user(name, || {
-            Ok(few.iter().map(|it| listed(tree, name, it)).collect())
+            Ok(few.iter().map(|it| member_value(tree, name, it)).collect())
         })
     }
 
-    pub(super) fn done(mut self) -> LdapSearchResultEntry {
+    pub(super) fn finish(mut self) -> LdapSearchResultEntry {
         if !self.wanted.only_types {
             // Attributes whose values were all filtered out by the LDAP matched values control are
             // removed last. Removed earlier, they would count as missing and get a computed value.
@@ -205,28 +205,28 @@ impl<'a> LdapEntryBuilder<'a> {
 }
 
 /// Kind and name of a group member.
-type GroupMemberKindAndName = (ObjectKind, String);
+type NamedMember = (ObjectKind, String);
 
 /// Formats a group member as a value of the LDAP attribute `attribute`: a login name for `memberUid`, else a DN.
-fn listed(tree: &LdapTreeLayout, attribute: &str, (kind, name): &GroupMemberKindAndName) -> String {
+fn member_value(tree: &LdapTreeLayout, attribute: &str, (kind, name): &NamedMember) -> String {
     match attribute {
         "memberUid" => name.clone(),
         _ => tree.entry(*kind, name),
     }
 }
 
-impl LargeGroupMembersAttribute {
+impl MemberList {
     /// Reads the next members of a large group. Returns only the attribute values that the client selected, so the
     /// result can be empty although more members follow.
     pub(super) fn next(
         &self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         tree: &LdapTreeLayout,
-        wanted: &RequestedLdapAttributes,
+        wanted: &AttributeSelection,
         members: &mut GroupMemberCursor,
     ) -> Result<Vec<String>, ServiceError> {
         let next = reading.next_members(members, AT_ONCE)?.into_iter();
-        let mut next: Vec<_> = next.map(|it| listed(tree, self.name, &it)).collect();
+        let mut next: Vec<_> = next.map(|it| member_value(tree, self.name, &it)).collect();
         next.retain(|value| wanted.shows(self.name, value));
         Ok(next)
     }
@@ -234,33 +234,33 @@ impl LargeGroupMembersAttribute {
 
 /// Converts an account or group to an LDAP entry.
 pub(super) fn entry(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &RequestedLdapAttributes,
-) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    wanted: &AttributeSelection,
+) -> Result<ObjectEntry, ServiceError> {
     build_entry(reading, tree, object, wanted, false)
 }
 
 /// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in steps, which
 /// matters if many of them were removed.
 pub(super) fn entry_to_stream(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &RequestedLdapAttributes,
-) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+    wanted: &AttributeSelection,
+) -> Result<ObjectEntry, ServiceError> {
     // A search for attribute names alone must know at once whether the group has members.
     build_entry(reading, tree, object, wanted, !wanted.only_types)
 }
 
 fn build_entry(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &RequestedLdapAttributes,
+    wanted: &AttributeSelection,
     streams_unsettled: bool,
-) -> Result<AccountOrGroupLdapEntry, ServiceError> {
+) -> Result<ObjectEntry, ServiceError> {
     let name = match object.kind {
         ObjectKind::Person | ObjectKind::Service => object.login_name(),
         ObjectKind::Group => object.group_name(),
@@ -268,7 +268,7 @@ fn build_entry(
     let dn = tree.entry(object.kind, name);
     let mut filling = LdapEntryBuilder::new(dn.clone(), wanted);
     filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
-    own(reading, tree, object, &mut filling)?;
+    add_stored_attributes(reading, tree, object, &mut filling)?;
     match object.kind {
         ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
         ObjectKind::Person | ObjectKind::Service => account(reading, object, &mut filling)?,
@@ -295,15 +295,15 @@ fn build_entry(
         filling.operational(by, || actor(reading, tree, stamp))?;
     }
     let lists = std::mem::take(&mut filling.lists);
-    Ok(AccountOrGroupLdapEntry {
-        entry: filling.done(),
+    Ok(ObjectEntry {
+        entry: filling.finish(),
         lists,
     })
 }
 
 /// Adds the stored attributes of an account or group to its LDAP entry.
-fn own(
-    reading: &AccessCheckedDirectoryReader,
+fn add_stored_attributes(
+    reading: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     filling: &mut LdapEntryBuilder<'_>,
@@ -318,7 +318,7 @@ fn own(
             }
             let shown = || {
                 let values = values.iter();
-                let values = values.map(|value| values::shown(reading, tree, row, value));
+                let values = values.map(|value| values::format_value(reading, tree, row, value));
                 let values = values.collect::<Result<Vec<_>, _>>()?;
                 Ok(values.into_iter().flatten().collect())
             };
@@ -334,7 +334,7 @@ fn own(
 /// Adds the LDAP attributes that an account's object classes require but the account lacks, with computed values. Also
 /// adds the attributes that mark a locked account.
 fn account(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     object: &DirectoryObject,
     filling: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
@@ -377,7 +377,7 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
 }
 
 fn members(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
     group: &DirectoryObject,
     streams_unsettled: bool,
@@ -412,9 +412,9 @@ fn members(
 
 /// Returns all members of a group. `None` if the group has more than `HELD_MAX` members.
 fn all_if_few(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     mut members: GroupMemberCursor,
-) -> Result<Option<Vec<GroupMemberKindAndName>>, ServiceError> {
+) -> Result<Option<Vec<NamedMember>>, ServiceError> {
     let mut all = Vec::new();
     while !members.have_ended() {
         all.append(&mut reading.next_members(&mut members, HELD_MAX + 1)?);
@@ -426,7 +426,7 @@ fn all_if_few(
 }
 
 fn actor(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
     stamp: &ChangeMetadata,
 ) -> Result<Vec<String>, ServiceError> {

@@ -9,12 +9,12 @@ use quorid_directory::{
     ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute,
     SearchFilter, Time, WildcardTextPattern,
 };
-use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::LdapDistinguishedName, usual_attribute_name};
+use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::Dn, usual_attribute_name};
 use quorid_service::ServiceError;
 
 use super::{
     subschema::resolve,
-    tree::{LdapEntryNamedByDn, LdapTreeLayout},
+    tree::{DnTarget, LdapTreeLayout},
     values,
 };
 
@@ -39,13 +39,13 @@ const WITHOUT_VALUES: [&str; 2] = ["pwdreset", "pwdchangedtime"];
 
 /// Comparison operator of a condition in an LDAP filter.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum LdapComparisonOperator {
+enum Comparison {
     Equal,
     AtLeast,
     AtMost,
 }
 
-impl LdapComparisonOperator {
+impl Comparison {
     fn range<T: Copy>(self, (first, last): (T, T), (lowest, highest): (T, T)) -> RangeInclusive<T> {
         match self {
             Self::Equal => first..=last,
@@ -93,15 +93,15 @@ impl LdapFilterConverter<'_> {
             LdapFilter::Or(filters) => SearchFilter::Or(all(filters)?),
             LdapFilter::Not(filter) => SearchFilter::Not(Box::new(self.condition(filter)?)),
             LdapFilter::Present(name) => self.present(name),
-            LdapFilter::Substring(name, parts) => self.like(name, parts),
+            LdapFilter::Substring(name, parts) => self.substring_filter(name, parts),
             LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
-                self.compared(name, value, LdapComparisonOperator::Equal)?
+                self.comparison_filter(name, value, Comparison::Equal)?
             }
             LdapFilter::GreaterOrEqual(name, value) => {
-                self.compared(name, value, LdapComparisonOperator::AtLeast)?
+                self.comparison_filter(name, value, Comparison::AtLeast)?
             }
             LdapFilter::LessOrEqual(name, value) => {
-                self.compared(name, value, LdapComparisonOperator::AtMost)?
+                self.comparison_filter(name, value, Comparison::AtMost)?
             }
             LdapFilter::Extensible(asked) => self.by_rule(asked)?,
         })
@@ -134,10 +134,10 @@ impl LdapFilterConverter<'_> {
                 .next()
                 .is_some() =>
             {
-                nothing()
+                match_none()
             }
             0 if WITHOUT_VALUES.contains(&&*resolve(self.schema, name).to_ascii_lowercase()) => {
-                nothing()
+                match_none()
             }
             0 => SearchFilter::Undefined,
             1 => conditions.remove(0),
@@ -183,7 +183,7 @@ impl LdapFilterConverter<'_> {
         }
     }
 
-    fn like(&self, name: &str, parts: &LdapSubstringFilter) -> SearchFilter {
+    fn substring_filter(&self, name: &str, parts: &LdapSubstringFilter) -> SearchFilter {
         let like = pattern(parts);
         let own = self.any(name, |row| SearchFilter::Like {
             attribute: row.number,
@@ -225,11 +225,11 @@ impl LdapFilterConverter<'_> {
         SearchFilter::Or(vec![own, made])
     }
 
-    fn compared(
+    fn comparison_filter(
         &self,
         name: &str,
         value: &str,
-        order: LdapComparisonOperator,
+        order: Comparison,
     ) -> Result<SearchFilter, ServiceError> {
         let seconds = || {
             let time = quorid_formats::ldap::parse_time(value)?;
@@ -250,87 +250,81 @@ impl LdapFilterConverter<'_> {
                 ),
                 Err(_) => SearchFilter::Undefined,
             },
-            ("objectclass", LdapComparisonOperator::Equal) => self.of_class(value),
-            ("entryuuid", LdapComparisonOperator::Equal) => match value.parse::<ObjectId>() {
-                Ok(id) => one(id),
+            ("objectclass", Comparison::Equal) => self.of_class(value),
+            ("entryuuid", Comparison::Equal) => match value.parse::<ObjectId>() {
+                Ok(id) => match_id(id),
                 Err(_) => SearchFilter::Undefined,
             },
-            ("entrydn", LdapComparisonOperator::Equal) => {
-                self.object(value)?.map_or(nothing(), |it| one(it.id))
-            }
-            ("memberof", LdapComparisonOperator::Equal) => self.member_of(value)?,
-            ("pwdaccountlockedtime", LdapComparisonOperator::Equal) => match value {
+            ("entrydn", Comparison::Equal) => self
+                .object(value)?
+                .map_or(match_none(), |it| match_id(it.id)),
+            ("memberof", Comparison::Equal) => self.member_of(value)?,
+            ("pwdaccountlockedtime", Comparison::Equal) => match value {
                 LOCKED_FOR_GOOD => self.login_refused(),
-                _ => nothing(),
+                _ => match_none(),
             },
-            ("nsaccountlock" | "logindisabled", LdapComparisonOperator::Equal) => {
+            ("nsaccountlock" | "logindisabled", Comparison::Equal) => {
                 match value.eq_ignore_ascii_case("TRUE") {
                     true => self.login_refused(),
-                    false => nothing(),
+                    false => match_none(),
                 }
             }
-            ("member" | "uniquemember", LdapComparisonOperator::Equal) => {
-                self.has_member(value, false)?
-            }
-            ("memberuid", LdapComparisonOperator::Equal) => {
+            ("member" | "uniquemember", Comparison::Equal) => self.has_member(value, false)?,
+            ("memberuid", Comparison::Equal) => {
                 let named = LoginName::parse(value).ok().map(ObjectSelector::LoginName);
                 let found = named.map(|named| (self.find)(&named)).transpose()?;
                 found
                     .flatten()
-                    .map_or(nothing(), |account| SearchFilter::HasMember {
+                    .map_or(match_none(), |account| SearchFilter::HasMember {
                         member: account.id,
                         at_any_depth: true,
                     })
             }
-            ("shadowexpire", LdapComparisonOperator::Equal) => match value {
+            ("shadowexpire", Comparison::Equal) => match value {
                 "1" => self.present(name),
-                _ => nothing(),
+                _ => match_none(),
             },
-            (_, LdapComparisonOperator::Equal) => {
-                let own = self.any(name, |row| self.valued(row, value, order));
+            (_, Comparison::Equal) => {
+                let own = self.any(name, |row| self.value_filter(row, value, order));
                 self.or_made(name, own, || WildcardTextPattern::exactly(value))
             }
-            _ => self.any(name, |row| self.valued(row, value, order)),
+            _ => self.any(name, |row| self.value_filter(row, value, order)),
         })
     }
 
     /// Converts the comparison of an attribute with a value to a filter. If no object can have the value, the filter is
     /// still valid, so that its negation matches: `(!(uidNumber=0))` finds all accounts with a number.
-    fn valued(
-        &self,
-        row: &SchemaAttribute,
-        text: &str,
-        order: LdapComparisonOperator,
-    ) -> SearchFilter {
+    fn value_filter(&self, row: &SchemaAttribute, text: &str, order: Comparison) -> SearchFilter {
         if row.syntax == AttributeSyntax::PosixNumber {
             let number = text.trim().parse().map(AttributeValue::Number);
             return number.map_or(SearchFilter::Undefined, |number| {
-                ordered(row, number, order)
+                operator_filter(row, number, order)
             });
         }
-        match values::parsed(self.tree, row, text).or_else(|error| error.unless_searched(text)) {
-            Ok(value) => ordered(row, value, order),
+        match values::parse_value(self.tree, row, text).or_else(|error| error.unless_searched(text))
+        {
+            Ok(value) => operator_filter(row, value, order),
             Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
                 SearchFilter::Undefined
             }
-            Err(_) if order == LdapComparisonOperator::Equal => nothing(),
-            Err(_) => ordered(row, AttributeValue::Text(text.to_owned()), order),
+            Err(_) if order == Comparison::Equal => match_none(),
+            Err(_) => operator_filter(row, AttributeValue::Text(text.to_owned()), order),
         }
     }
 
     /// Filter that matches accounts that are disabled, expired or not valid yet.
     fn login_refused(&self) -> SearchFilter {
-        let now = || values::stored(self.now);
+        let now = || values::time_value(self.now);
         let disabled = || AttributeValue::Text("true".to_owned());
         SearchFilter::Or(vec![
             self.any("disabled", |row| {
-                ordered(row, disabled(), LdapComparisonOperator::Equal)
+                operator_filter(row, disabled(), Comparison::Equal)
             }),
             self.any("valid-from", |row| {
-                ordered(row, now(), LdapComparisonOperator::AtLeast)
+                operator_filter(row, now(), Comparison::AtLeast)
             }),
             self.any("expires", |row| {
-                ordered(row, now(), LdapComparisonOperator::AtMost)
+                operator_filter(row, now(), Comparison::AtMost)
             }),
         ])
     }
@@ -356,7 +350,7 @@ impl LdapFilterConverter<'_> {
             "ldappublickey" => having(ObjectKind::ACCOUNTS, &["sshPublicKey"]),
             "groupofnames" | "groupofuniquenames" => SearchFilter::Kinds(ObjectKind::GROUPS),
             "posixgroup" => having(ObjectKind::GROUPS, &["gidNumber"]),
-            _ => nothing(),
+            _ => match_none(),
         }
     }
 
@@ -383,7 +377,7 @@ impl LdapFilterConverter<'_> {
                 | "1.3.6.1.4.1.1466.109.114.2"
                 | "distinguishednamematch"
                 | "2.5.13.1",
-            ) => self.compared(name, value, LdapComparisonOperator::Equal),
+            ) => self.comparison_filter(name, value, Comparison::Equal),
             _ => Ok(SearchFilter::Undefined),
         }
     }
@@ -392,7 +386,7 @@ impl LdapFilterConverter<'_> {
         let group = self
             .object(group)?
             .filter(|it| it.kind == ObjectKind::Group);
-        Ok(group.map_or(nothing(), |group| SearchFilter::MemberOf {
+        Ok(group.map_or(match_none(), |group| SearchFilter::MemberOf {
             group: group.id,
             at_any_depth: true,
         }))
@@ -400,16 +394,18 @@ impl LdapFilterConverter<'_> {
 
     fn has_member(&self, member: &str, at_any_depth: bool) -> Result<SearchFilter, ServiceError> {
         let member = self.object(member)?;
-        Ok(member.map_or(nothing(), |member| SearchFilter::HasMember {
-            member: member.id,
-            at_any_depth,
-        }))
+        Ok(
+            member.map_or(match_none(), |member| SearchFilter::HasMember {
+                member: member.id,
+                at_any_depth,
+            }),
+        )
     }
 
     /// Returns the account or group to which a DN refers. `None` if the object does not exist.
     fn object(&self, dn: &str) -> Result<Option<DirectoryObject>, ServiceError> {
-        let place = LdapDistinguishedName::parse(dn).map(|dn| self.tree.entry_kind(&dn));
-        let Ok(LdapEntryNamedByDn::Object(unit, named)) = place else {
+        let place = Dn::parse(dn).map(|dn| self.tree.entry_kind(&dn));
+        let Ok(DnTarget::Object(unit, named)) = place else {
             return Ok(None);
         };
         let found = (self.find)(&named)?;
@@ -431,16 +427,16 @@ fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
     }
 }
 
-fn ordered(
+fn operator_filter(
     row: &SchemaAttribute,
     value: AttributeValue,
-    order: LdapComparisonOperator,
+    order: Comparison,
 ) -> SearchFilter {
     let attribute = row.number;
     let (from, to) = match order {
-        LdapComparisonOperator::Equal => return SearchFilter::equal(attribute, value),
-        LdapComparisonOperator::AtLeast => (Some(value), None),
-        LdapComparisonOperator::AtMost => (None, Some(value)),
+        Comparison::Equal => return SearchFilter::equal(attribute, value),
+        Comparison::AtLeast => (Some(value), None),
+        Comparison::AtMost => (None, Some(value)),
     };
     SearchFilter::Between {
         attribute,
@@ -450,11 +446,11 @@ fn ordered(
 }
 
 /// Filter that no object matches.
-fn nothing() -> SearchFilter {
+fn match_none() -> SearchFilter {
     SearchFilter::Or(Vec::new())
 }
 
-fn one(id: ObjectId) -> SearchFilter {
+fn match_id(id: ObjectId) -> SearchFilter {
     SearchFilter::Ids([id].into())
 }
 

@@ -14,14 +14,14 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{ObjectKind, Schema, SearchFilter, Time};
-use quorid_formats::ldap::{dn::LdapDistinguishedName, parse_time};
+use quorid_formats::ldap::{dn::Dn, parse_time};
 use tokio_util::codec::{Decoder as _, Encoder as _};
 
 use super::{
-    ber::{octets, sequence, written},
+    ber::{octets, sequence, to_bytes},
     connection::{LdapDecodeProgress, LdapRequestDecoder},
     controls::{LdapRequestControls, SUPPORTED},
-    entry::RequestedLdapAttributes,
+    entry::AttributeSelection,
     filter::LdapFilterConverter,
     filter_limits::is_bounded,
     matched::shows,
@@ -40,23 +40,19 @@ pub fn check(data: &[u8]) {
         LdapRequestDecoder::up_to(data.len()).decode(&mut bytes)
     {
         look_at(&tree, &request.op);
-        if let Ok(beside) =
+        if let Ok(request_controls) =
             LdapRequestControls::new(Schema::builtin(), &request.op, &request.controls)
         {
-            look_beside(&tree, &beside);
+            exercise_controls(&tree, &request_controls);
         }
     }
 }
 
 fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
     for name in names(op) {
-        if let Ok(dn) = LdapDistinguishedName::parse(name) {
+        if let Ok(dn) = Dn::parse(name) {
             let text = dn.to_string();
-            assert_eq!(
-                LdapDistinguishedName::parse(&text).as_ref(),
-                Ok(&dn),
-                "{text}"
-            );
+            assert_eq!(Dn::parse(&text).as_ref(), Ok(&dn), "{text}");
             tree.entry_kind(&dn);
             tree.login_name(&dn);
         }
@@ -68,10 +64,9 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
     match op {
         LdapOp::SearchRequest(asked) if is_bounded(&asked.filter) => {
             condition(tree, &asked.filter);
-            let wanted =
-                RequestedLdapAttributes::new(Schema::builtin(), &asked.attrs, asked.typesonly);
+            let wanted = AttributeSelection::new(Schema::builtin(), &asked.attrs, asked.typesonly);
             let root = root::root(tree, &wanted, 1).expect("nothing is read");
-            root::fits(&root, &asked.filter);
+            root::entry_matches(&root, &asked.filter);
         }
         LdapOp::AddRequest(asked) => asked.attributes.iter().cloned().for_each(change),
         LdapOp::ModifyRequest(asked) => {
@@ -83,17 +78,22 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
     }
 }
 
-fn look_beside(tree: &LdapTreeLayout, beside: &LdapRequestControls) {
-    if let Some(assertion) = &beside.assertion {
+fn exercise_controls(tree: &LdapTreeLayout, request_controls: &LdapRequestControls) {
+    if let Some(assertion) = &request_controls.assertion {
         condition(tree, assertion);
     }
-    shows(Schema::builtin(), &beside.values, "mail", "ana@example.org");
-    if let Some(page) = &beside.page
+    shows(
+        Schema::builtin(),
+        &request_controls.values,
+        "mail",
+        "ana@example.org",
+    );
+    if let Some(page) = &request_controls.page
         && let Some(spot) = LdapSortCursor::of_cookie(&page.cookie)
     {
         assert_eq!(spot.cookie(), page.cookie);
     }
-    if let Some(order) = &beside.order {
+    if let Some(order) = &request_controls.order {
         drop(order.check(Schema::builtin()));
     }
 }
@@ -222,16 +222,16 @@ fn control_values() -> [Option<Vec<u8>>; SUPPORTED.len()] {
     };
     [
         Some(page.inner),
-        Some(written(keys)),
-        Some(written(filter("(&(cn=a*)(!(title=b)))"))),
-        Some(written(texts(&["*"]))),
-        Some(written(texts(&["entryUSN"]))),
-        Some(written(sequence(vec![
+        Some(to_bytes(keys)),
+        Some(to_bytes(filter("(&(cn=a*)(!(title=b)))"))),
+        Some(to_bytes(texts(&["*"]))),
+        Some(to_bytes(texts(&["entryUSN"]))),
+        Some(to_bytes(sequence(vec![
             filter("(mail=*.org)"),
             filter("(cn=*)"),
         ]))),
         None,
-        Some(written(sequence(vec![deref]))),
+        Some(to_bytes(sequence(vec![deref]))),
         None,
         None,
     ]

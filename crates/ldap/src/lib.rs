@@ -30,7 +30,7 @@ mod values;
 
 use std::sync::Arc;
 
-use quorid_frontend::SharedFrontendServices;
+use quorid_frontend::Frontend;
 use quorid_net::ports::{PlaintextConnectionPolicy, PortProtocolConfig};
 
 pub use self::tree::LdapTreeLayout;
@@ -54,15 +54,12 @@ pub struct LdapListenerSettings {
 
 /// Server state and settings that all LDAP connections share.
 struct SharedLdapServerState {
-    frontend: Arc<SharedFrontendServices>,
+    frontend: Arc<Frontend>,
     settings: LdapListenerSettings,
 }
 
 /// Creates the protocol handler for an LDAP port, which accepts both TLS from the first byte and StartTLS.
-pub fn protocol(
-    frontend: Arc<SharedFrontendServices>,
-    settings: LdapListenerSettings,
-) -> PortProtocolConfig {
+pub fn protocol(frontend: Arc<Frontend>, settings: LdapListenerSettings) -> PortProtocolConfig {
     let ldap = Arc::new(SharedLdapServerState { frontend, settings });
     PortProtocolConfig {
         handler: Box::new(move |stream, remote, phase| {

@@ -3,7 +3,7 @@
 
 use ldap3_proto::proto::LdapFilter;
 use quorid_directory::Schema;
-use quorid_formats::ldap::dn::same;
+use quorid_formats::ldap::dn::eq_normalized;
 
 use super::{filter::pattern, subschema::resolve};
 
@@ -13,21 +13,21 @@ pub(super) fn shows(schema: &Schema, filters: &[LdapFilter], name: &str, value: 
     filters.is_empty()
         || filters
             .iter()
-            .any(|filter| fits(schema, filter, name, value))
+            .any(|filter| value_matches(schema, filter, name, value))
 }
 
-fn fits(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) -> bool {
+fn value_matches(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) -> bool {
     let is = |asked: &str| resolve(schema, asked).eq_ignore_ascii_case(name);
     match filter {
         LdapFilter::Present(asked) => is(asked),
         LdapFilter::Equality(asked, text) | LdapFilter::Approx(asked, text) => {
-            is(asked) && same(value, text)
+            is(asked) && eq_normalized(value, text)
         }
         LdapFilter::Substring(asked, parts) => is(asked) && pattern(parts).matches(value),
         LdapFilter::GreaterOrEqual(asked, text) => is(asked) && !is_before(value, text),
         LdapFilter::LessOrEqual(asked, text) => is(asked) && !is_before(text, value),
         LdapFilter::Extensible(asked) => {
-            asked.type_.as_deref().is_none_or(is) && same(value, &asked.match_value)
+            asked.type_.as_deref().is_none_or(is) && eq_normalized(value, &asked.match_value)
         }
         // RFC 3876 allows only conditions without `&`, `|` and `!` in a matched values control.
         LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => false,

@@ -7,16 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{
-    GROUP_NAME, GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector,
-    ValidatedGroupName,
+    GROUP_NAME, GroupMemberEdits, GroupName, LoginName, ObjectId, ObjectKind, ObjectSelector,
 };
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
 use super::{
     modifications::{LdapAttributeModification, LdapModificationKind, invalid},
     results::LdapError,
     search::parse,
-    tree::{LdapEntryNamedByDn, LdapTreeLayout},
+    tree::{DnTarget, LdapTreeLayout},
 };
 
 const BY_NAME: &str = "memberuid";
@@ -53,7 +52,7 @@ pub(super) fn named_members(
         }
         let dn = parse(value)?;
         let entry = tree.entry_kind(&dn);
-        let is_placeholder = matches!(entry, LdapEntryNamedByDn::Nowhere { .. })
+        let is_placeholder = matches!(entry, DnTarget::Nowhere { .. })
             && matches!(dn.parts(), [only] if only.attribute == "cn" && PLACEHOLDERS.iter().any(|it| only.value.eq_ignore_ascii_case(it)));
         if !is_placeholder {
             members.push(tree.object(entry)?.1);
@@ -64,7 +63,7 @@ pub(super) fn named_members(
 
 /// Members of an existing group while the modifications of a request are applied.
 pub(super) struct LdapMembersDraft<'a> {
-    reading: &'a AccessCheckedDirectoryReader,
+    reading: &'a Reader,
     group: ObjectId,
     /// Whether members may be added that are there, and deleted that are not.
     is_permissive: bool,
@@ -88,11 +87,7 @@ struct Membership {
 }
 
 impl<'a> LdapMembersDraft<'a> {
-    pub(super) fn new(
-        reading: &'a AccessCheckedDirectoryReader,
-        group: ObjectId,
-        is_permissive: bool,
-    ) -> Self {
+    pub(super) fn new(reading: &'a Reader, group: ObjectId, is_permissive: bool) -> Self {
         Self {
             reading,
             group,
@@ -131,7 +126,7 @@ impl<'a> LdapMembersDraft<'a> {
             for (index, member) in members.into_iter().enumerate() {
                 self.change(name, member, is_added, keeps_groups)?;
                 if index % AT_ONCE == AT_ONCE - 1 {
-                    self.reading.turn().await;
+                    self.reading.wait_for_turn().await;
                 }
             }
         }
@@ -173,7 +168,9 @@ impl<'a> LdapMembersDraft<'a> {
             (false, _) if !is_shown && !self.is_permissive => {
                 return Err(LdapError::no_such_value(name));
             }
-            (false, Some(group)) if keeps_groups => return Err(stays(&member, &group)),
+            (false, Some(group)) if keeps_groups => {
+                return Err(nested_member_error(&member, &group));
+            }
             (true, Some(_)) if !stored.is_direct => {}
             (false, _) if !stored.is_direct => drop(self.direct.remove(&member)),
             _ => drop(self.direct.insert(member, is_added)),
@@ -219,11 +216,11 @@ impl<'a> LdapMembersDraft<'a> {
                     && keeps_groups
                     && let Some(group) = self.membership(&member)?.through
                 {
-                    return Err(stays(&member, &group));
+                    return Err(nested_member_error(&member, &group));
                 }
                 self.direct.insert(member, false);
             }
-            self.reading.turn().await;
+            self.reading.wait_for_turn().await;
         }
         self.direct
             .extend(missing.into_iter().chain(direct).map(|it| (it, true)));
@@ -258,7 +255,7 @@ impl<'a> LdapMembersDraft<'a> {
 
 fn selector(kind: ObjectKind, name: String) -> Option<ObjectSelector> {
     match kind {
-        ObjectKind::Group => ValidatedGroupName::from_stored(name)
+        ObjectKind::Group => GroupName::from_stored(name)
             .ok()
             .map(ObjectSelector::GroupName),
         ObjectKind::Person | ObjectKind::Service => LoginName::from_stored(name)
@@ -268,7 +265,7 @@ fn selector(kind: ObjectKind, name: String) -> Option<ObjectSelector> {
 }
 
 /// Error for removing a value of `memberUid` that a nested group provides.
-fn stays(member: &ObjectSelector, group: &str) -> LdapError {
+fn nested_member_error(member: &ObjectSelector, group: &str) -> LdapError {
     let why = format!(
         "{member} would stay in memberUid, as a member of the nested group `{group}`; change that group, or the \
          attribute member"

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use ldap3_proto::proto::{LdapModifyType, LdapPartialAttribute, LdapResultCode};
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, ObjectKind,
-    ObjectSelector, POSIX_NUMBER, REAL_NAME, Schema, SchemaAttribute, StoredPasswordHash,
+    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, ClearTextPassword,
+    DirectoryObject, EditAction, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, ObjectKind, ObjectSelector,
+    POSIX_NUMBER, REAL_NAME, Schema, SchemaAttribute, StoredHash,
 };
 use quorid_passwords::{given_hash, has_hash_scheme};
-use quorid_service::{AccessCheckedDirectoryReader, ObjectChangeRequest, RequestedPasswordChange};
+use quorid_service::{ChangeRequest, PasswordChange, Reader};
 
 use super::{
     classes,
@@ -20,7 +20,7 @@ use super::{
     member_changes::is_member_attribute,
     results::LdapError,
     subschema::resolve,
-    tree::{LdapOrganizationalUnit, LdapTreeLayout},
+    tree::{LdapTreeLayout, OrgUnit},
     values,
 };
 
@@ -60,11 +60,11 @@ pub(super) struct LdapAttributeModification {
     pub(super) values: Vec<String>,
 }
 
-/// LDAP change request, split into the parts of an `ObjectChangeRequest`.
+/// LDAP change request, split into the parts of a `ChangeRequest`.
 #[derive(Default)]
 pub(super) struct LdapEntryChanges {
-    pub(super) edits: Vec<AttributeValuesEdit>,
-    pub(super) password: Option<RequestedPasswordChange>,
+    pub(super) edits: Vec<AttributeEdit>,
+    pub(super) password: Option<PasswordChange>,
     pub(super) current_password: Option<ClearTextPassword>,
     /// Modifications of a group's members.
     pub(super) members: Vec<LdapAttributeModification>,
@@ -78,7 +78,7 @@ pub(super) struct LdapEntryChanges {
 
 /// Entry that an LDAP request adds or modifies.
 pub(super) struct LdapEntryDraft<'a> {
-    reading: &'a AccessCheckedDirectoryReader,
+    reading: &'a Reader,
     tree: &'a LdapTreeLayout,
     kind: ObjectKind,
     /// Stored object. `None` for a new entry.
@@ -102,11 +102,7 @@ struct DraftAttribute<'a> {
 
 impl<'a> LdapEntryDraft<'a> {
     /// Starts the draft of a new entry.
-    pub(super) fn new(
-        reading: &'a AccessCheckedDirectoryReader,
-        tree: &'a LdapTreeLayout,
-        kind: ObjectKind,
-    ) -> Self {
+    pub(super) fn new(reading: &'a Reader, tree: &'a LdapTreeLayout, kind: ObjectKind) -> Self {
         Self {
             reading,
             tree,
@@ -121,7 +117,7 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Starts the draft of an existing entry.
     pub(super) fn of(
-        reading: &'a AccessCheckedDirectoryReader,
+        reading: &'a Reader,
         tree: &'a LdapTreeLayout,
         before: &'a DirectoryObject,
         is_permissive: bool,
@@ -256,25 +252,25 @@ impl<'a> LdapEntryDraft<'a> {
         Ok(DraftAttribute {
             name: name.to_owned(),
             row,
-            values: self.stored(row.number).to_vec(),
+            values: self.stored_values(row.number).to_vec(),
             default: default.map(AttributeValue::Text),
         })
     }
 
-    fn stored(&self, attribute: AttributeNumber) -> &'a [AttributeValue] {
+    fn stored_values(&self, attribute: AttributeNumber) -> &'a [AttributeValue] {
         self.before.map_or(&[], |it| it.values(attribute))
     }
 
     /// Parses a value. A reference to an existing account becomes its id, as it is stored.
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, LdapError> {
         let name = row.ldap_names().next().unwrap_or_default();
-        let value = values::parsed(self.tree, row, text);
-        let value = value.or_else(|error| error.unless_among(self.stored(row.number), text));
+        let value = values::parse_value(self.tree, row, text);
+        let value = value.or_else(|error| error.unless_among(self.stored_values(row.number), text));
         let value = value.map_err(|error| invalid(&name, &error))?;
         if row.syntax != AttributeSyntax::Reference {
             return Ok(value);
         }
-        match (self.reading.referenced(&value)?, self.before) {
+        match (self.reading.resolve_reference(&value)?, self.before) {
             (Some(id), _) => Ok(id),
             (None, None) => Err(invalid(
                 &name,
@@ -301,7 +297,8 @@ impl<'a> LdapEntryDraft<'a> {
         // If a request uses two names of an attribute, the later change counts, unless it is empty or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for it in &self.attributes {
-            let says_nothing = it.values.is_empty() || it.values == self.stored(it.row.number);
+            let says_nothing =
+                it.values.is_empty() || it.values == self.stored_values(it.row.number);
             if !says_nothing || !values.contains_key(&it.row.number) {
                 values.insert(it.row.number, it.values.clone());
             }
@@ -309,8 +306,8 @@ impl<'a> LdapEntryDraft<'a> {
         self.complete_names(&mut values);
         let number = values
             .get(&POSIX_NUMBER)
-            .map_or(self.stored(POSIX_NUMBER), Vec::as_slice);
-        let had_number = !self.stored(POSIX_NUMBER).is_empty();
+            .map_or(self.stored_values(POSIX_NUMBER), Vec::as_slice);
+        let had_number = !self.stored_values(POSIX_NUMBER).is_empty();
         let assigns =
             !had_number && number.is_empty() && classes::asks_for_number(self.kind, &self.classes);
         match group_number {
@@ -334,26 +331,24 @@ impl<'a> LdapEntryDraft<'a> {
                 self.is_permissive,
             )?;
         }
-        let edits = values
-            .into_iter()
-            .map(|(attribute, values)| AttributeValuesEdit {
-                attribute,
-                action: match values.is_empty() {
-                    true => AttributeEditAction::Clear,
-                    false => AttributeEditAction::Replace(values),
-                },
-            });
+        let edits = values.into_iter().map(|(attribute, values)| AttributeEdit {
+            attribute,
+            action: match values.is_empty() {
+                true => EditAction::Clear,
+                false => EditAction::Replace(values),
+            },
+        });
         let is_new = self.before.is_none();
-        let edits = edits.filter(|it| !is_new || it.action != AttributeEditAction::Clear);
+        let edits = edits.filter(|it| !is_new || it.action != EditAction::Clear);
         self.changes.edits = edits
-            .chain(assigns.then(AttributeValuesEdit::assign_posix_number))
+            .chain(assigns.then(AttributeEdit::assign_posix_number))
             .collect();
         Ok(self.changes)
     }
 
     /// Refuses modifications that remove the value which the entry's DN has (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
-        let by = LdapOrganizationalUnit::of(self.kind).named_by();
+        let by = OrgUnit::of(self.kind).named_by();
         let Some(DraftAttribute { row, values, .. }) =
             self.attributes.iter().find(|it| it.name == by)
         else {
@@ -364,7 +359,7 @@ impl<'a> LdapEntryDraft<'a> {
                 .iter()
                 .any(|it| row.syntax.key(it) == row.syntax.key(name))
         };
-        if self.stored(row.number).iter().all(stays) {
+        if self.stored_values(row.number).iter().all(stays) {
             return Ok(());
         }
         let why = format!(
@@ -417,11 +412,11 @@ fn too_many(name: &str, row: &SchemaAttribute) -> LdapError {
 
 impl LdapEntryChanges {
     /// Creates the request that changes the attributes and the password of an object.
-    pub(super) fn into_request(self, target: ObjectSelector) -> ObjectChangeRequest {
-        ObjectChangeRequest {
-            password: self.password.unwrap_or(RequestedPasswordChange::Keep),
+    pub(super) fn into_request(self, target: ObjectSelector) -> ChangeRequest {
+        ChangeRequest {
+            password: self.password.unwrap_or(PasswordChange::Keep),
             current_password: self.current_password,
-            ..ObjectChangeRequest::new(target, self.edits)
+            ..ChangeRequest::new(target, self.edits)
         }
     }
 
@@ -434,12 +429,12 @@ impl LdapEntryChanges {
                 self.current_password = Some(password(old)?)
             }
             (LdapModificationKind::Delete | LdapModificationKind::Replace, None) => {
-                self.password = Some(RequestedPasswordChange::Remove);
+                self.password = Some(PasswordChange::Remove);
             }
             (LdapModificationKind::Add | LdapModificationKind::Replace, Some(new)) => {
                 self.password = Some(match hash(new)? {
-                    Some(verifier) => RequestedPasswordChange::SetVerifier(verifier),
-                    None => RequestedPasswordChange::Set(password(new)?),
+                    Some(verifier) => PasswordChange::SetVerifier(verifier),
+                    None => PasswordChange::Set(password(new)?),
                 });
             }
             (LdapModificationKind::Add, None) => {}
@@ -450,7 +445,7 @@ impl LdapEntryChanges {
 
 /// Parses a password hash that another program computed, such as `{SSHA}…`. `None` if the text is a clear-text
 /// password.
-pub(super) fn hash(text: &str) -> Result<Option<StoredPasswordHash>, LdapError> {
+pub(super) fn hash(text: &str) -> Result<Option<StoredHash>, LdapError> {
     let hash = has_hash_scheme(text).then(|| given_hash(text)).transpose();
     hash.map_err(|error| invalid("userPassword", &error))
 }

@@ -5,32 +5,32 @@ use ldap3_proto::{
     proto::{LdapOp, LdapResultCode},
 };
 use quorid_directory::{DirectoryObject, ObjectSelector, Revision};
-use quorid_service::AccessCheckedDirectoryReader;
+use quorid_service::Reader;
 
 use super::{
     controls::{LdapRequestControls, entry_read},
-    entry::{RequestedLdapAttributes, entry},
+    entry::{AttributeSelection, entry},
     results::LdapError,
     search::{assert, find_object},
-    session::{LdapRequestFailure, LdapServerSession},
-    tree::{LdapEntryNamedByDn, LdapOrganizationalUnit},
+    session::{Failure, LdapServerSession},
+    tree::{DnTarget, OrgUnit},
 };
 
 /// Version of an LDAP entry before its change, and the controls for the response to the change request.
 #[derive(Default)]
-pub(super) struct LdapPreReadAndPostReadState {
+pub(super) struct ReadControlState {
     /// Version of the LDAP entry for which the request's controls were evaluated. The change is refused if the entry
     /// has another version by then. `None` if the request has no controls that need the version.
     pub(super) version: Option<Revision>,
     controls: Vec<LdapControl>,
-    after: Option<RequestedLdapAttributes>,
+    after: Option<AttributeSelection>,
 }
 
-impl LdapPreReadAndPostReadState {
+impl ReadControlState {
     /// Creates the state for an LDAP add request, whose entry does not exist yet.
-    pub(super) fn new_entry(beside: LdapRequestControls) -> Self {
+    pub(super) fn new_entry(request_controls: LdapRequestControls) -> Self {
         Self {
-            after: beside.after,
+            after: request_controls.after,
             ..Self::default()
         }
     }
@@ -41,19 +41,19 @@ impl LdapServerSession {
     /// only if the request has one of these controls.
     pub(super) async fn evaluate_controls(
         &self,
-        unit: LdapOrganizationalUnit,
+        unit: OrgUnit,
         named: &ObjectSelector,
-        beside: &LdapRequestControls,
-    ) -> Result<LdapPreReadAndPostReadState, LdapRequestFailure> {
-        let wanted = [&beside.before, &beside.after];
-        if beside.assertion.is_none() && wanted.iter().all(|it| it.is_none()) {
-            return Ok(LdapPreReadAndPostReadState::default());
+        request_controls: &LdapRequestControls,
+    ) -> Result<ReadControlState, Failure> {
+        let wanted = [&request_controls.before, &request_controls.after];
+        if request_controls.assertion.is_none() && wanted.iter().all(|it| it.is_none()) {
+            return Ok(ReadControlState::default());
         }
         let reading = self.reading().await?;
         let tree = &self.ldap.settings.tree;
         let object = find_object(&reading, tree, unit, named)?;
-        if let Some(condition) = &beside.assertion {
-            let place = LdapEntryNamedByDn::Object(unit, named.clone());
+        if let Some(condition) = &request_controls.assertion {
+            let place = DnTarget::Object(unit, named.clone());
             assert(&reading, tree, &place, condition.clone()).await?;
         }
         let mut controls = Vec::new();
@@ -61,7 +61,7 @@ impl LdapServerSession {
             let Some(wanted) = wanted else { continue };
             // The server also tries the post-read control before the change, because an error after the change could no
             // longer stop the change.
-            let shown = self.shown(&reading, &object, wanted, is_after)?;
+            let shown = self.entry_control(&reading, &object, wanted, is_after)?;
             let shown = shown.ok_or_else(|| {
                 let why =
                     "the group has too many members for a pre-read or post-read control: search for them";
@@ -69,10 +69,10 @@ impl LdapServerSession {
             })?;
             controls.extend((!is_after).then_some(shown));
         }
-        Ok(LdapPreReadAndPostReadState {
+        Ok(ReadControlState {
             version: Some(object.version),
             controls,
-            after: beside.after.clone(),
+            after: request_controls.after.clone(),
         })
     }
 
@@ -80,13 +80,13 @@ impl LdapServerSession {
     /// post-read control is missing.
     pub(super) async fn response_controls(
         &self,
-        before: LdapPreReadAndPostReadState,
+        before: ReadControlState,
         object: &DirectoryObject,
     ) -> Vec<LdapControl> {
         let mut controls = before.controls;
         if let Some(wanted) = before.after
             && let Ok(reading) = self.reading().await
-            && let Ok(shown) = self.shown(&reading, object, &wanted, true)
+            && let Ok(shown) = self.entry_control(&reading, object, &wanted, true)
         {
             controls.extend(shown);
         }
@@ -95,13 +95,13 @@ impl LdapServerSession {
 
     /// Creates the LDAP pre-read or post-read control with an entry. `None` if the entry is a group with too many
     /// members.
-    fn shown(
+    fn entry_control(
         &self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         object: &DirectoryObject,
-        wanted: &RequestedLdapAttributes,
+        wanted: &AttributeSelection,
         is_after: bool,
-    ) -> Result<Option<LdapControl>, LdapRequestFailure> {
+    ) -> Result<Option<LdapControl>, Failure> {
         let found = entry(reading, &self.ldap.settings.tree, object, wanted)?;
         let entry = LdapOp::SearchResultEntry(found.entry).into();
         let is_whole = found.lists.is_empty();

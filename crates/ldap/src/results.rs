@@ -10,7 +10,7 @@ use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 use tonic::Code;
 
-use super::controls::LdapPasswordPolicyErrorCode;
+use super::controls::PolicyError;
 
 /// Error response to an LDAP request.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(super) struct LdapError {
     /// DN of the nearest existing entry above the requested one, if the requested entry does not exist.
     pub(super) matched: String,
     /// Reason for a refused password, for the LDAP password policy control.
-    pub(super) policy: Option<LdapPasswordPolicyErrorCode>,
+    pub(super) policy: Option<PolicyError>,
     /// LDAP response control for sorting, if the search results could not be sorted (RFC 2891, 1.2).
     pub(super) unsorted: Option<LdapControl>,
 }
@@ -127,23 +127,23 @@ impl From<ServiceError> for LdapError {
 
 /// Chooses the error code of the LDAP password policy control. Disabled, expired and missing accounts have no code, so
 /// that a failed login does not reveal which accounts exist.
-fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
+fn policy(error: &ServiceError) -> Option<PolicyError> {
     Some(match error {
-        ServiceError::TooManyFailures { .. } => LdapPasswordPolicyErrorCode::AccountLocked,
+        ServiceError::TooManyFailures { .. } => PolicyError::AccountLocked,
         ServiceError::Password(PasswordHashingError::Weak(WeakPasswordReason::Short {
             ..
-        })) => LdapPasswordPolicyErrorCode::TooShort,
+        })) => PolicyError::TooShort,
         ServiceError::Password(PasswordHashingError::Weak(
             WeakPasswordReason::Common
             | WeakPasswordReason::LoginName
             | WeakPasswordReason::RealName
             | WeakPasswordReason::Predictable,
-        )) => LdapPasswordPolicyErrorCode::TooEasy,
+        )) => PolicyError::TooEasy,
         ServiceError::Denied(AccessDenied::PasswordNeeded)
         | ServiceError::Rejected {
             rejection: Rejection::PasswordNeeded { .. },
             ..
-        } => LdapPasswordPolicyErrorCode::OldPasswordNeeded,
+        } => PolicyError::OldPasswordNeeded,
         ServiceError::Denied(
             AccessDenied::LoginNeeded
             | AccessDenied::OperatorNeeded { .. }
@@ -153,7 +153,7 @@ fn policy(error: &ServiceError) -> Option<LdapPasswordPolicyErrorCode> {
         | ServiceError::Rejected {
             rejection: Rejection::NotPermitted { .. },
             ..
-        } => LdapPasswordPolicyErrorCode::NotAllowed,
+        } => PolicyError::NotAllowed,
         ServiceError::Denied(_)
         | ServiceError::Rejected { .. }
         | ServiceError::Password(

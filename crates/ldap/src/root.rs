@@ -1,17 +1,17 @@
 //! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational units.
 
 use ldap3_proto::proto::{LdapFilter, LdapSearchResultEntry, OID_PASSWORD_MODIFY, OID_WHOAMI};
-use quorid_formats::ldap::{dn::same, usual_attribute_name};
+use quorid_formats::ldap::{dn::eq_normalized, usual_attribute_name};
 use quorid_runtime::build;
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
 use super::{
     START_TLS,
     controls::SUPPORTED,
-    entry::{LdapEntryBuilder, RequestedLdapAttributes},
+    entry::{AttributeSelection, LdapEntryBuilder},
     filter::pattern,
     subschema::is_known,
-    tree::{LdapOrganizationalUnit, LdapTreeLayout, SCHEMA},
+    tree::{LdapTreeLayout, OrgUnit, SCHEMA},
 };
 
 /// OIDs of the LDAP features that this server supports: absolute true and false filters (RFC 4526), all operational
@@ -22,7 +22,7 @@ const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.3", "1.3.6.1.4.1.4203.1.5.1"]
 /// which the LDAP client sssd detects new changes.
 pub(super) fn root(
     tree: &LdapTreeLayout,
-    wanted: &RequestedLdapAttributes,
+    wanted: &AttributeSelection,
     usn: u64,
 ) -> Result<LdapSearchResultEntry, ServiceError> {
     let mut entry = LdapEntryBuilder::new(String::new(), wanted);
@@ -47,18 +47,18 @@ pub(super) fn root(
     for name in ["lastUSN", "highestCommittedUSN"] {
         entry.operational(name, || Ok(vec![usn.to_string()]))?;
     }
-    Ok(entry.done())
+    Ok(entry.finish())
 }
 
 /// Creates the LDAP entries of the base DN and the organizational units.
 pub(super) fn units(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
-    wanted: &RequestedLdapAttributes,
+    wanted: &AttributeSelection,
 ) -> Result<Vec<LdapSearchResultEntry>, ServiceError> {
     let mut entries = Vec::new();
     let base = tree.base_part();
-    let unit = |unit: LdapOrganizationalUnit| (tree.unit(unit), "ou", unit.name().to_owned());
+    let unit = |unit: OrgUnit| (tree.unit(unit), "ou", unit.name().to_owned());
     let own = base.map(|part| {
         (
             tree.base().to_owned(),
@@ -66,7 +66,7 @@ pub(super) fn units(
             part.value.clone(),
         )
     });
-    for (dn, by, name) in own.into_iter().chain(LdapOrganizationalUnit::ALL.map(unit)) {
+    for (dn, by, name) in own.into_iter().chain(OrgUnit::ALL.map(unit)) {
         let class = match by {
             "dc" => vec!["top", "domain"],
             "o" => vec!["top", "organization"],
@@ -83,14 +83,14 @@ pub(super) fn units(
         entry.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
         entry.operational("hasSubordinates", || Ok(vec!["TRUE"]))?;
         entry.operational("entryUSN", || Ok(vec![reading.revision().to_string()]))?;
-        entries.push(entry.done());
+        entries.push(entry.finish());
     }
     Ok(entries)
 }
 
 /// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the result is undefined, as
 /// for an unknown attribute (RFC 4511, 4.5.1.7).
-pub(super) fn fits(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
+pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
         let own = entry.attributes.iter();
         let mut own = own.filter(|it| it.atype.eq_ignore_ascii_case(usual_attribute_name(name)));
@@ -103,23 +103,23 @@ pub(super) fn fits(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option
     };
     match filter {
         LdapFilter::And(filters) => {
-            let said: Vec<_> = filters.iter().map(|it| fits(entry, it)).collect();
+            let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
             match said.contains(&Some(false)) {
                 true => Some(false),
                 false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| true),
             }
         }
         LdapFilter::Or(filters) => {
-            let said: Vec<_> = filters.iter().map(|it| fits(entry, it)).collect();
+            let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
             match said.contains(&Some(true)) {
                 true => Some(true),
                 false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| false),
             }
         }
-        LdapFilter::Not(filter) => fits(entry, filter).map(|fits| !fits),
+        LdapFilter::Not(filter) => entry_matches(entry, filter).map(|fits| !fits),
         LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
         LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
-            any(name, &|text| same(text, value))
+            any(name, &|text| eq_normalized(text, value))
         }
         LdapFilter::Substring(name, parts) => any(name, &|text| pattern(parts).matches(text)),
         LdapFilter::GreaterOrEqual(..)

@@ -10,23 +10,23 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, SearchFilter};
-use quorid_formats::ldap::dn::{LdapDistinguishedName, same, same_dn};
-use quorid_service::{AccessCheckedDirectoryReader, RunningDirectorySearch};
+use quorid_formats::ldap::dn::{Dn, eq_normalized, same_dn};
+use quorid_service::{Reader, RunningDirectorySearch};
 use tokio::time::Instant;
 
 use super::{
     connection::LdapMessageStream,
-    controls::{LdapPagedResultsControl, LdapRequestControls, next_page, sorted},
-    entry::{RequestedLdapAttributes, entry},
+    controls::{LdapPagedResultsControl, LdapRequestControls, next_page, sort_response},
+    entry::{AttributeSelection, entry},
     filter::LdapFilterConverter,
     filter_limits::is_bounded,
     results::{LdapError, success},
     root,
     search_responder::LdapSearchResponder,
-    session::{LdapRequestFailure, LdapServerSession},
+    session::{Failure, LdapServerSession},
     sorting::{LdapSortControl, LdapSortCursor, LdapSortError, SORTED_MAX},
     subschema,
-    tree::{LdapEntryNamedByDn, LdapOrganizationalUnit, LdapTreeLayout},
+    tree::{DnTarget, LdapTreeLayout, OrgUnit},
 };
 
 /// Maximum duration of an LDAP search. A client can only request a shorter one.
@@ -48,14 +48,14 @@ impl LdapServerSession {
         wire: &mut LdapMessageStream,
         id: i32,
         asked: &LdapSearchRequest,
-        beside: LdapRequestControls,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
-        let wanted = RequestedLdapAttributes::new(
+        request_controls: LdapRequestControls,
+    ) -> Result<Vec<LdapControl>, Failure> {
+        let wanted = AttributeSelection::new(
             &self.ldap.frontend.service.schema(),
             &asked.attrs,
             asked.typesonly,
         )
-        .with_values(beside.values);
+        .with_values(request_controls.values);
         let tree = &self.ldap.settings.tree;
         let place = tree.entry_kind(&parse(&asked.base)?);
         if !is_bounded(&asked.filter) || !wanted.is_bounded() {
@@ -65,20 +65,20 @@ impl LdapServerSession {
         // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers these searches
         // before it checks the login.
         let service = &self.ldap.frontend.service;
-        let about = |wanted: &RequestedLdapAttributes| match (&place, &asked.scope) {
-            (LdapEntryNamedByDn::Root, LdapSearchScope::Base) => {
+        let about = |wanted: &AttributeSelection| match (&place, &asked.scope) {
+            (DnTarget::Root, LdapSearchScope::Base) => {
                 root::root(tree, wanted, service.revision().0).map(Some)
             }
-            (LdapEntryNamedByDn::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
+            (DnTarget::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
                 subschema::schema(&service.schema(), wanted, service.time()).map(Some)
             }
             _ => Ok(None),
         };
         if let Some(shown) = about(&wanted)?
-            && let Some(whole) = about(&RequestedLdapAttributes::everything())?
+            && let Some(whole) = about(&AttributeSelection::everything())?
         {
-            let fits = |filter| root::fits(&whole, filter) == Some(true);
-            if !beside.assertion.as_ref().is_none_or(fits) {
+            let fits = |filter| root::entry_matches(&whole, filter) == Some(true);
+            if !request_controls.assertion.as_ref().is_none_or(fits) {
                 return Err(assertion_failed().into());
             }
             if fits(&asked.filter) {
@@ -88,11 +88,15 @@ impl LdapServerSession {
         }
 
         let reading = self.reading().await?;
-        if let Some(assertion) = beside.assertion {
+        if let Some(assertion) = request_controls.assertion {
             assert(&reading, tree, &place, assertion).await?;
         }
         let scope = scope(&reading, tree, &place, asked, &wanted)?;
-        if beside.page.as_ref().is_some_and(|page| page.size == 0) {
+        if request_controls
+            .page
+            .as_ref()
+            .is_some_and(|page| page.size == 0)
+        {
             // A page size of 0 ends a paged LDAP search (RFC 2696).
             return Ok(vec![next_page(Vec::new())]);
         }
@@ -100,7 +104,7 @@ impl LdapServerSession {
             Ok(most @ 1..) => most.min(ENTRIES_MAX),
             Ok(0) | Err(_) => ENTRIES_MAX,
         };
-        if !beside.derefs.is_empty() {
+        if !request_controls.derefs.is_empty() {
             wire.reserve_memory().await;
         }
         let answering = LdapSearchResponder {
@@ -109,51 +113,52 @@ impl LdapServerSession {
             reading,
             tree,
             wanted,
-            derefs: beside.derefs,
-            needs_derefs: beside.needs_derefs,
-            deadline: LdapSearchResponder::until(asked.timelimit, TIME_MAX),
+            derefs: request_controls.derefs,
+            needs_derefs: request_controls.needs_derefs,
+            deadline: LdapSearchResponder::search_deadline(asked.timelimit, TIME_MAX),
         };
-        match beside.order {
-            None => answering.by_ids(scope, beside.page, most).await,
-            Some(order) => answering.in_order(scope, &order, beside.page, most).await,
+        match request_controls.order {
+            None => answering.by_ids(scope, request_controls.page, most).await,
+            Some(order) => {
+                answering
+                    .in_order(scope, &order, request_controls.page, most)
+                    .await
+            }
         }
     }
 
     pub(super) async fn compare(
         &self,
         asked: LdapCompareRequest,
-        beside: LdapRequestControls,
-    ) -> Result<LdapResult, LdapRequestFailure> {
+        request_controls: LdapRequestControls,
+    ) -> Result<LdapResult, Failure> {
         let tree = &self.ldap.settings.tree;
         let place = tree.entry_kind(&parse(&asked.dn)?);
         let reading = self.reading().await?;
-        if let Some(assertion) = beside.assertion {
+        if let Some(assertion) = request_controls.assertion {
             assert(&reading, tree, &place, assertion).await?;
         }
-        let wanted = RequestedLdapAttributes::new(
-            reading.schema(),
-            std::slice::from_ref(&asked.atype),
-            false,
-        );
+        let wanted =
+            AttributeSelection::new(reading.schema(), std::slice::from_ref(&asked.atype), false);
         let (found, is_large) = match &place {
-            LdapEntryNamedByDn::Object(unit, named) => {
+            DnTarget::Object(unit, named) => {
                 let object = find_object(&reading, tree, *unit, named)?;
                 let found = entry(&reading, tree, &object, &wanted)?;
                 (Some(found.entry), !found.lists.is_empty())
             }
-            LdapEntryNamedByDn::Base | LdapEntryNamedByDn::Unit(_) => {
+            DnTarget::Base | DnTarget::Unit(_) => {
                 let mut units = root::units(&reading, tree, &wanted)?.into_iter();
                 (units.find(|it| same_dn(&it.dn, &asked.dn)), false)
             }
-            LdapEntryNamedByDn::Root => (
+            DnTarget::Root => (
                 Some(root::root(tree, &wanted, reading.revision().0)?),
                 false,
             ),
-            LdapEntryNamedByDn::Schema => (
+            DnTarget::Schema => (
                 Some(subschema::schema(reading.schema(), &wanted, reading.now())?),
                 false,
             ),
-            LdapEntryNamedByDn::Nowhere { matched } => {
+            DnTarget::Nowhere { matched } => {
                 return Err(LdapError::no_such_object(matched.clone()).into());
             }
         };
@@ -161,10 +166,12 @@ impl LdapServerSession {
         let has_it = if is_large {
             // The server searches a large group for the compared member instead of loading all members.
             let condition = LdapFilter::Equality(asked.atype, text);
-            fits(&reading, tree, &place, condition).await?
+            target_matches(&reading, tree, &place, condition).await?
         } else if let Some(attribute) = found.as_ref().and_then(|it| it.attributes.first()) {
             let mut values = attribute.vals.iter().map(|it| String::from_utf8_lossy(it));
-            values.any(|it| same(&it, &text) || it.ends_with(tree.base()) && same_dn(&it, &text))
+            values.any(|it| {
+                eq_normalized(&it, &text) || it.ends_with(tree.base()) && same_dn(&it, &text)
+            })
         } else {
             let why = "the entry does not have this attribute";
             return Err(LdapError::new(LdapResultCode::NoSuchAttribute, why).into());
@@ -184,7 +191,7 @@ impl LdapSearchResponder<'_> {
         scope: LdapEntriesInSearchScope,
         page: Option<LdapPagedResultsControl>,
         most: usize,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
+    ) -> Result<Vec<LdapControl>, Failure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
         // The base and the organizational units come first. A cookie of one byte counts those that were sent, and a
         // longer one is the id of the last object. At id zero the search is before the first object, so a page can
@@ -240,7 +247,7 @@ impl LdapSearchResponder<'_> {
         others: Vec<LdapSearchResultEntry>,
         skipped: u8,
         room: usize,
-    ) -> Result<Option<Vec<u8>>, LdapRequestFailure> {
+    ) -> Result<Option<Vec<u8>>, Failure> {
         for (other, position) in others.into_iter().zip(0_u8..).skip(skipped.into()) {
             if usize::from(position - skipped) == room {
                 return Ok(Some(vec![position]));
@@ -256,7 +263,7 @@ impl LdapSearchResponder<'_> {
         &mut self,
         filter: SearchFilter,
         after: Option<ObjectId>,
-    ) -> Result<RunningDirectorySearch, LdapRequestFailure> {
+    ) -> Result<RunningDirectorySearch, Failure> {
         let search = self.reading.search(filter, after).await?;
         if !search.is_long() {
             return Ok(search);
@@ -275,7 +282,7 @@ impl LdapSearchResponder<'_> {
         order: &LdapSortControl,
         page: Option<LdapPagedResultsControl>,
         most: usize,
-    ) -> Result<Vec<LdapControl>, LdapRequestFailure> {
+    ) -> Result<Vec<LdapControl>, Failure> {
         let sortable = match order.check(self.reading.schema()) {
             Ok(()) => self.try_in_order(&mut scope, order, &page, most).await?,
             Err(unsortable) => Err(unsortable),
@@ -290,13 +297,13 @@ impl LdapSearchResponder<'_> {
                  {SORTED_MAX} entries"
             );
             let refusal = LdapError::new(LdapResultCode::UnavailableCriticalExtension, why);
-            return Err(LdapRequestFailure::Refused(LdapError {
-                unsorted: Some(sorted(code, attribute.as_deref())),
+            return Err(Failure::Refused(LdapError {
+                unsorted: Some(sort_response(code, attribute.as_deref())),
                 ..refusal
             }));
         }
         let mut controls = self.by_ids(scope, page, most).await?;
-        controls.push(sorted(code, attribute.as_deref()));
+        controls.push(sort_response(code, attribute.as_deref()));
         Ok(controls)
     }
 
@@ -306,7 +313,7 @@ impl LdapSearchResponder<'_> {
         order: &LdapSortControl,
         page: &Option<LdapPagedResultsControl>,
         most: usize,
-    ) -> Result<Result<Vec<LdapControl>, LdapSortError>, LdapRequestFailure> {
+    ) -> Result<Result<Vec<LdapControl>, LdapSortError>, Failure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
         let (others_sent, after) = match page.as_ref().map(|it| it.cookie.as_slice()) {
             None | Some([]) => (0, None),
@@ -353,7 +360,7 @@ impl LdapSearchResponder<'_> {
         let page = page
             .iter()
             .map(|_| next_page(cookie.clone().unwrap_or_default()));
-        let sorted = sorted(LdapResultCode::Success, None);
+        let sorted = sort_response(LdapResultCode::Success, None);
         Ok(Ok(page.chain([sorted]).collect()))
     }
 }
@@ -369,10 +376,10 @@ fn no_cookie() -> LdapError {
 }
 
 /// Whether the LDAP entry that a DN refers to matches a filter.
-async fn fits(
-    reading: &AccessCheckedDirectoryReader,
+async fn target_matches(
+    reading: &Reader,
     tree: &LdapTreeLayout,
-    place: &LdapEntryNamedByDn,
+    place: &DnTarget,
     filter: LdapFilter,
 ) -> Result<bool, LdapError> {
     let asked = LdapSearchRequest {
@@ -385,13 +392,7 @@ async fn fits(
         filter,
         attrs: Vec::new(),
     };
-    let scope = scope(
-        reading,
-        tree,
-        place,
-        &asked,
-        &RequestedLdapAttributes::default(),
-    )?;
+    let scope = scope(reading, tree, place, &asked, &AttributeSelection::default())?;
     let Some(condition) = scope.objects else {
         return Ok(!scope.others.is_empty());
     };
@@ -407,12 +408,12 @@ async fn fits(
 /// Checks the assertion control of an LDAP request (RFC 4528). Fails with `assertionFailed` if the entry does not match
 /// the control's filter.
 pub(super) async fn assert(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
-    place: &LdapEntryNamedByDn,
+    place: &DnTarget,
     condition: LdapFilter,
 ) -> Result<(), LdapError> {
-    match fits(reading, tree, place, condition).await? {
+    match target_matches(reading, tree, place, condition).await? {
         true => Ok(()),
         false => Err(assertion_failed()),
     }
@@ -424,8 +425,8 @@ fn assertion_failed() -> LdapError {
 }
 
 /// Parses a distinguished name in an LDAP request.
-pub(super) fn parse(dn: &str) -> Result<LdapDistinguishedName, LdapError> {
-    LdapDistinguishedName::parse(dn).map_err(|error| {
+pub(super) fn parse(dn: &str) -> Result<Dn, LdapError> {
+    Dn::parse(dn).map_err(|error| {
         let why = format!("invalid distinguished name: {error}");
         LdapError::new(LdapResultCode::InvalidDNSyntax, why)
     })
@@ -434,9 +435,9 @@ pub(super) fn parse(dn: &str) -> Result<LdapDistinguishedName, LdapError> {
 /// Looks up an account or group in an organizational unit. Fails with the LDAP result
 /// `noSuchObject` if the object does not exist.
 pub(super) fn find_object(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
-    unit: LdapOrganizationalUnit,
+    unit: OrgUnit,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, LdapError> {
     let found = reading.find(named)?.filter(|it| it.kind == unit.kind());
@@ -444,22 +445,23 @@ pub(super) fn find_object(
 }
 
 fn scope(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     tree: &LdapTreeLayout,
-    place: &LdapEntryNamedByDn,
+    place: &DnTarget,
     asked: &LdapSearchRequest,
-    wanted: &RequestedLdapAttributes,
+    wanted: &AttributeSelection,
 ) -> Result<LdapEntriesInSearchScope, LdapError> {
     use LdapSearchScope::{Base, Children, OneLevel, Subtree};
     let others = |range: std::ops::Range<usize>| -> Result<Vec<_>, LdapError> {
-        let whole = root::units(reading, tree, &RequestedLdapAttributes::everything())?;
+        let whole = root::units(reading, tree, &AttributeSelection::everything())?;
         let shown = root::units(reading, tree, wanted)?;
         let mut both = whole.into_iter().zip(shown);
         let both = both.by_ref().skip(range.start).take(range.len());
-        let fitting = both.filter(|(whole, _)| root::fits(whole, &asked.filter) == Some(true));
+        let fitting =
+            both.filter(|(whole, _)| root::entry_matches(whole, &asked.filter) == Some(true));
         Ok(fitting.map(|(_, shown)| shown).collect())
     };
-    let all = 0..1 + LdapOrganizationalUnit::ALL.len();
+    let all = 0..1 + OrgUnit::ALL.len();
     let find = |named: &ObjectSelector| reading.find(named);
     let filters = LdapFilterConverter {
         schema: reading.schema(),
@@ -476,34 +478,24 @@ fn scope(
         ])))
     };
     Ok(match (place, &asked.scope) {
-        (LdapEntryNamedByDn::Base, Base) => LdapEntriesInSearchScope {
+        (DnTarget::Base, Base) => LdapEntriesInSearchScope {
             others: others(0..1)?,
             objects: None,
         },
-        (LdapEntryNamedByDn::Root | LdapEntryNamedByDn::Base, OneLevel) => {
-            LdapEntriesInSearchScope {
-                others: others(1..all.end)?,
-                objects: None,
-            }
-        }
-        (LdapEntryNamedByDn::Root | LdapEntryNamedByDn::Base, Subtree) => {
-            LdapEntriesInSearchScope {
-                others: others(all)?,
-                objects: objects(ObjectKind::ALL)?,
-            }
-        }
-        (LdapEntryNamedByDn::Root | LdapEntryNamedByDn::Base, Children) => {
-            LdapEntriesInSearchScope {
-                others: others(1..all.end)?,
-                objects: objects(ObjectKind::ALL)?,
-            }
-        }
-        (LdapEntryNamedByDn::Unit(unit), scope) => {
-            let index = LdapOrganizationalUnit::ALL
-                .iter()
-                .position(|it| it == unit)
-                .unwrap_or(0)
-                + 1;
+        (DnTarget::Root | DnTarget::Base, OneLevel) => LdapEntriesInSearchScope {
+            others: others(1..all.end)?,
+            objects: None,
+        },
+        (DnTarget::Root | DnTarget::Base, Subtree) => LdapEntriesInSearchScope {
+            others: others(all)?,
+            objects: objects(ObjectKind::ALL)?,
+        },
+        (DnTarget::Root | DnTarget::Base, Children) => LdapEntriesInSearchScope {
+            others: others(1..all.end)?,
+            objects: objects(ObjectKind::ALL)?,
+        },
+        (DnTarget::Unit(unit), scope) => {
+            let index = OrgUnit::ALL.iter().position(|it| it == unit).unwrap_or(0) + 1;
             LdapEntriesInSearchScope {
                 others: match scope {
                     Base | Subtree => others(index..index + 1)?,
@@ -515,7 +507,7 @@ fn scope(
                 },
             }
         }
-        (LdapEntryNamedByDn::Object(unit, named), scope) => {
+        (DnTarget::Object(unit, named), scope) => {
             let object = find_object(reading, tree, *unit, named)?;
             let condition = || filters.condition(&asked.filter);
             let only = SearchFilter::Ids([object.id].into());
@@ -527,10 +519,10 @@ fn scope(
                 },
             }
         }
-        (LdapEntryNamedByDn::Nowhere { matched }, _) => {
+        (DnTarget::Nowhere { matched }, _) => {
             return Err(LdapError::no_such_object(matched.clone()));
         }
-        (LdapEntryNamedByDn::Root | LdapEntryNamedByDn::Schema, _) => LdapEntriesInSearchScope {
+        (DnTarget::Root | DnTarget::Schema, _) => LdapEntriesInSearchScope {
             others: Vec::new(),
             objects: None,
         },

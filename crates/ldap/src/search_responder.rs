@@ -8,18 +8,18 @@ use ldap3_proto::{
     proto::{LdapMsg, LdapOp, LdapResultCode, LdapSearchResultEntry},
 };
 use quorid_directory::DirectoryObject;
-use quorid_formats::ldap::dn::LdapDistinguishedName;
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_formats::ldap::dn::Dn;
+use quorid_service::{Reader, ServiceError};
 use tokio::time::Instant;
 
 use super::{
     ber::{self, HEAD, OCTETS, SEQUENCE, SET},
     connection::LdapMessageStream,
-    controls::{LdapDereferenceSpec, dereferenced},
-    entry::{AccountOrGroupLdapEntry, RequestedLdapAttributes, entry, entry_to_stream},
+    controls::{LdapDereferenceSpec, deref_response},
+    entry::{AttributeSelection, ObjectEntry, entry, entry_to_stream},
     results::LdapError,
-    session::LdapRequestFailure,
-    tree::{LdapEntryNamedByDn, LdapTreeLayout},
+    session::Failure,
+    tree::{DnTarget, LdapTreeLayout},
 };
 
 /// BER tag of an entry in LDAP search results (RFC 4511, 4.5.2).
@@ -33,9 +33,9 @@ const DEREF_BYTES_MAX: usize = 1024 * 1024;
 pub(super) struct LdapSearchResponder<'a> {
     pub(super) wire: &'a mut LdapMessageStream,
     pub(super) id: i32,
-    pub(super) reading: AccessCheckedDirectoryReader,
+    pub(super) reading: Reader,
     pub(super) tree: &'a LdapTreeLayout,
-    pub(super) wanted: RequestedLdapAttributes,
+    pub(super) wanted: AttributeSelection,
     pub(super) derefs: Vec<LdapDereferenceSpec>,
     pub(super) needs_derefs: bool,
     pub(super) deadline: Instant,
@@ -44,7 +44,7 @@ pub(super) struct LdapSearchResponder<'a> {
 impl LdapSearchResponder<'_> {
     /// Computes the deadline of an LDAP search from the client's time limit in seconds, but at most `most` from now. A
     /// client that sends 0 sets no limit of its own.
-    pub(super) fn until(seconds: i32, most: Duration) -> Instant {
+    pub(super) fn search_deadline(seconds: i32, most: Duration) -> Instant {
         let asked = match u64::try_from(seconds) {
             Ok(seconds @ 1..) => Duration::from_secs(seconds).min(most),
             Ok(0) | Err(_) => most,
@@ -53,9 +53,9 @@ impl LdapSearchResponder<'_> {
     }
 
     /// Fails if the client has disconnected or the LDAP search has exceeded its time limit.
-    pub(super) fn check_deadline(&self) -> Result<(), LdapRequestFailure> {
+    pub(super) fn check_deadline(&self) -> Result<(), Failure> {
         if self.wire.has_hung_up() {
-            return Err(LdapRequestFailure::Gone);
+            return Err(Failure::Gone);
         }
         if Instant::now() > self.deadline {
             let why = "the search takes too long: use a more specific filter, or an attribute with an index";
@@ -64,20 +64,14 @@ impl LdapSearchResponder<'_> {
         Ok(())
     }
 
-    pub(super) async fn send(
-        &mut self,
-        entry: LdapSearchResultEntry,
-    ) -> Result<(), LdapRequestFailure> {
+    pub(super) async fn send(&mut self, entry: LdapSearchResultEntry) -> Result<(), Failure> {
         let entry = LdapOp::SearchResultEntry(entry);
         self.wire.queue(self.id, entry).await
     }
 
     /// Sends the LDAP entry of an account or group as a search result.
-    pub(super) async fn send_object(
-        &mut self,
-        object: &DirectoryObject,
-    ) -> Result<(), LdapRequestFailure> {
-        let controls: Vec<_> = match self.dereferenced(object)? {
+    pub(super) async fn send_object(&mut self, object: &DirectoryObject) -> Result<(), Failure> {
+        let controls: Vec<_> = match self.deref_control(object)? {
             Some(control) => control.into_iter().collect(),
             None if self.needs_derefs => {
                 // After the error `unavailableCriticalExtension`, LDAP programs request the group's members and look
@@ -103,16 +97,13 @@ impl LdapSearchResponder<'_> {
 
     /// Sends an LDAP entry with long member lists. The message begins with its total length, so the server reads the
     /// lists twice instead of holding them in memory.
-    async fn send_in_pieces(
-        &mut self,
-        found: AccountOrGroupLdapEntry,
-    ) -> Result<(), LdapRequestFailure> {
-        let AccountOrGroupLdapEntry { entry, lists } = found;
+    async fn send_in_pieces(&mut self, found: ObjectEntry) -> Result<(), Failure> {
+        let ObjectEntry { entry, lists } = found;
         let short = entry
             .attributes
             .into_iter()
             .map(Tag::from)
-            .map(ber::written);
+            .map(ber::to_bytes);
         let short: Vec<_> = short.flatten().collect();
         let (mut sent_lists, mut attributes) = (Vec::new(), short.len());
         for list in &lists {
@@ -121,7 +112,7 @@ impl LdapSearchResponder<'_> {
                 let next = list.next(&self.reading, self.tree, &self.wanted, &mut members)?;
                 length += next.iter().map(|it| HEAD + it.len()).sum::<usize>();
                 self.check_deadline()?;
-                self.reading.turn().await;
+                self.reading.wait_for_turn().await;
             }
             // An attribute without values is left out, as in an entry that is sent whole.
             if length > 0 {
@@ -130,7 +121,7 @@ impl LdapSearchResponder<'_> {
             }
         }
         let name = HEAD + entry.dn.len();
-        let id = ber::written(Tag::Integer(Integer {
+        let id = ber::to_bytes(Tag::Integer(Integer {
             inner: self.id.into(),
             ..Integer::default()
         }));
@@ -158,14 +149,14 @@ impl LdapSearchResponder<'_> {
             while !members.have_ended() {
                 let next = list.next(&self.reading, self.tree, &self.wanted, &mut members);
                 // The first part of the LDAP entry has already been sent, so an error can only close the connection.
-                let next = next.map_err(|_| LdapRequestFailure::Gone)?;
+                let next = next.map_err(|_| Failure::Gone)?;
                 let mut piece = Vec::new();
                 for value in next {
                     piece.extend(head(OCTETS, value.len())?);
                     piece.extend(value.into_bytes());
                 }
                 self.wire.feed(piece).await?;
-                self.reading.turn().await;
+                self.reading.wait_for_turn().await;
             }
         }
         Ok(())
@@ -173,13 +164,13 @@ impl LdapSearchResponder<'_> {
 
     /// Creates the LDAP dereference control for an object, with attributes of the entries to which the object refers.
     /// The inner `None` means that the object has no references, the outer one that it has too many.
-    fn dereferenced(
+    fn deref_control(
         &self,
         object: &DirectoryObject,
     ) -> Result<Option<Option<LdapControl>>, ServiceError> {
         let (mut values, mut bytes) = (Vec::new(), 0);
         for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
-            let only = RequestedLdapAttributes::new(
+            let only = AttributeSelection::new(
                 self.reading.schema(),
                 std::slice::from_ref(attribute),
                 false,
@@ -198,7 +189,7 @@ impl LdapSearchResponder<'_> {
                 if !attributes.is_empty() {
                     parts.push(ber::tagged(0, ber::sequence(attributes)));
                 }
-                let value = ber::written(ber::sequence(parts));
+                let value = ber::to_bytes(ber::sequence(parts));
                 bytes += value.len();
                 if bytes > DEREF_BYTES_MAX {
                     return Ok(None);
@@ -206,7 +197,7 @@ impl LdapSearchResponder<'_> {
                 values.push(value);
             }
         }
-        Ok(Some((!values.is_empty()).then(|| dereferenced(&values))))
+        Ok(Some((!values.is_empty()).then(|| deref_response(&values))))
     }
 
     /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry refers. `None` if the
@@ -214,13 +205,12 @@ impl LdapSearchResponder<'_> {
     fn attributes_of(
         &self,
         dn: &[u8],
-        wanted: &RequestedLdapAttributes,
+        wanted: &AttributeSelection,
     ) -> Result<Option<Vec<Tag>>, ServiceError> {
         let dn = std::str::from_utf8(dn)
             .ok()
-            .and_then(|dn| LdapDistinguishedName::parse(dn).ok());
-        let Some(LdapEntryNamedByDn::Object(_, named)) = dn.map(|dn| self.tree.entry_kind(&dn))
-        else {
+            .and_then(|dn| Dn::parse(dn).ok());
+        let Some(DnTarget::Object(_, named)) = dn.map(|dn| self.tree.entry_kind(&dn)) else {
             return Ok(None);
         };
         let Some(object) = self.reading.find(&named)? else {
@@ -237,5 +227,5 @@ fn head(tag: u8, length: usize) -> Result<[u8; HEAD], LdapError> {
         let why = "the entry is too long: request fewer attributes";
         LdapError::new(LdapResultCode::AdminLimitExceeded, why)
     })?;
-    Ok(ber::begun(tag, length))
+    Ok(ber::encode_header(tag, length))
 }

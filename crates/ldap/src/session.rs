@@ -11,24 +11,23 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{ClearTextPassword, CommonName, DirectoryObject, ObjectId, ObjectSelector};
-use quorid_formats::ldap::dn::same;
+use quorid_formats::ldap::dn::eq_normalized;
 use quorid_frontend::{
     caller,
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
-    metrics::RequestMethodMetricLabel,
+    envelope::{EnvelopeError, RequestEnvelope},
+    metrics::MethodLabel,
 };
 use quorid_net::{
-    ports::{RemotePartyInfoAndLimits, ShutdownPhase, TlsOrPlaintextStream},
-    tls::TlsCertificateHolderRole,
+    ports::{MaybeTlsStream, Remote, ShutdownPhase},
+    tls::Holder,
 };
 use quorid_runtime::{
     seams::BoxedIo,
-    source::RateLimitedClientAddress,
+    source::SourceAddress,
     turns::{REQUESTS, turn},
 };
 use quorid_service::{
-    AccessCheckedDirectoryReader, LoginCredentials, ReadConsistency, RequestingClient,
-    ServerUnavailable, ServiceError,
+    Caller, LoginCredentials, ReadConsistency, Reader, ServerUnavailable, ServiceError,
 };
 use tokio::sync::watch;
 use tokio_util::either::Either;
@@ -52,19 +51,19 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(120);
 
 /// Reason why an LDAP request has no result.
 #[derive(Debug)]
-pub(super) enum LdapRequestFailure {
+pub(super) enum Failure {
     Refused(LdapError),
     /// The LDAP client has disconnected or does not read the response.
     Gone,
 }
 
-impl From<LdapError> for LdapRequestFailure {
+impl From<LdapError> for Failure {
     fn from(refusal: LdapError) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<ServiceError> for LdapRequestFailure {
+impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Self {
         Self::Refused(error.into())
     }
@@ -82,7 +81,7 @@ enum LdapBindIdentity {
 /// LDAP connection with its authenticated identity.
 pub(super) struct LdapServerSession {
     pub(super) ldap: Arc<SharedLdapServerState>,
-    remote: RemotePartyInfoAndLimits,
+    remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
     /// True if the current LDAP request has already passed a read barrier, so that its later reads
@@ -101,8 +100,8 @@ enum LdapConnectionNextStep {
 /// when the connection ends.
 pub(super) async fn serve(
     ldap: Arc<SharedLdapServerState>,
-    stream: TlsOrPlaintextStream,
-    remote: RemotePartyInfoAndLimits,
+    stream: MaybeTlsStream,
+    remote: Remote,
     mut phase: watch::Receiver<ShutdownPhase>,
 ) -> Option<BoxedIo> {
     let mut session = LdapServerSession {
@@ -152,8 +151,7 @@ pub(super) async fn serve(
             Ok(LdapConnectionNextStep::StartTls) => {
                 return wire.into_stream();
             }
-            Ok(LdapConnectionNextStep::End)
-            | Err(LdapRequestFailure::Gone | LdapRequestFailure::Refused(_)) => {
+            Ok(LdapConnectionNextStep::End) | Err(Failure::Gone | Failure::Refused(_)) => {
                 return None;
             }
         }
@@ -161,7 +159,7 @@ pub(super) async fn serve(
             // An LDAP client that sends many requests at once lets other clients use the thread between two requests.
             turn(
                 &REQUESTS,
-                Some(RateLimitedClientAddress::of(session.remote.address.ip())),
+                Some(SourceAddress::of(session.remote.address.ip())),
             )
             .await;
         }
@@ -173,7 +171,7 @@ type LdapResponseConstructor = fn(LdapResult) -> LdapOp;
 
 /// Returns the name of an LDAP request in metrics and traces, and the constructor of its response. `None` for messages
 /// without a response.
-fn named(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructor)> {
+fn describe_request(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructor)> {
     let extended = |res| {
         LdapOp::ExtendedResponse(LdapExtendedResponse {
             res,
@@ -217,8 +215,8 @@ impl LdapServerSession {
         &mut self,
         wire: &mut LdapMessageStream,
         request: LdapRequest,
-    ) -> Result<LdapConnectionNextStep, LdapRequestFailure> {
-        let Some((name, respond)) = named(&request.op) else {
+    ) -> Result<LdapConnectionNextStep, Failure> {
+        let Some((name, respond)) = describe_request(&request.op) else {
             return Ok(match matches!(request.op, LdapOp::AbandonRequest(_)) {
                 true => LdapConnectionNextStep::Next,
                 false => LdapConnectionNextStep::End,
@@ -226,28 +224,28 @@ impl LdapServerSession {
         };
         let id = request.id;
         let schema = self.ldap.frontend.service.schema();
-        let beside = LdapRequestControls::new(&schema, &request.op, &request.controls);
-        let wants_policy = beside.as_ref().is_ok_and(|it| it.password_policy);
+        let request_controls = LdapRequestControls::new(&schema, &request.op, &request.controls);
+        let wants_policy = request_controls.as_ref().is_ok_and(|it| it.password_policy);
         let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
         let envelope = RequestEnvelope {
             frontend: &frontend,
-            method: RequestMethodMetricLabel::named(name),
+            method: MethodLabel::named(name),
             parent: None,
             remote: Some(&remote),
             deadline: ANSWERED_WITHIN,
         };
-        let work = async { self.done(wire, id, request.op, beside?).await };
+        let work = async { self.execute(wire, id, request.op, request_controls?).await };
         let unanswered = |why| match why {
-            RequestRefusalOrTimeout::Refused => {
+            EnvelopeError::Refused => {
                 let why = "too many requests from your address are still being processed";
                 Err(LdapError::new(LdapResultCode::Busy, why).into())
             }
-            RequestRefusalOrTimeout::TimedOut => Err(LdapRequestFailure::Gone),
+            EnvelopeError::TimedOut => Err(Failure::Gone),
         };
-        let code = |answered: &Result<(LdapOp, _, _), LdapRequestFailure>| match answered {
+        let code = |answered: &Result<(LdapOp, _, _), Failure>| match answered {
             Ok((last, _, _)) => counted_as(&result(last)),
-            Err(LdapRequestFailure::Refused(refusal)) => counted_as(&refusal.code),
-            Err(LdapRequestFailure::Gone) => Code::Cancelled,
+            Err(Failure::Refused(refusal)) => counted_as(&refusal.code),
+            Err(Failure::Gone) => Code::Cancelled,
         };
         // `_permit` counts the LDAP request towards the client's concurrency limit until the
         // response has been sent.
@@ -255,7 +253,7 @@ impl LdapServerSession {
         let mut policy = None;
         let (last, mut controls, then) = match answered {
             Ok((last, controls, then)) => (last, controls, then),
-            Err(LdapRequestFailure::Refused(mut refusal)) => {
+            Err(Failure::Refused(mut refusal)) => {
                 policy = refusal.policy;
                 let controls = refusal.unsorted.take().into_iter().collect();
                 (
@@ -264,7 +262,7 @@ impl LdapServerSession {
                     LdapConnectionNextStep::Next,
                 )
             }
-            Err(LdapRequestFailure::Gone) => return Err(LdapRequestFailure::Gone),
+            Err(Failure::Gone) => return Err(Failure::Gone),
         };
         controls.extend(wants_policy.then(|| password_policy(policy)));
         wire.feed(LdapMsg::new_with_ctrls(id, last, controls))
@@ -277,13 +275,13 @@ impl LdapServerSession {
         clippy::wildcard_enum_match_arm,
         reason = "only requests come here, and not those without an answer"
     )]
-    async fn done(
+    async fn execute(
         &mut self,
         wire: &mut LdapMessageStream,
         id: i32,
         asked: LdapOp,
-        beside: LdapRequestControls,
-    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), LdapRequestFailure> {
+        request_controls: LdapRequestControls,
+    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
         let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
         let is_harmless = match &asked {
             LdapOp::ExtendedRequest(asked) => asked.name == START_TLS,
@@ -325,38 +323,38 @@ impl LdapServerSession {
             }
             LdapOp::SearchRequest(mut asked) => {
                 factor(&mut asked.filter);
-                let controls = self.search(wire, id, &asked, beside).await?;
+                let controls = self.search(wire, id, &asked, request_controls).await?;
                 done(LdapOp::SearchResultDone(success()), controls)
             }
             LdapOp::CompareRequest(asked) => {
-                let result = self.compare(asked, beside).await?;
+                let result = self.compare(asked, request_controls).await?;
                 done(LdapOp::CompareResult(result), Vec::new())
             }
             LdapOp::AddRequest(asked) => {
-                let (result, controls) = self.add(asked, beside).await?;
+                let (result, controls) = self.add(asked, request_controls).await?;
                 done(LdapOp::AddResponse(result), controls)
             }
             LdapOp::ModifyRequest(asked) => {
-                let (result, controls) = self.modify(asked, beside).await?;
+                let (result, controls) = self.modify(asked, request_controls).await?;
                 done(LdapOp::ModifyResponse(result), controls)
             }
             LdapOp::ModifyDNRequest(asked) => {
-                let controls = self.rename(asked, beside).await?;
+                let controls = self.rename(asked, request_controls).await?;
                 done(LdapOp::ModifyDNResponse(success()), controls)
             }
             LdapOp::DelRequest(dn) => {
-                let controls = self.delete(&dn, beside).await?;
+                let controls = self.delete(&dn, request_controls).await?;
                 done(LdapOp::DelResponse(success()), controls)
             }
             LdapOp::ExtendedRequest(asked) => self.extended(asked).await,
-            _ => Err(LdapRequestFailure::Gone),
+            _ => Err(Failure::Gone),
         }
     }
 
     async fn extended(
         &mut self,
         asked: LdapExtendedRequest,
-    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), LdapRequestFailure> {
+    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
         let response = |res, name: Option<&str>, value| {
             LdapOp::ExtendedResponse(LdapExtendedResponse {
                 res,
@@ -397,7 +395,7 @@ impl LdapServerSession {
         }
     }
 
-    async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), LdapRequestFailure> {
+    async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), Failure> {
         // A failed bind leaves the LDAP connection unauthenticated (RFC 4511, 4.2.1).
         self.identity = LdapBindIdentity::Anonymous;
         if asked.version != 3 {
@@ -420,7 +418,7 @@ impl LdapServerSession {
                 let password = ClearTextPassword::parse(&password).map_err(|_| wrong())?;
                 let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
-                let caller = RequestingClient {
+                let caller = Caller {
                     login: Some(login),
                     ..caller(&self.remote)?
                 };
@@ -431,7 +429,7 @@ impl LdapServerSession {
                 self.identity = LdapBindIdentity::Account(account, login);
             }
             LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
-                let TlsCertificateHolderRole::Operator(name) = &self.remote.holder else {
+                let Holder::Operator(name) = &self.remote.holder else {
                     let why = "EXTERNAL needs an operator's certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
@@ -455,25 +453,27 @@ impl LdapServerSession {
         let own_dn = self.ldap.settings.tree.operator(operator.as_str());
         match str::from_utf8(identity).map(|it| it.split_once(':')) {
             Ok(Some(("u", name))) => name == operator.as_str(),
-            Ok(Some(("dn", dn))) => parse(dn).is_ok_and(|dn| same(&dn.to_string(), &own_dn)),
+            Ok(Some(("dn", dn))) => {
+                parse(dn).is_ok_and(|dn| eq_normalized(&dn.to_string(), &own_dn))
+            }
             Ok(_) | Err(_) => identity.is_empty(),
         }
     }
 
     /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.
-    pub(super) fn caller(&self) -> Result<RequestingClient, ServiceError> {
-        let caller = RequestingClient {
+    pub(super) fn caller(&self) -> Result<Caller, ServiceError> {
+        let caller = Caller {
             state_is_current: self.state_is_current,
             ..caller(&self.remote)?
         };
         Ok(match &self.identity {
             LdapBindIdentity::Operator(_) => caller,
-            LdapBindIdentity::Anonymous => RequestingClient {
+            LdapBindIdentity::Anonymous => Caller {
                 operator: None,
                 certificate: None,
                 ..caller
             },
-            LdapBindIdentity::Account(_, login) => RequestingClient {
+            LdapBindIdentity::Account(_, login) => Caller {
                 operator: None,
                 certificate: None,
                 login: Some(login.clone()),
@@ -507,7 +507,7 @@ impl LdapServerSession {
     }
 
     /// Returns the authenticated identity as a DN, for the LDAP request `Who am I?` (RFC 4532).
-    async fn own_name(&self) -> Result<String, LdapRequestFailure> {
+    async fn own_name(&self) -> Result<String, Failure> {
         let tree = &self.ldap.settings.tree;
         Ok(match &self.identity {
             LdapBindIdentity::Anonymous => String::new(),
@@ -524,7 +524,7 @@ impl LdapServerSession {
     }
 
     /// Returns read access to the current state of the directory.
-    pub(super) async fn reading(&self) -> Result<AccessCheckedDirectoryReader, LdapRequestFailure> {
+    pub(super) async fn reading(&self) -> Result<Reader, Failure> {
         let caller = self.caller()?;
         let service = &self.ldap.frontend.service;
         self.with_current_state(|consistency| service.reading(&caller, consistency))
@@ -536,7 +536,7 @@ impl LdapServerSession {
     async fn with_current_state<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
         ask: impl Fn(ReadConsistency) -> F,
-    ) -> Result<T, LdapRequestFailure> {
+    ) -> Result<T, Failure> {
         let asked = ask(ReadConsistency::Linearizable).await;
         let no_leader = matches!(
             asked,

@@ -10,9 +10,9 @@ use quorid_service::ServiceError;
 
 use super::{
     ber,
-    entry::{RequestedLdapAttributes, entry},
+    entry::{AttributeSelection, entry},
     search_responder::LdapSearchResponder,
-    session::LdapRequestFailure,
+    session::Failure,
     subschema::{is_known, resolve},
 };
 
@@ -178,9 +178,9 @@ impl LdapSearchResponder<'_> {
         order: &LdapSortControl,
         after: Option<&LdapSortCursor>,
         count: usize,
-    ) -> Result<(Vec<LdapSortCursor>, bool), LdapRequestFailure> {
+    ) -> Result<(Vec<LdapSortCursor>, bool), Failure> {
         let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let wanted = RequestedLdapAttributes::new(self.reading.schema(), &wanted, false);
+        let wanted = AttributeSelection::new(self.reading.schema(), &wanted, false);
         let (mut spots, mut more) = (Vec::new(), false);
         let mut search = self.reading.search(filter, None).await?;
         loop {
@@ -194,7 +194,7 @@ impl LdapSearchResponder<'_> {
                 return Ok((spots, more));
             }
             for object in self.reading.next(&mut search, usize::MAX).await? {
-                let spot = self.spot(order, &wanted, &object)?;
+                let spot = self.cursor_of(order, &wanted, &object)?;
                 if after.is_none_or(|after| order.compare(&spot, after).is_gt()) {
                     spots.push(spot);
                 }
@@ -203,10 +203,10 @@ impl LdapSearchResponder<'_> {
         }
     }
 
-    fn spot(
+    fn cursor_of(
         &self,
         order: &LdapSortControl,
-        wanted: &RequestedLdapAttributes,
+        wanted: &AttributeSelection,
         object: &DirectoryObject,
     ) -> Result<LdapSortCursor, ServiceError> {
         let shown = entry(&self.reading, self.tree, object, wanted)?.entry;

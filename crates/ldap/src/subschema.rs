@@ -6,7 +6,7 @@ use quorid_formats::ldap::{ATTRIBUTES, LdapValueFormat, oid_and_name, usual_attr
 use quorid_service::ServiceError;
 
 use super::{
-    entry::{LdapEntryBuilder, RequestedLdapAttributes, structural},
+    entry::{AttributeSelection, LdapEntryBuilder, structural},
     tree::SCHEMA,
     values,
 };
@@ -31,7 +31,7 @@ pub(super) fn is_known(name: &str) -> bool {
 /// Creates the LDAP subschema entry, which describes the attribute types and object classes (RFC 4512, 4.2).
 pub(super) fn schema(
     schema: &Schema,
-    wanted: &RequestedLdapAttributes,
+    wanted: &AttributeSelection,
     now: Time,
 ) -> Result<LdapSearchResultEntry, ServiceError> {
     let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), wanted);
@@ -59,7 +59,7 @@ pub(super) fn schema(
         let known = ATTRIBUTES.iter().map(|it| (*it).to_owned());
         Ok(known.chain(own_attributes(schema)).collect())
     })?;
-    Ok(entry.done())
+    Ok(entry.finish())
 }
 
 /// Adds the attributes that no LDAP standard defines to the description of a structural class, so that editors offer

@@ -3,10 +3,9 @@
 use std::fmt;
 
 use ldap3_proto::proto::LdapResultCode;
-use quorid_directory::{LoginName, ObjectKind, ObjectSelector, ValidatedGroupName};
+use quorid_directory::{GroupName, LoginName, ObjectKind, ObjectSelector};
 use quorid_formats::ldap::dn::{
-    EscapedDnValue, InvalidDistinguishedName, LdapDistinguishedName, RelativeDistinguishedName,
-    same,
+    Dn, EscapedDnValue, InvalidDistinguishedName, RelativeDistinguishedName, eq_normalized,
 };
 
 use super::results::LdapError;
@@ -17,14 +16,14 @@ pub(super) const SCHEMA: &str = "cn=Subschema";
 /// LDAP tree below the configured base DN.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LdapTreeLayout {
-    base: LdapDistinguishedName,
+    base: Dn,
     /// Base DN as text. The LDAP entries of all accounts and groups are below this DN.
     text: String,
 }
 
 /// Organizational unit of the LDAP tree that holds all objects of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LdapOrganizationalUnit {
+pub(super) enum OrgUnit {
     People,
     Services,
     Groups,
@@ -32,20 +31,20 @@ pub(super) enum LdapOrganizationalUnit {
 
 /// Kind of the LDAP entry to which a DN refers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum LdapEntryNamedByDn {
+pub(super) enum DnTarget {
     Root,
     Schema,
     Base,
-    Unit(LdapOrganizationalUnit),
+    Unit(OrgUnit),
     /// The DN is that of an account or group, which need not exist.
-    Object(LdapOrganizationalUnit, ObjectSelector),
+    Object(OrgUnit, ObjectSelector),
     /// No LDAP entry can have this DN. `matched` is the DN of the nearest existing entry.
     Nowhere {
         matched: String,
     },
 }
 
-impl LdapOrganizationalUnit {
+impl OrgUnit {
     pub(super) const ALL: [Self; 3] = [Self::People, Self::Services, Self::Groups];
 
     pub(super) fn name(self) -> &'static str {
@@ -92,7 +91,7 @@ impl LdapOrganizationalUnit {
 impl LdapTreeLayout {
     /// Creates the LDAP tree below a base DN such as `dc=example,dc=org`. Fails if the DN is invalid or empty.
     pub fn below(base: &str) -> Result<Self, InvalidDistinguishedName> {
-        let base = LdapDistinguishedName::parse(base)?;
+        let base = Dn::parse(base)?;
         if base.parts().is_empty() {
             return Err(InvalidDistinguishedName::Part);
         }
@@ -109,13 +108,13 @@ impl LdapTreeLayout {
         self.base.parts().first()
     }
 
-    pub(super) fn unit(&self, unit: LdapOrganizationalUnit) -> String {
+    pub(super) fn unit(&self, unit: OrgUnit) -> String {
         format!("ou={},{}", unit.name(), self.text)
     }
 
     /// DN of the LDAP entry of an account or group.
     pub fn entry(&self, kind: ObjectKind, name: &str) -> String {
-        let unit = LdapOrganizationalUnit::of(kind);
+        let unit = OrgUnit::of(kind);
         let (by, name) = (unit.named_by(), EscapedDnValue(name));
         format!("{by}={name},ou={},{}", unit.name(), self.text)
     }
@@ -125,33 +124,31 @@ impl LdapTreeLayout {
         format!("cn={},ou=operators,{}", EscapedDnValue(name), self.text)
     }
 
-    pub(super) fn entry_kind(&self, dn: &LdapDistinguishedName) -> LdapEntryNamedByDn {
+    pub(super) fn entry_kind(&self, dn: &Dn) -> DnTarget {
         if dn.parts().is_empty() {
-            return LdapEntryNamedByDn::Root;
+            return DnTarget::Root;
         }
         if let [only] = dn.parts()
             && only.attribute == "cn"
-            && same(&only.value, "Subschema")
+            && eq_normalized(&only.value, "Subschema")
         {
-            return LdapEntryNamedByDn::Schema;
+            return DnTarget::Schema;
         }
-        let nowhere = |matched: String| LdapEntryNamedByDn::Nowhere { matched };
+        let nowhere = |matched: String| DnTarget::Nowhere { matched };
         let Some(below) = dn.below(&self.base) else {
             return nowhere(String::new());
         };
         let Some((last, above)) = below.split_last() else {
-            return LdapEntryNamedByDn::Base;
+            return DnTarget::Base;
         };
-        let unit = LdapOrganizationalUnit::ALL
-            .into_iter()
-            .find(|unit| is_unit(last, *unit));
+        let unit = OrgUnit::ALL.into_iter().find(|unit| is_unit(last, *unit));
         let Some(unit) = unit else {
             return nowhere(self.text.clone());
         };
         match above {
-            [] => LdapEntryNamedByDn::Unit(unit),
+            [] => DnTarget::Unit(unit),
             [part] if part.attribute == unit.named_by() => match selector(unit, &part.value) {
-                Some(selector) => LdapEntryNamedByDn::Object(unit, selector),
+                Some(selector) => DnTarget::Object(unit, selector),
                 None => nowhere(self.unit(unit)),
             },
             _ => nowhere(self.unit(unit)),
@@ -159,22 +156,18 @@ impl LdapTreeLayout {
     }
 
     /// Returns the organizational unit and name of an account or group, which need not exist. Fails for other entries.
-    pub(super) fn object(
-        &self,
-        entry: LdapEntryNamedByDn,
-    ) -> Result<(LdapOrganizationalUnit, ObjectSelector), LdapError> {
+    pub(super) fn object(&self, entry: DnTarget) -> Result<(OrgUnit, ObjectSelector), LdapError> {
         match entry {
-            LdapEntryNamedByDn::Object(unit, named) => Ok((unit, named)),
-            LdapEntryNamedByDn::Nowhere { matched } => Err(LdapError::no_such_object(matched)),
-            LdapEntryNamedByDn::Root
-            | LdapEntryNamedByDn::Schema
-            | LdapEntryNamedByDn::Base
-            | LdapEntryNamedByDn::Unit(_) => Err(self.misplaced()),
+            DnTarget::Object(unit, named) => Ok((unit, named)),
+            DnTarget::Nowhere { matched } => Err(LdapError::no_such_object(matched)),
+            DnTarget::Root | DnTarget::Schema | DnTarget::Base | DnTarget::Unit(_) => {
+                Err(self.misplaced_error())
+            }
         }
     }
 
     /// Error for a DN that no account or group can have.
-    pub(super) fn misplaced(&self) -> LdapError {
+    pub(super) fn misplaced_error(&self) -> LdapError {
         let why = format!(
             "entries are uid=NAME,ou=people,{self} or uid=NAME,ou=services,{self} or cn=NAME,ou=groups,{self}"
         );
@@ -183,7 +176,7 @@ impl LdapTreeLayout {
 
     /// Returns the login name in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,
     /// because some programs build the DN for a different tree.
-    pub(super) fn login_name(&self, dn: &LdapDistinguishedName) -> Option<LoginName> {
+    pub(super) fn login_name(&self, dn: &Dn) -> Option<LoginName> {
         let own = dn.below(&self.base)?.first()?;
         let name = LoginName::parse(&own.value).ok()?;
         (own.attribute == "uid").then_some(name)
@@ -197,19 +190,17 @@ impl fmt::Display for LdapTreeLayout {
     }
 }
 
-fn is_unit(part: &RelativeDistinguishedName, unit: LdapOrganizationalUnit) -> bool {
-    part.attribute == "ou" && same(&part.value, unit.name())
+fn is_unit(part: &RelativeDistinguishedName, unit: OrgUnit) -> bool {
+    part.attribute == "ou" && eq_normalized(&part.value, unit.name())
 }
 
 /// Creates a selector for the account or group with a name. `None` if the name is invalid.
-fn selector(unit: LdapOrganizationalUnit, name: &str) -> Option<ObjectSelector> {
+fn selector(unit: OrgUnit, name: &str) -> Option<ObjectSelector> {
     match unit {
-        LdapOrganizationalUnit::People | LdapOrganizationalUnit::Services => {
+        OrgUnit::People | OrgUnit::Services => {
             LoginName::parse(name).ok().map(ObjectSelector::LoginName)
         }
-        LdapOrganizationalUnit::Groups => ValidatedGroupName::parse(name)
-            .ok()
-            .map(ObjectSelector::GroupName),
+        OrgUnit::Groups => GroupName::parse(name).ok().map(ObjectSelector::GroupName),
     }
 }
 
@@ -221,24 +212,24 @@ mod tests {
     fn every_dn_has_an_entry_type() {
         let tree = LdapTreeLayout::below("dc=example, dc=org").expect("valid");
         let login = |name| ObjectSelector::LoginName(LoginName::parse(name).expect("valid"));
-        let nowhere = |matched: &str| LdapEntryNamedByDn::Nowhere {
+        let nowhere = |matched: &str| DnTarget::Nowhere {
             matched: matched.to_owned(),
         };
         for (dn, expected) in [
-            ("", LdapEntryNamedByDn::Root),
-            ("CN=subschema", LdapEntryNamedByDn::Schema),
-            ("DC=Example,DC=org", LdapEntryNamedByDn::Base),
+            ("", DnTarget::Root),
+            ("CN=subschema", DnTarget::Schema),
+            ("DC=Example,DC=org", DnTarget::Base),
             (
                 "ou=People,dc=example,dc=org",
-                LdapEntryNamedByDn::Unit(LdapOrganizationalUnit::People),
+                DnTarget::Unit(OrgUnit::People),
             ),
             (
                 "uid=Ana,ou=people,dc=example,dc=org",
-                LdapEntryNamedByDn::Object(LdapOrganizationalUnit::People, login("ana")),
+                DnTarget::Object(OrgUnit::People, login("ana")),
             ),
             (
                 "uid=gitea,ou=services,dc=example,dc=org",
-                LdapEntryNamedByDn::Object(LdapOrganizationalUnit::Services, login("gitea")),
+                DnTarget::Object(OrgUnit::Services, login("gitea")),
             ),
             (
                 "cn=ana,ou=people,dc=example,dc=org",
@@ -248,26 +239,23 @@ mod tests {
             ("dc=org", nowhere("")),
         ] {
             assert_eq!(
-                tree.entry_kind(&LdapDistinguishedName::parse(dn).expect("valid")),
+                tree.entry_kind(&Dn::parse(dn).expect("valid")),
                 expected,
                 "{dn}"
             );
         }
         let group = tree.entry(ObjectKind::Group, "R+D");
         assert_eq!(group, r"cn=R\+D,ou=groups,dc=example,dc=org");
-        let named = ObjectSelector::GroupName(ValidatedGroupName::parse("R+D").expect("valid"));
-        let found = tree.entry_kind(&LdapDistinguishedName::parse(&group).expect("valid"));
-        assert_eq!(
-            found,
-            LdapEntryNamedByDn::Object(LdapOrganizationalUnit::Groups, named)
-        );
+        let named = ObjectSelector::GroupName(GroupName::parse("R+D").expect("valid"));
+        let found = tree.entry_kind(&Dn::parse(&group).expect("valid"));
+        assert_eq!(found, DnTarget::Object(OrgUnit::Groups, named));
         assert!(LdapTreeLayout::below("").is_err());
     }
 
     #[test]
     fn people_log_in_by_uid_anywhere_below_the_base() {
         let tree = LdapTreeLayout::below("dc=example,dc=org").expect("valid");
-        let name = |dn| tree.login_name(&LdapDistinguishedName::parse(dn).expect("valid"));
+        let name = |dn| tree.login_name(&Dn::parse(dn).expect("valid"));
         let ana = LoginName::parse("ana").expect("valid");
         for dn in [
             "uid=ana,ou=people,dc=example,dc=org",

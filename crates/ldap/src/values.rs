@@ -2,16 +2,16 @@
 
 use prost_types::Timestamp;
 use quorid_directory::{
-    AttributeValue, InvalidAttributeValue, ObjectId, ObjectSelector, SchemaAttribute, Time,
+    AttributeValue, ObjectId, ObjectSelector, SchemaAttribute, Time, ValueError,
 };
-use quorid_formats::ldap::{LdapValueFormat, dn::LdapDistinguishedName, parse_time};
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_formats::ldap::{LdapValueFormat, dn::Dn, parse_time};
+use quorid_service::{Reader, ServiceError};
 
-use super::tree::{LdapEntryNamedByDn, LdapTreeLayout};
+use super::tree::{DnTarget, LdapTreeLayout};
 
 /// Converts a stored attribute value to LDAP format. `None` if the value refers to an account that no longer exists.
-pub(super) fn shown(
-    reading: &AccessCheckedDirectoryReader,
+pub(super) fn format_value(
+    reading: &Reader,
     tree: &LdapTreeLayout,
     attribute: &SchemaAttribute,
     value: &AttributeValue,
@@ -32,11 +32,11 @@ pub(super) fn shown(
 }
 
 /// Parses an attribute value that an LDAP client sent.
-pub(super) fn parsed(
+pub(super) fn parse_value(
     tree: &LdapTreeLayout,
     attribute: &SchemaAttribute,
     text: &str,
-) -> Result<AttributeValue, InvalidAttributeValue> {
+) -> Result<AttributeValue, ValueError> {
     let other = match LdapValueFormat::of(attribute.syntax) {
         LdapValueFormat::Time => parse_time(text).map(|time| timestamp(time).to_string()),
         LdapValueFormat::Account => account_named(tree, text),
@@ -46,19 +46,19 @@ pub(super) fn parsed(
 }
 
 fn account_named(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
-    match tree.entry_kind(&LdapDistinguishedName::parse(dn).ok()?) {
-        LdapEntryNamedByDn::Object(_, ObjectSelector::LoginName(name)) => Some(name.to_string()),
-        LdapEntryNamedByDn::Object(..)
-        | LdapEntryNamedByDn::Root
-        | LdapEntryNamedByDn::Schema
-        | LdapEntryNamedByDn::Base
-        | LdapEntryNamedByDn::Unit(_)
-        | LdapEntryNamedByDn::Nowhere { .. } => None,
+    match tree.entry_kind(&Dn::parse(dn).ok()?) {
+        DnTarget::Object(_, ObjectSelector::LoginName(name)) => Some(name.to_string()),
+        DnTarget::Object(..)
+        | DnTarget::Root
+        | DnTarget::Schema
+        | DnTarget::Base
+        | DnTarget::Unit(_)
+        | DnTarget::Nowhere { .. } => None,
     }
 }
 
 /// Formats a time as a stored attribute value, such as `2026-12-31T18:00:00Z`.
-pub(super) fn stored(time: Time) -> AttributeValue {
+pub(super) fn time_value(time: Time) -> AttributeValue {
     AttributeValue::Text(timestamp(time).to_string())
 }
 

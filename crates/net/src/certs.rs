@@ -29,7 +29,7 @@ use rcgen::{
 
 use quorid_api::pem::{self, PemError};
 
-pub use error::CertificateFileError;
+pub use error::CertError;
 pub use inspect::{CertificateDetails, CertificatePurpose, facts, inspect};
 pub use remote_keys::{NewCertificateSubject, can_sign, check_applicant, key_of, sign_for};
 
@@ -51,14 +51,14 @@ const AUTHORITY_NAME: &str = "ca";
 
 /// Paths of a certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CertificateAndKeyPaths {
+pub struct CertPaths {
     /// Path of the certificate, PEM.
     pub certificate: PathBuf,
     /// Path of the private key, PEM. Only its owner can read the file.
     pub key: PathBuf,
 }
 
-impl CertificateAndKeyPaths {
+impl CertPaths {
     /// Returns the paths `<name>.crt` and `<name>.key` in `dir`.
     pub fn named(dir: &Path, name: &str) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl CertificateAndKeyPaths {
 
 /// Options for creating a server's or operator's certificate.
 #[derive(Clone, Debug)]
-pub struct CertificateCreationOptions {
+pub struct CertOptions {
     /// Directory with the files `ca.crt` and `ca.key` of the certificate authority.
     pub ca_dir: PathBuf,
     /// Directory for the new certificate and key; created if it is missing.
@@ -87,7 +87,7 @@ pub struct CertificateCreationOptions {
     pub force: bool,
 }
 
-impl CertificateCreationOptions {
+impl CertOptions {
     /// Returns options for creating a certificate in the directory of the authority, with the
     /// default validity. Existing files are not replaced.
     pub fn in_dir(dir: &Path) -> Self {
@@ -102,8 +102,8 @@ impl CertificateCreationOptions {
 
 /// Creates the certificate authority of a cluster, with the files `ca.crt` and `ca.key` in `dir`.
 /// It is valid for `days`.
-pub fn make_ca(dir: &Path, days: u32) -> Result<CertificateAndKeyPaths, CertificateFileError> {
-    let files = CertificateAndKeyPaths::authority(dir);
+pub fn make_ca(dir: &Path, days: u32) -> Result<CertPaths, CertError> {
+    let files = CertPaths::authority(dir);
     refuse_overwriting(
         &files,
         ": every certificate of its cluster depends on it; name another directory with --out",
@@ -130,8 +130,8 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertificateAndKeyPaths, Certific
 pub fn make_server(
     name: &str,
     hosts: &[String],
-    options: &CertificateCreationOptions,
-) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+    options: &CertOptions,
+) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
     let replaced = match options.force && hosts.is_empty() {
         true => hosts_before(name, &options.out_dir),
@@ -142,18 +142,18 @@ pub fn make_server(
 }
 
 /// Returns an error if `name` is not a valid server name.
-pub fn check_server_name(name: &str) -> Result<(), CertificateFileError> {
+pub fn check_server_name(name: &str) -> Result<(), CertError> {
     match is_host_label(name) && name != AUTHORITY_NAME {
         true => Ok(()),
-        false => Err(CertificateFileError::ServerName(name.to_owned())),
+        false => Err(CertError::ServerName(name.to_owned())),
     }
 }
 
 /// Creates the unsigned content of a server's certificate.
-fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertificateFileError> {
+fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertError> {
     check_server_name(name)?;
     if hosts.is_empty() {
-        return Err(CertificateFileError::NoHost(name.to_owned()));
+        return Err(CertError::NoHost(name.to_owned()));
     }
     let mut alternatives = hosts
         .iter()
@@ -172,26 +172,23 @@ fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, Certificate
 /// Returns the host names for clients in the existing certificate of server `name` in `dir`; empty
 /// if there is none.
 fn hosts_before(name: &str, dir: &Path) -> Vec<String> {
-    let before = inspect(&CertificateAndKeyPaths::named(dir, name).certificate);
+    let before = inspect(&CertPaths::named(dir, name).certificate);
     let before = before.map_or_else(|_| Vec::new(), |mut all| all.swap_remove(0).hosts);
     let for_clients = |host: &String| *host != peer_server_name(name);
     before.into_iter().filter(for_clients).collect()
 }
 
 /// Creates the certificate of the operator `name`. Operators have all rights.
-pub fn make_operator(
-    name: &str,
-    options: &CertificateCreationOptions,
-) -> Result<CertificateAndKeyPaths, CertificateFileError> {
+pub fn make_operator(name: &str, options: &CertOptions) -> Result<CertPaths, CertError> {
     make_leaf(name, operator(name)?, options)
 }
 
 /// Creates the unsigned content of an operator's certificate.
-fn operator(name: &str) -> Result<CertificateParams, CertificateFileError> {
+fn operator(name: &str) -> Result<CertificateParams, CertError> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == AUTHORITY_NAME {
-        return Err(CertificateFileError::CommonName(name.to_owned()));
+        return Err(CertError::CommonName(name.to_owned()));
     }
     let mut params = params(name, OPERATOR_UNIT, 0);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
@@ -201,9 +198,9 @@ fn operator(name: &str) -> Result<CertificateParams, CertificateFileError> {
 fn make_leaf(
     name: &str,
     params: CertificateParams,
-    options: &CertificateCreationOptions,
-) -> Result<CertificateAndKeyPaths, CertificateFileError> {
-    let files = CertificateAndKeyPaths::named(&options.out_dir, name);
+    options: &CertOptions,
+) -> Result<CertPaths, CertError> {
+    let files = CertPaths::named(&options.out_dir, name);
     if !options.force {
         refuse_overwriting(&files, "; replace it with --force")?;
     }
@@ -220,7 +217,7 @@ fn sign(
     key: &impl PublicKeyData,
     ca_dir: &Path,
     days: u32,
-) -> Result<String, CertificateFileError> {
+) -> Result<String, CertError> {
     let (issuer, authority_expiry) = read_authority(ca_dir)?;
     let expires = Duration::from_secs(expiry(days).min(authority_expiry));
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + expires;
@@ -232,9 +229,9 @@ fn sign(
 
 /// Reads the certificate authority in `dir` for signing. Also returns when its certificate expires,
 /// in seconds since 1970.
-fn read_authority(dir: &Path) -> Result<(Issuer<'static, KeyPair>, u64), CertificateFileError> {
-    let files = CertificateAndKeyPaths::authority(dir);
-    let unusable = |error| CertificateFileError::Authority { error };
+fn read_authority(dir: &Path) -> Result<(Issuer<'static, KeyPair>, u64), CertError> {
+    let files = CertPaths::authority(dir);
+    let unusable = |error| CertError::Authority { error };
     let certificate_error = |problem| {
         unusable(PemError::new(
             "the CA certificate",
@@ -248,12 +245,12 @@ fn read_authority(dir: &Path) -> Result<(Issuer<'static, KeyPair>, u64), Certifi
     let key = pem::private_key(&files.key).map_err(unusable)?;
     let expires = u64::try_from(facts.not_after).unwrap_or(0);
     if expires <= now() {
-        return Err(CertificateFileError::AuthorityExpired(files.certificate));
+        return Err(CertError::AuthorityExpired(files.certificate));
     }
     let key = KeyPair::try_from(&key)
         .map_err(|error| unusable(PemError::new("the private key", &files.key, error)))?;
     if facts.public_key != key.public_key_raw() {
-        return Err(CertificateFileError::AuthorityMismatch {
+        return Err(CertError::AuthorityMismatch {
             certificate: files.certificate,
             key: files.key,
         });
@@ -289,18 +286,18 @@ fn expiry(days: u32) -> u64 {
 /// Validates a host name or address under which clients reach a server. Refuses names in the domain
 /// of the servers (`.server.quorid`), because a certificate with such a name could impersonate
 /// another server.
-fn client_host(host: &str) -> Result<SanType, CertificateFileError> {
+fn client_host(host: &str) -> Result<SanType, CertError> {
     if host.to_ascii_lowercase().ends_with(PEER_DOMAIN) {
-        return Err(CertificateFileError::PeerName(host.to_owned()));
+        return Err(CertError::PeerName(host.to_owned()));
     }
     host_name(host)
 }
 
-fn host_name(host: &str) -> Result<SanType, CertificateFileError> {
+fn host_name(host: &str) -> Result<SanType, CertError> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
-    let invalid = || CertificateFileError::Host(host.to_owned());
+    let invalid = || CertError::Host(host.to_owned());
     let lower = host.to_ascii_lowercase();
     // A host of digits and dots that is no valid IPv4 address is probably a mistyped address, not a
     // host name.
@@ -318,13 +315,10 @@ fn host_name(host: &str) -> Result<SanType, CertificateFileError> {
         .map_err(|_| invalid())
 }
 
-fn refuse_overwriting(
-    files: &CertificateAndKeyPaths,
-    remedy: &'static str,
-) -> Result<(), CertificateFileError> {
+fn refuse_overwriting(files: &CertPaths, remedy: &'static str) -> Result<(), CertError> {
     for path in [&files.key, &files.certificate] {
         if path.symlink_metadata().is_ok() {
-            return Err(CertificateFileError::Exists {
+            return Err(CertError::Exists {
                 path: path.clone(),
                 remedy,
             });
@@ -334,24 +328,19 @@ fn refuse_overwriting(
 }
 
 fn write_pair(
-    files: &CertificateAndKeyPaths,
+    files: &CertPaths,
     key: &KeyPair,
     certificate: &str,
     force: bool,
-) -> Result<(), CertificateFileError> {
+) -> Result<(), CertError> {
     write_file(&files.key, &key.serialize_pem(), 0o600, force)?;
     write_file(&files.certificate, certificate, 0o644, force)
 }
 
 /// Writes a file atomically with the permissions `mode`. Replaces an existing file only with
 /// `force`, and keeps its owner and permissions then.
-pub fn write_file(
-    path: &Path,
-    content: &str,
-    mode: u32,
-    force: bool,
-) -> Result<(), CertificateFileError> {
-    put_in_place(path, content, mode, force).map_err(|error| CertificateFileError::Write {
+pub fn write_file(path: &Path, content: &str, mode: u32, force: bool) -> Result<(), CertError> {
+    put_in_place(path, content, mode, force).map_err(|error| CertError::Write {
         path: path.to_owned(),
         error,
     })

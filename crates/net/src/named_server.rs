@@ -15,7 +15,7 @@ use crate::tls::is_host_label;
 /// Name and addresses of a server in a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(remote = "Self", deny_unknown_fields)]
-pub struct ServerNameAndAddresses {
+pub struct NamedServer {
     /// Server name, unique in its cluster. It is also in the server's certificate.
     pub name: String,
     /// Address at which other servers reach this server, as `host:port`.
@@ -24,9 +24,9 @@ pub struct ServerNameAndAddresses {
     pub client_address: String,
 }
 
-impl ServerNameAndAddresses {
+impl NamedServer {
     /// Returns an error if the name or an address of the server is invalid.
-    pub fn check(&self) -> Result<(), InvalidServerNameOrAddress> {
+    pub fn check(&self) -> Result<(), NamedServerError> {
         check_name(&self.name)?;
         check_reachable(&self.peer_address)?;
         check_reachable(&self.client_address)
@@ -34,7 +34,7 @@ impl ServerNameAndAddresses {
 }
 
 /// Converts a cluster member from the server's identity file into its name and addresses.
-impl From<&IdentityFileClusterMember> for ServerNameAndAddresses {
+impl From<&IdentityFileClusterMember> for NamedServer {
     fn from(member: &IdentityFileClusterMember) -> Self {
         Self {
             name: member.name.clone(),
@@ -45,7 +45,7 @@ impl From<&IdentityFileClusterMember> for ServerNameAndAddresses {
 }
 
 /// Formats a server as in the setting `initial_servers`: `name=peer_address,client_address`.
-impl fmt::Display for ServerNameAndAddresses {
+impl fmt::Display for NamedServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -57,7 +57,7 @@ impl fmt::Display for ServerNameAndAddresses {
 
 /// Reason why a server name or address is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidServerNameOrAddress {
+pub enum NamedServerError {
     /// The server name has characters that are not allowed.
     #[error(
         "`{0}` cannot name a server; use 1 to 63 lower-case letters, digits and hyphens, no hyphen \
@@ -74,28 +74,28 @@ pub enum InvalidServerNameOrAddress {
 
 /// Returns an error if the text is not a valid server name. The name must be a valid label of a
 /// host name, because certificates contain it.
-pub fn check_name(name: &str) -> Result<(), InvalidServerNameOrAddress> {
+pub fn check_name(name: &str) -> Result<(), NamedServerError> {
     if is_host_label(name) {
         return Ok(());
     }
-    Err(InvalidServerNameOrAddress::Name(name.to_owned()))
+    Err(NamedServerError::Name(name.to_owned()))
 }
 
 /// Parses an address on which a server may listen.
-pub fn check_address(address: &str) -> Result<Endpoint, InvalidServerNameOrAddress> {
+pub fn check_address(address: &str) -> Result<Endpoint, NamedServerError> {
     Ok(address.parse()?)
 }
 
 /// Returns an error if no client can connect to this address, as with `0.0.0.0`.
-pub fn check_reachable(address: &str) -> Result<(), InvalidServerNameOrAddress> {
+pub fn check_reachable(address: &str) -> Result<(), NamedServerError> {
     let address = check_address(address)?;
     if address.is_unspecified() {
-        return Err(InvalidServerNameOrAddress::Unspecified(address));
+        return Err(NamedServerError::Unspecified(address));
     }
     Ok(())
 }
 
-impl FromStr for ServerNameAndAddresses {
+impl FromStr for NamedServer {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -117,18 +117,18 @@ impl FromStr for ServerNameAndAddresses {
     }
 }
 
-impl<'de> Deserialize<'de> for ServerNameAndAddresses {
+impl<'de> Deserialize<'de> for NamedServer {
     fn deserialize<D: de::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ServerNameAndAddressesVisitor)
+        deserializer.deserialize_any(NamedServerVisitor)
     }
 }
 
 /// Deserializes a server's name and addresses from either of two forms: the text of the command
 /// line, or a TOML table.
-struct ServerNameAndAddressesVisitor;
+struct NamedServerVisitor;
 
-impl<'de> Visitor<'de> for ServerNameAndAddressesVisitor {
-    type Value = ServerNameAndAddresses;
+impl<'de> Visitor<'de> for NamedServerVisitor {
+    type Value = NamedServer;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
@@ -136,11 +136,11 @@ impl<'de> Visitor<'de> for ServerNameAndAddressesVisitor {
         )
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<ServerNameAndAddresses, E> {
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<NamedServer, E> {
         text.parse().map_err(E::custom)
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<ServerNameAndAddresses, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<NamedServer, A::Error> {
         Self::Value::deserialize(de::value::MapAccessDeserializer::new(map))
     }
 }

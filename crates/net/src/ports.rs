@@ -23,23 +23,23 @@ use tokio::sync::watch;
 
 #[cfg(feature = "fuzzing")]
 pub use self::http::fuzzing;
-use quorid_runtime::revoked::{CertificateHolderAndIssueTime, CertificateRevocationList};
+use quorid_runtime::revoked::{Issuance, RevocationList};
 
 pub use self::{
     connection_slots::ConnectionSlotPool,
     http::{
-        ConcurrentLargeResponseLimit, IDLE, LargeResponsePermits, OPENING_TIMEOUT,
-        ReverseProxyPortConfig, ReverseProxyPortSettings, serve_reverse_proxies, until_taken,
+        IDLE, LargeResponseLimit, LargeResponsePermits, OPENING_TIMEOUT, ReverseProxyPortConfig,
+        ReverseProxyPortSettings, serve_reverse_proxies, until_taken,
     },
-    line_limit::LogMessageRateLimiter,
+    line_limit::LineLimit,
     load::ClientRequestPermit,
     tls_port::{
-        ConnectionHandler, ListeningPortConfig, PlaintextConnectionPolicy, PortProtocolConfig,
-        TlsOrPlaintextStream, serve,
+        ConnectionHandler, ListeningPortConfig, MaybeTlsStream, PlaintextConnectionPolicy,
+        PortProtocolConfig, serve,
     },
 };
-use self::{http::UnreadResponseLimits, load::InFlightCountsOfClientAddress};
-use crate::tls::TlsCertificateHolderRole;
+use self::{http::UnreadResponseLimits, load::SourceLoad};
+use crate::tls::Holder;
 
 /// Phase of a server's shutdown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,25 +63,25 @@ impl ShutdownPhase {
 
 /// The client or server at the other end of a connection, with the limits that apply to it.
 #[derive(Debug, Clone)]
-pub struct RemotePartyInfoAndLimits {
+pub struct Remote {
     /// Name of the port to which the connection was made, for log messages.
     pub port: &'static str,
     /// Network address of the client or server at the other end of the connection.
     pub address: SocketAddr,
     /// Owner of the verified client certificate; `Other` if the client has none.
-    pub holder: TlsCertificateHolderRole,
+    pub holder: Holder,
     /// Certificate of the client, by which it can be revoked; none if the client sent none, or one
     /// that cannot be revoked.
-    pub certificate: Option<CertificateHolderAndIssueTime>,
+    pub certificate: Option<Issuance>,
     /// List of revoked TLS certificates.
-    pub revoked: CertificateRevocationList,
+    pub revoked: RevocationList,
     untaken: Arc<UnreadResponseLimits>,
-    load: Arc<InFlightCountsOfClientAddress>,
+    load: Arc<SourceLoad>,
     /// True once the client has flooded the connection with HTTP/2 frames.
     flooded: Arc<AtomicBool>,
 }
 
-impl RemotePartyInfoAndLimits {
+impl Remote {
     /// Returns true if the client's certificate was revoked. Its connection is about to close, and
     /// no more requests are answered.
     pub fn is_revoked(&self) -> bool {

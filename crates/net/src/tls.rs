@@ -14,9 +14,9 @@ mod public;
 use std::{path::PathBuf, sync::Arc};
 
 use quorid_api::pem::PemError;
-use quorid_directory::{CertificateHolderName, CommonName, Time};
+use quorid_directory::{CommonName, HolderName, Time};
 use quorid_runtime::{
-    revoked::{CertificateHolderAndIssueTime, CertificateRevocationList},
+    revoked::{Issuance, RevocationList},
     seams::Clock,
 };
 use rustls::{
@@ -29,11 +29,11 @@ use x509_parser::prelude::{FromDer as _, X509Certificate, X509Name};
 
 use self::loaded::LoadedCertificates;
 pub use self::{
-    expiry::{CertificateExpiryMonitor, CertificateExpiryTimes, PubliclyTrustedCertificateExpiry},
+    expiry::{CertificateExpiryMonitor, CertificateExpiryTimes, PublicCertExpiry},
     explain::{handshake_failure, lacks_host},
-    public::PubliclyTrustedCertificatePaths,
+    public::PublicCertPaths,
 };
-use crate::{certs::CLOCK_SKEW, named_server::ServerNameAndAddresses};
+use crate::{certs::CLOCK_SKEW, named_server::NamedServer};
 
 /// Organisational unit in the certificate of a server.
 pub const SERVER_UNIT: &str = "quorid-server";
@@ -54,7 +54,7 @@ pub struct ServerTlsFilePaths {
     /// Path of the private key of the server's certificate.
     pub key: PathBuf,
     /// Paths of a publicly trusted certificate for browsers; none if the server has none.
-    pub public: Option<PubliclyTrustedCertificatePaths>,
+    pub public: Option<PublicCertPaths>,
 }
 
 /// Reason why the server's TLS configuration cannot be created.
@@ -81,7 +81,7 @@ pub enum TlsSetupError {
 
 /// Owner of a TLS certificate, with the owner's role in the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TlsCertificateHolderRole {
+pub enum Holder {
     /// The certificate belongs to the server with this name.
     Server(String),
     /// The certificate belongs to the operator with this name.
@@ -90,7 +90,7 @@ pub enum TlsCertificateHolderRole {
     Other,
 }
 
-impl std::fmt::Display for TlsCertificateHolderRole {
+impl std::fmt::Display for Holder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Server(name) => write!(f, "server {name}"),
@@ -103,18 +103,18 @@ impl std::fmt::Display for TlsCertificateHolderRole {
 /// Reads the owner of a certificate from its subject. Does not check whether the certificate is
 /// valid.
 #[must_use]
-pub fn holder_of(certificate: &CertificateDer<'_>) -> TlsCertificateHolderRole {
+pub fn holder_of(certificate: &CertificateDer<'_>) -> Holder {
     let Some(parsed) = parse(certificate) else {
-        return TlsCertificateHolderRole::Other;
+        return Holder::Other;
     };
     let subject = parsed.subject();
     let (Some(unit), Some(name)) = (unit_of(subject), name_of(subject)) else {
-        return TlsCertificateHolderRole::Other;
+        return Holder::Other;
     };
     match unit {
-        SERVER_UNIT => TlsCertificateHolderRole::Server(name.to_owned()),
-        OPERATOR_UNIT => TlsCertificateHolderRole::Operator(name.to_owned()),
-        _ => TlsCertificateHolderRole::Other,
+        SERVER_UNIT => Holder::Server(name.to_owned()),
+        OPERATOR_UNIT => Holder::Operator(name.to_owned()),
+        _ => Holder::Other,
     }
 }
 
@@ -124,19 +124,15 @@ pub fn holder_of(certificate: &CertificateDer<'_>) -> TlsCertificateHolderRole {
 /// Certificates contain only the start of their validity. Certificates that [`certs`](crate::certs)
 /// creates are valid from an hour before their issue, so that hour is added.
 #[must_use]
-pub fn issued(certificate: &CertificateDer<'_>) -> Option<CertificateHolderAndIssueTime> {
+pub fn issued(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let holder = match holder_of(certificate) {
-        TlsCertificateHolderRole::Server(name) => {
-            CertificateHolderName::Server(CommonName::of_certificate(&name))
-        }
-        TlsCertificateHolderRole::Operator(name) => {
-            CertificateHolderName::Operator(CommonName::of_certificate(&name))
-        }
-        TlsCertificateHolderRole::Other => return None,
+        Holder::Server(name) => HolderName::Server(CommonName::of_certificate(&name)),
+        Holder::Operator(name) => HolderName::Operator(CommonName::of_certificate(&name)),
+        Holder::Other => return None,
     };
     let valid_from = time_of(parse(certificate)?.validity().not_before.timestamp());
     let at = Time(valid_from.0.saturating_add(CLOCK_SKEW.as_secs() * 1_000));
-    Some(CertificateHolderAndIssueTime { holder, at })
+    Some(Issuance { holder, at })
 }
 
 /// Whether the validity of a certificate has ended before `now`.
@@ -193,7 +189,7 @@ pub(crate) fn name_of<'a>(subject: &'a X509Name<'_>) -> Option<&'a str> {
 /// and open connections continue.
 pub struct ServerTls {
     files: ServerTlsFilePaths,
-    revoked: CertificateRevocationList,
+    revoked: RevocationList,
     loaded: watch::Sender<Arc<LoadedCertificates>>,
     for_clients: watch::Sender<Arc<ServerConfig>>,
     for_ldap: watch::Sender<Arc<ServerConfig>>,
@@ -208,7 +204,7 @@ pub struct PeerTlsClientConfig {
     /// one.
     pub config: watch::Receiver<Arc<ClientConfig>>,
     /// List of revoked certificates. Connections to their owners are refused.
-    pub revoked: CertificateRevocationList,
+    pub revoked: RevocationList,
 }
 
 impl std::fmt::Debug for ServerTls {
@@ -224,7 +220,7 @@ impl ServerTls {
     /// suitable.
     pub fn load(files: &ServerTlsFilePaths) -> Result<Self, TlsSetupError> {
         let loaded = LoadedCertificates::read(files)?;
-        let revoked = CertificateRevocationList::default();
+        let revoked = RevocationList::default();
         Ok(Self {
             files: files.clone(),
             for_clients: watch::Sender::new(loaded.config_for_clients(&revoked)?),
@@ -241,7 +237,7 @@ impl ServerTls {
     ///
     /// Returns an error and keeps the old certificates if the new ones are not suitable for this
     /// server, or if they lack the host of its client address and the old ones had it.
-    pub fn renew(&self, own: &ServerNameAndAddresses) -> Result<bool, TlsSetupError> {
+    pub fn renew(&self, own: &NamedServer) -> Result<bool, TlsSetupError> {
         let (old, new) = (self.loaded(), LoadedCertificates::read(&self.files)?);
         if new == *old {
             return Ok(false);
@@ -264,19 +260,19 @@ impl ServerTls {
 
     /// Checks that the loaded certificate belongs to this server, is valid now, was issued by the
     /// authority, and can be used for incoming and outgoing connections.
-    pub fn check(&self, own: &ServerNameAndAddresses) -> Result<(), TlsSetupError> {
+    pub fn check(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         self.loaded().check(own)
     }
 
     /// Returns warnings about certificate problems that do not keep the server from starting.
     #[must_use]
-    pub fn warnings(&self, own: &ServerNameAndAddresses) -> Vec<String> {
+    pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
         self.loaded().warnings(own)
     }
 
     /// List of revoked certificates. It is empty until the server has opened its state.
     #[must_use]
-    pub fn revoked(&self) -> &CertificateRevocationList {
+    pub fn revoked(&self) -> &RevocationList {
         &self.revoked
     }
 
@@ -304,7 +300,7 @@ impl ServerTls {
     /// Returns the complete command for creating a new certificate for this server, and the paths
     /// to which its files must be copied.
     #[must_use]
-    pub fn remedy(&self, own: &ServerNameAndAddresses) -> String {
+    pub fn remedy(&self, own: &NamedServer) -> String {
         self.loaded().remedy(own)
     }
 
@@ -384,11 +380,11 @@ struct ClientCertificateVerifier {
     of_authority: Arc<dyn ClientCertVerifier>,
     /// True if only certificates of servers are accepted, and those of operators are refused.
     servers_only: bool,
-    revoked: CertificateRevocationList,
+    revoked: RevocationList,
 }
 
 #[derive(Debug, thiserror::Error)]
-enum NotAServerCertificateError {
+enum WrongHolder {
     #[error("the certificate belongs to operator `{0}`; this port is for servers only")]
     Operator(String),
     #[error("the certificate isn't a server's; this port is for servers only")]
@@ -420,9 +416,9 @@ impl ClientCertVerifier for ClientCertificateVerifier {
             return Ok(verified);
         }
         let refusal = match holder_of(end_entity) {
-            TlsCertificateHolderRole::Server(_) => return Ok(verified),
-            TlsCertificateHolderRole::Operator(name) => NotAServerCertificateError::Operator(name),
-            TlsCertificateHolderRole::Other => NotAServerCertificateError::Other,
+            Holder::Server(_) => return Ok(verified),
+            Holder::Operator(name) => WrongHolder::Operator(name),
+            Holder::Other => WrongHolder::Other,
         };
         Err(rustls::CertificateError::Other(rustls::OtherError(Arc::new(refusal))).into())
     }

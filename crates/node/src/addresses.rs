@@ -1,17 +1,16 @@
 //! The command `quorid recover --addresses`: sets new addresses for all members of a cluster while
 //! its servers are stopped.
 //!
-//! [Moving a member](crate::RunningRaftNode::move_server) of a running cluster needs a majority of
+//! [Moving a member](crate::RaftNode::move_server) of a running cluster needs a majority of
 //! servers that can communicate. If all addresses change at once, there is no such majority. So the
 //! operator writes the new addresses to the data directory of each server, and the first leader
 //! then writes them to the log.
 
 use std::path::Path;
 
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_storage::{
-    DataDirectory, DataDirectoryError, IdentityFileClusterMember, ReadOnlyDataDirectory,
-    ServerStorageBackend as _,
+    DataDirError, DataDirectory, Disk as _, IdentityFileClusterMember, ReadOnlyDataDirectory,
 };
 
 /// Reason why new member addresses were not written to a data directory.
@@ -19,7 +18,7 @@ use quorid_storage::{
 pub enum MemberAddressUpdateError {
     /// The data directory cannot be opened.
     #[error(transparent)]
-    Directory(#[from] DataDirectoryError),
+    Directory(#[from] DataDirError),
     /// The server's identity file cannot be read or written. The first field says which of the two
     /// failed, for the error message.
     #[error("cannot {0} the identity in the data directory: {1}")]
@@ -55,10 +54,7 @@ impl MemberAddressUpdateError {
 }
 
 /// Writes new addresses of all members of the cluster to the data directory of a stopped server.
-pub fn set_addresses(
-    path: &Path,
-    servers: &[ServerNameAndAddresses],
-) -> Result<(), MemberAddressUpdateError> {
+pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberAddressUpdateError> {
     for server in servers {
         let bad = server.check();
         bad.map_err(|why| MemberAddressUpdateError::Address(why.to_string()))?;
@@ -92,7 +88,7 @@ pub fn set_addresses(
     saved.map_err(|error| MemberAddressUpdateError::Identity("write", error))
 }
 
-fn move_member(member: &mut IdentityFileClusterMember, to: &ServerNameAndAddresses) {
+fn move_member(member: &mut IdentityFileClusterMember, to: &NamedServer) {
     // `moved_from` keeps the member's address from the Raft log, even if
     // `quorid recover --addresses` runs several times.
     let by_log = member.moved_from.take();

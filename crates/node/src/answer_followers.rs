@@ -14,10 +14,9 @@ use quorid_storage::Fault;
 use tonic::Status;
 
 use super::{
-    RunningRaftNode, RunningRaftNodeInner, ServerUnavailable,
+    RaftNode, RunningRaftNodeInner, ServerUnavailable,
     leader_channel::{
-        LoginDelayAndLockDecision, PasswordAttemptAtFollower, ReadIndexRevisions,
-        ReportedPasswordAttemptOutcome,
+        AttemptOutcome, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
     },
     peer_service::IntoGrpcStatus as _,
     wire::proto,
@@ -26,19 +25,19 @@ use super::{
 /// Function that counts wrong passwords which other servers report to the leader. Returns `None` while the server is
 /// shutting down.
 pub(super) type PasswordAttemptCallback =
-    Box<dyn Fn(PasswordAttemptAtFollower) -> Option<LoginDelayAndLockDecision> + Send + Sync>;
+    Box<dyn Fn(PasswordAttemptAtFollower) -> Option<ThrottleDecision> + Send + Sync>;
 
 /// A weak reference to a node of the cluster, which does not keep the node alive.
 pub(super) struct WeakRaftNodeHandle(Weak<RunningRaftNodeInner>);
 
 impl WeakRaftNodeHandle {
-    pub(super) fn upgrade(&self) -> Option<RunningRaftNode> {
+    pub(super) fn upgrade(&self) -> Option<RaftNode> {
         let inner = self.0.upgrade()?;
-        Some(RunningRaftNode { inner })
+        Some(RaftNode { inner })
     }
 }
 
-impl RunningRaftNode {
+impl RaftNode {
     pub(super) fn downgrade(&self) -> WeakRaftNodeHandle {
         WeakRaftNodeHandle(Arc::downgrade(&self.inner))
     }
@@ -66,11 +65,11 @@ impl RunningRaftNode {
 
 /// Appends a command to the replicated log, for a client of another server.
 pub(super) async fn propose(
-    node: &RunningRaftNode,
+    node: &RaftNode,
     now: Time,
     request: proto::ProposeRequest,
 ) -> Result<proto::ProposeResponse, Status> {
-    let command = stamped(request.command, node.config().supports, now).or_invalid()?;
+    let command = stamp_command(request.command, node.config().supports, now).or_invalid()?;
     let reply = node.propose_encoded(command).await.map_err(refused)?;
     let (outcome, object) = encode_reply(&reply);
     Ok(proto::ProposeResponse { outcome, object })
@@ -78,7 +77,7 @@ pub(super) async fn propose(
 
 /// Answers a follower that asks which revisions it must have applied before it answers a read that
 /// begins now.
-pub(super) async fn read_index(node: &RunningRaftNode) -> Result<proto::ReadIndexResponse, Status> {
+pub(super) async fn read_index(node: &RaftNode) -> Result<proto::ReadIndexResponse, Status> {
     let index = node.read_index().await.map_err(refused)?;
     Ok(proto::ReadIndexResponse {
         acknowledged: index.acknowledged.0,
@@ -89,7 +88,7 @@ pub(super) async fn read_index(node: &RunningRaftNode) -> Result<proto::ReadInde
 /// Counts a password attempt at another server, and returns how long that server must wait before
 /// it checks the password.
 pub(super) fn count_guess(
-    node: &RunningRaftNode,
+    node: &RaftNode,
     request: proto::CountGuessRequest,
 ) -> Result<proto::CountGuessResponse, Status> {
     node.check_leader().map_err(refused)?;
@@ -100,9 +99,9 @@ pub(super) fn count_guess(
         familiar: request.familiar,
         shared: request.shared,
         tried: match (request.wrong, request.right) {
-            (0, false) => ReportedPasswordAttemptOutcome::NotYet,
-            (0, true) => ReportedPasswordAttemptOutcome::Right,
-            (mark, _) => ReportedPasswordAttemptOutcome::Wrong(mark),
+            (0, false) => AttemptOutcome::NotYet,
+            (0, true) => AttemptOutcome::Right,
+            (mark, _) => AttemptOutcome::Wrong(mark),
         },
     };
     let count = node.inner.guesses.get();
@@ -120,7 +119,11 @@ pub(super) fn count_guess(
 
 /// Puts the leader's time into a forwarded command, and into the id of an object that the command
 /// creates. So object ids are in the order of creation, even if the clocks of followers differ.
-pub(super) fn stamped(command: Bytes, supports: FeatureLevel, now: Time) -> Result<Bytes, Fault> {
+pub(super) fn stamp_command(
+    command: Bytes,
+    supports: FeatureLevel,
+    now: Time,
+) -> Result<Bytes, Fault> {
     let read = PartlyDecodedLogCommand::read(&command)?;
     if read.level() > supports {
         // A command from a newer version (with a higher feature level) is passed on unchanged. It

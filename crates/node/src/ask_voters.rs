@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::StreamExt as _;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -20,7 +20,7 @@ use super::{
     bootstrap::status_text,
     network::{PeerClientFactory, PeerGrpcClient},
     newest::newest,
-    types::{RaftMembershipWithLogId, RaftVote},
+    types::{RaftVote, StoredMembership},
     wire::{self, proto},
 };
 
@@ -53,7 +53,7 @@ pub(super) struct LeadershipCheckStreams {
     /// leadership.
     voters: Vec<LeadershipCheckTaskHandle>,
     /// The cluster membership from which the list of voters was made.
-    members: Option<Arc<RaftMembershipWithLogId>>,
+    members: Option<Arc<StoredMembership>>,
     conversations: JoinSet<()>,
     tell: mpsc::Sender<LeadershipCheckResponse>,
     answers: mpsc::Receiver<LeadershipCheckResponse>,
@@ -63,7 +63,7 @@ pub(super) struct LeadershipCheckStreams {
 
 struct LeadershipCheckTaskHandle {
     id: u64,
-    server: ServerNameAndAddresses,
+    server: NamedServer,
     /// Passes leadership checks to the task that sends them to this voter. The task ends when this
     /// sender is dropped.
     question: watch::Sender<proto::BarrierRequest>,
@@ -89,7 +89,7 @@ impl LeadershipCheckStreams {
 
     /// Updates the list of voters to this cluster membership, without the server `this`. Existing
     /// streams to voters that remain are kept.
-    pub(super) fn follow(&mut self, members: &Arc<RaftMembershipWithLogId>, this: u64) {
+    pub(super) fn follow(&mut self, members: &Arc<StoredMembership>, this: u64) {
         // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks that ended without
         // a panic belong to removed voters.
         while let Some(ended) = self.conversations.try_join_next() {
@@ -97,7 +97,7 @@ impl LeadershipCheckStreams {
                 std::panic::resume_unwind(panic);
             }
         }
-        let same = |known: &Arc<RaftMembershipWithLogId>| Arc::ptr_eq(known, members);
+        let same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
         if self.members.as_ref().is_some_and(same) {
             return;
         }
@@ -177,7 +177,7 @@ struct LeadershipCheckTask {
 }
 
 /// Reason why the leader opens a new gRPC stream to a voter.
-enum LeadershipCheckStreamError {
+enum StreamError {
     Broken(Status),
     /// The voter has not answered a question in time. Without this check, a stream over a cut network path could stay
     /// open for long.
@@ -194,8 +194,8 @@ impl LeadershipCheckTask {
             // barrier retries it.
             let why = match self.on_one_stream(&mut client).await {
                 Ok(()) => continue,
-                Err(LeadershipCheckStreamError::Broken(status)) => status_text(&status),
-                Err(LeadershipCheckStreamError::Silent) => {
+                Err(StreamError::Broken(status)) => status_text(&status),
+                Err(StreamError::Silent) => {
                     client = connect();
                     "it does not answer".to_owned()
                 }
@@ -206,19 +206,14 @@ impl LeadershipCheckTask {
         }
     }
 
-    async fn on_one_stream(
-        &mut self,
-        client: &mut PeerGrpcClient,
-    ) -> Result<(), LeadershipCheckStreamError> {
+    async fn on_one_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
         let opened = client.barriers(newest(self.questions.clone())).await;
-        let mut answers = opened
-            .map_err(LeadershipCheckStreamError::Broken)?
-            .into_inner();
+        let mut answers = opened.map_err(StreamError::Broken)?.into_inner();
         let mut answered = 0;
         let mut owed = false;
         loop {
             let answer = match timeout(self.patience, answers.next()).await {
-                Ok(Some(answer)) => answer.map_err(LeadershipCheckStreamError::Broken)?,
+                Ok(Some(answer)) => answer.map_err(StreamError::Broken)?,
                 Ok(None) => return Ok(()),
                 // A leadership check may have been sent just before this time-out, so the task
                 // waits one more period for the answer.
@@ -226,7 +221,7 @@ impl LeadershipCheckTask {
                     owed = self.questions.borrow().id != answered;
                     continue;
                 }
-                Err(_) => return Err(LeadershipCheckStreamError::Silent),
+                Err(_) => return Err(StreamError::Silent),
             };
             (answered, owed) = (answer.id, false);
             // Marks the leadership checks so far as seen, so that only a new check opens another

@@ -7,12 +7,12 @@ use std::sync::{
 
 use quorid_directory::{FeatureLevel, Revision, Time};
 use quorid_oidc::ClusterSecret;
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{Fault, SnapshotChunk, SnapshotReader, SnapshotRowCountAndChecksum};
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, SnapshotChunk, SnapshotReader, SnapshotTotals};
 
 use super::{
-    RunningRaftNode,
+    RaftNode,
     send_snapshot::{read_on, stalled},
 };
 
@@ -27,7 +27,7 @@ pub struct StateBackupReader {
     /// Reads the rows of the backup. `None` only while a call of `next` is running, and after an
     /// error.
     reader: Option<SnapshotReader>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     /// Number of calls of `next`. [`stalled`](Self::stalled) compares it to detect whether the
     /// backup makes progress.
     progress: Arc<AtomicU64>,
@@ -66,7 +66,7 @@ pub enum BackupError {
     Fault(#[from] Fault),
 }
 
-impl RunningRaftNode {
+impl RaftNode {
     /// Begins a backup of the directory's current state. Only an encrypted backup may contain the cluster secret.
     pub async fn backup(
         &self,
@@ -74,17 +74,17 @@ impl RunningRaftNode {
         with_secret: bool,
     ) -> Result<StateBackupReader, BackupError> {
         let reader = self.inner.store.snapshot()?;
-        let (accounts, groups) = DirectoryStateStore::counts_of(&reader)?;
+        let (accounts, groups) = DirectoryStore::counts_of(&reader)?;
         let about = BackupMetadata {
             cluster_id: self.state().cluster_id.clone(),
             server: self.config().own.name.clone(),
             revision: Revision(reader.position().applied.map_or(0, |at| at.index)),
-            level: DirectoryStateStore::level_of(&reader)?,
+            level: DirectoryStore::level_of(&reader)?,
             time,
             accounts,
             groups,
         };
-        let current = DirectoryStateStore::current_secret_of(&reader)?;
+        let current = DirectoryStore::current_secret_of(&reader)?;
         // The current secret is enough: the state has the earlier ones, encrypted with it.
         let secret = match current.filter(|_| with_secret) {
             Some(current) => Some(
@@ -124,7 +124,7 @@ impl StateBackupReader {
 
     /// Number and checksum of all rows of the backup that were read so far.
     #[must_use]
-    pub fn totals(&self) -> SnapshotRowCountAndChecksum {
+    pub fn totals(&self) -> SnapshotTotals {
         let totals = self.reader.as_ref().map(SnapshotReader::totals);
         totals.unwrap_or_default()
     }

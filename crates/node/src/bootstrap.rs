@@ -8,9 +8,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorid_directory::FeatureLevel;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_runtime::seams::RandomByteSource;
-use quorid_storage::{ROW_FORMATS, ServerIdentityFileContent};
+use quorid_storage::{ROW_FORMATS, ServerIdentity};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 use tracing::{info, warn};
@@ -20,7 +20,7 @@ use super::{
     dialer::PeerDialer,
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
-    start_refusal::ServerStartRefusalReason,
+    start_refusal::StartRefusal,
     types::RaftMember,
     wire::{
         self,
@@ -39,8 +39,8 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 const REPORT: Duration = Duration::from_secs(5);
 
 /// Identity of this server, and whether the server has to start the log of a new cluster.
-pub(super) struct IdentityAndInitialMembers {
-    pub(super) identity: ServerIdentityFileContent,
+pub(super) struct Enlistment {
+    pub(super) identity: ServerIdentity,
     /// The initial members of a new cluster, if this server has to start the log with them;
     /// otherwise `None`.
     pub(super) initial_members: Option<BTreeMap<u64, RaftMember>>,
@@ -53,19 +53,19 @@ pub(super) async fn find_cluster(
     dialer: &PeerDialer,
     entropy: &dyn RandomByteSource,
     log_is_empty: bool,
-) -> Result<IdentityAndInitialMembers, ServerStartRefusalReason> {
+) -> Result<Enlistment, StartRefusal> {
     let known = own.known().clone();
     if let Some(identity) = known {
         if identity.name != config.own.name {
-            return Err(ServerStartRefusalReason::OtherName {
+            return Err(StartRefusal::OtherName {
                 name: config.own.name.clone(),
                 found: identity.name,
             });
         }
-        ServerStartRefusalReason::check_identity(&identity)?;
+        StartRefusal::check_identity(&identity)?;
         let begins = !identity.formed && log_is_empty && !config.join && config.is_first();
         if !begins {
-            return Ok(IdentityAndInitialMembers {
+            return Ok(Enlistment {
                 identity,
                 initial_members: None,
             });
@@ -80,7 +80,7 @@ pub(super) async fn find_cluster(
              --peer-address {} (or: quorid cluster replace)",
             config.own.name, config.own.client_address, config.own.peer_address
         );
-        return Ok(IdentityAndInitialMembers {
+        return Ok(Enlistment {
             identity: own.enlisted().await,
             initial_members: None,
         });
@@ -90,28 +90,28 @@ pub(super) async fn find_cluster(
         .iter()
         .any(|server| server.name == config.own.name)
     {
-        return Err(ServerStartRefusalReason::NotListed {
+        return Err(StartRefusal::NotListed {
             name: config.own.name.clone(),
             list: describe(&config.initial_servers),
         });
     }
     if config.others().next().is_none() && !config.form_alone {
         let name = config.own.name.clone();
-        return Err(ServerStartRefusalReason::Alone { name });
+        return Err(StartRefusal::Alone { name });
     }
     tokio::select! {
         // `biased` gives priority to the case that the founding server has already added this
         // server to the new cluster. The other servers may then report it as a known member, which
         // would be mistaken for lost data.
         biased;
-        identity = own.enlisted() => Ok(IdentityAndInitialMembers { identity, initial_members: None }),
+        identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
         agreed = agree(config, dialer) => {
             agreed?;
             if !config.is_first() {
-                return Ok(IdentityAndInitialMembers { identity: own.enlisted().await, initial_members: None });
+                return Ok(Enlistment { identity: own.enlisted().await, initial_members: None });
             }
             let cluster_id = new_cluster_id(entropy);
-            own.enlist(&cluster_id, 1).map_err(ServerStartRefusalReason::Identity)?;
+            own.enlist(&cluster_id, 1).map_err(StartRefusal::Identity)?;
             let identity = own.enlisted().await;
             form(own, config, dialer, identity).await
         }
@@ -123,15 +123,15 @@ pub(super) async fn find_cluster(
 /// the known address.
 pub(super) async fn check_address(
     config: &ClusterNodeConfig,
-    identity: &ServerIdentityFileContent,
+    identity: &ServerIdentity,
     peers: &PeerClientFactory,
-) -> Result<(), ServerStartRefusalReason> {
+) -> Result<(), StartRefusal> {
     let id = identity.server_id;
     let mut known = identity.members.iter().filter(|it| it.server_id == id);
     let Some(known) = known.find(|it| it.peer_address != config.own.peer_address) else {
         return Ok(());
     };
-    let server = ServerNameAndAddresses::from(known);
+    let server = NamedServer::from(known);
     let mut client = peers.client(id, &server);
     let hello = client.hello(hello_request(config, &server));
     let answer = match timeout(HELLO_TIMEOUT, hello).await {
@@ -146,7 +146,7 @@ pub(super) async fn check_address(
     if !same || answer.mark == peers.roll().mark() {
         return Ok(());
     }
-    Err(ServerStartRefusalReason::Copied {
+    Err(StartRefusal::Copied {
         cluster_id: identity.cluster_id.clone(),
         name: identity.name.clone(),
         server_id: id,
@@ -164,10 +164,7 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 
 /// Contacts all other initial servers until each one answers, has no data and has the same list of
 /// initial servers.
-async fn agree(
-    config: &ClusterNodeConfig,
-    dialer: &PeerDialer,
-) -> Result<(), ServerStartRefusalReason> {
+async fn agree(config: &ClusterNodeConfig, dialer: &PeerDialer) -> Result<(), StartRefusal> {
     let mut reported = Instant::now();
     let mut first = true;
     loop {
@@ -202,13 +199,13 @@ async fn agree(
 /// cluster with this one, or the reason why it is not ready yet.
 pub(super) fn check(
     config: &ClusterNodeConfig,
-    other: &ServerNameAndAddresses,
+    other: &NamedServer,
     answer: &proto::HelloResponse,
-) -> Result<Option<&'static str>, ServerStartRefusalReason> {
+) -> Result<Option<&'static str>, StartRefusal> {
     let other = other.name.clone();
     let cluster_id = answer.cluster_id.clone();
     if !ROW_FORMATS.read(answer.format_version) {
-        return Err(ServerStartRefusalReason::Format {
+        return Err(StartRefusal::Format {
             other,
             theirs: answer.format_version,
             ours: ROW_FORMATS,
@@ -217,7 +214,7 @@ pub(super) fn check(
     if answer.formed {
         if answer.asker_id != 0 {
             let (name, server_id) = (config.own.name.clone(), answer.asker_id);
-            return Err(ServerStartRefusalReason::Emptied {
+            return Err(StartRefusal::Emptied {
                 cluster_id,
                 name,
                 server_id,
@@ -230,7 +227,7 @@ pub(super) fn check(
                 "it is a member of a cluster, and looks for the others",
             ));
         }
-        return Err(ServerStartRefusalReason::Foreign { other, cluster_id });
+        return Err(StartRefusal::Foreign { other, cluster_id });
     }
     if answer.initial_servers != config.initial_messages() {
         let theirs = if answer.initial_servers.is_empty() {
@@ -239,7 +236,7 @@ pub(super) fn check(
             describe_messages(&answer.initial_servers)
         };
         let ours = describe(&config.initial_servers);
-        return Err(ServerStartRefusalReason::ListsDiffer {
+        return Err(StartRefusal::ListsDiffer {
             other,
             ours,
             theirs,
@@ -249,7 +246,7 @@ pub(super) fn check(
         return Ok(None);
     }
     if config.is_first() {
-        return Err(ServerStartRefusalReason::HalfFormed { other, cluster_id });
+        return Err(StartRefusal::HalfFormed { other, cluster_id });
     }
     Ok(Some("the first server is about to form the cluster"))
 }
@@ -260,8 +257,8 @@ async fn form(
     own: &OwnServerIdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
-    identity: ServerIdentityFileContent,
-) -> Result<IdentityAndInitialMembers, ServerStartRefusalReason> {
+    identity: ServerIdentity,
+) -> Result<Enlistment, StartRefusal> {
     debug_assert!(own.known().is_some(), "the first server is enlisted itself");
     let mut members = BTreeMap::new();
     for (id, other) in (1_u64..).zip(&config.initial_servers) {
@@ -277,7 +274,7 @@ async fn form(
             if status.code() == tonic::Code::FailedPrecondition {
                 let (other, cluster_id) = (other.name.clone(), identity.cluster_id.clone());
                 let why = status.message().to_owned();
-                return Err(ServerStartRefusalReason::NotEnlisted {
+                return Err(StartRefusal::NotEnlisted {
                     other,
                     cluster_id,
                     why,
@@ -296,7 +293,7 @@ async fn form(
         let server = other.clone();
         members.insert(id, RaftMember { server, level });
     }
-    Ok(IdentityAndInitialMembers {
+    Ok(Enlistment {
         identity,
         initial_members: Some(members),
     })
@@ -306,7 +303,7 @@ async fn form(
 /// supports.
 pub(super) async fn enlist(
     dialer: &PeerDialer,
-    fresh: &ServerNameAndAddresses,
+    fresh: &NamedServer,
     cluster_id: &str,
     server_id: u64,
 ) -> Result<FeatureLevel, Status> {
@@ -327,7 +324,7 @@ pub(super) async fn enlist(
 pub(super) async fn hello(
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
-    other: &ServerNameAndAddresses,
+    other: &NamedServer,
 ) -> Result<proto::HelloResponse, Status> {
     let mut client = PeerClient::new(dialer.channel(other));
     match timeout(HELLO_TIMEOUT, client.hello(hello_request(config, other))).await {
@@ -339,7 +336,7 @@ pub(super) async fn hello(
 /// The greeting message that this server sends to another server.
 pub(super) fn hello_request(
     config: &ClusterNodeConfig,
-    other: &ServerNameAndAddresses,
+    other: &NamedServer,
 ) -> proto::HelloRequest {
     proto::HelloRequest {
         name: config.own.name.clone(),
@@ -369,7 +366,7 @@ pub(super) fn status_text(status: &Status) -> String {
     text
 }
 
-fn describe(servers: &[ServerNameAndAddresses]) -> String {
+fn describe(servers: &[NamedServer]) -> String {
     let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
     servers.join(" ")
 }

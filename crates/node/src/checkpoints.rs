@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{AppliedPositionAndMembership, Fault};
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, StatePosition};
 use tokio::sync::watch;
 
 /// Index of the last Raft log entry that is synced to this server's disk. Clones share the same
@@ -39,14 +39,14 @@ impl LastSyncedRaftLogIndex {
     }
 
     /// Records that all Raft log entries after this index were removed.
-    pub(super) fn cut(&self, index: Option<u64>) {
+    pub(super) fn note_truncation(&self, index: Option<u64>) {
         self.0
             .send_modify(|known| known.index = index.min(known.index));
     }
 
     /// Waits until the Raft log is synced to disk up to this index. Returns a fault if a write to
     /// the log failed.
-    async fn reaches(&self, index: u64) -> Result<(), Fault> {
+    async fn wait_synced(&self, index: u64) -> Result<(), Fault> {
         let mut known = self.0.subscribe();
         let told = known.wait_for(|known| known.failed || known.index >= Some(index));
         match told.await {
@@ -63,15 +63,15 @@ impl LastSyncedRaftLogIndex {
 /// Writes checkpoints of the directory's state. Clones write checkpoints of the same state.
 #[derive(Clone)]
 pub(crate) struct CheckpointWriter {
-    store: Arc<DirectoryStateStore>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
     flushed: LastSyncedRaftLogIndex,
 }
 
 impl CheckpointWriter {
     pub(super) fn new(
-        store: Arc<DirectoryStateStore>,
-        threads: Arc<dyn ServerWorkExecutor>,
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
         flushed: LastSyncedRaftLogIndex,
     ) -> Self {
         Self {
@@ -85,7 +85,9 @@ impl CheckpointWriter {
     async fn log_is_there(&self) -> Result<(), Fault> {
         let received = self.store.durable().received.map(|at| at.index);
         match self.store.last_sum() {
-            Some((applied, _)) if Some(applied) > received => self.flushed.reaches(applied).await,
+            Some((applied, _)) if Some(applied) > received => {
+                self.flushed.wait_synced(applied).await
+            }
             Some(_) | None => Ok(()),
         }
     }
@@ -94,7 +96,7 @@ impl CheckpointWriter {
     ///
     /// A server may apply an entry that a majority has synced before its own log is synced that far. The checkpoint
     /// waits for this log. So a log that ends before the checkpoint has certainly lost entries.
-    pub(super) async fn write(&self) -> Result<AppliedPositionAndMembership, Fault> {
+    pub(super) async fn write(&self) -> Result<StatePosition, Fault> {
         // The checkpoint waits twice for the log to be synced: first without the state's write
         // lock, while entries are still applied, and then briefly with the lock.
         let checkpoint_guard = self.store.lock_checkpoint().await;

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use openraft::{
     Instant as _, ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,
 };
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -23,14 +23,14 @@ pub struct ClusterMember {
     /// Server id of this member, assigned by the cluster and never reused.
     pub id: u64,
     /// Name and addresses of the member, chosen by the operator.
-    pub server: ServerNameAndAddresses,
+    pub server: NamedServer,
     /// True if the member is a voter. Otherwise it is a learner, which receives every change but has no vote.
     pub voter: bool,
 }
 
 /// The leader and the members of the cluster, as one server knows them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObservedLeaderAndMembers {
+pub struct ObservedCluster {
     /// UUID of the cluster to which this server belongs.
     pub cluster_id: String,
     /// Server id of the server that reports this information about the cluster.
@@ -45,7 +45,7 @@ pub struct ObservedLeaderAndMembers {
     pub servers: Vec<ClusterMember>,
 }
 
-impl ObservedLeaderAndMembers {
+impl ObservedCluster {
     /// The cluster member with this server id.
     #[must_use]
     pub fn member(&self, id: u64) -> Option<&ClusterMember> {
@@ -132,7 +132,7 @@ impl RaftRole {
 
 /// Time limits for detecting a lost leader or a lost majority.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LeaderAndQuorumLossTimeouts {
+pub(super) struct LossTimeouts {
     /// Time after which a leader that no majority has answered stops serving.
     pub(super) lease: Duration,
     /// Time without a message after which a follower considers its leader lost. By then, another
@@ -148,8 +148,8 @@ pub(super) async fn watch_cluster(
     raft: RaftEngine,
     contact: Arc<LastLeaderContact>,
     cluster_id: String,
-    lease: LeaderAndQuorumLossTimeouts,
-    state: watch::Sender<Arc<ObservedLeaderAndMembers>>,
+    lease: LossTimeouts,
+    state: watch::Sender<Arc<ObservedCluster>>,
 ) {
     let mut metrics = raft.server_metrics();
     let mut role = None;
@@ -159,7 +159,7 @@ pub(super) async fn watch_cluster(
         let (mut new, new_role) = {
             let metrics = metrics.borrow_watched();
             (
-                ObservedLeaderAndMembers::of(&cluster_id, &metrics),
+                ObservedCluster::of(&cluster_id, &metrics),
                 RaftRole::of(metrics.state),
             )
         };
@@ -213,8 +213,8 @@ fn majority_silence(raft: &RaftEngine, elected: Instant) -> Duration {
 }
 
 fn tell_role(
-    before: &ObservedLeaderAndMembers,
-    now: &ObservedLeaderAndMembers,
+    before: &ObservedCluster,
+    now: &ObservedCluster,
     old: Option<RaftRole>,
     new: RaftRole,
     handed_over: impl FnOnce() -> bool,
@@ -282,7 +282,7 @@ fn tell_role(
     }
 }
 
-fn tell_members(before: &ObservedLeaderAndMembers, now: &ObservedLeaderAndMembers) {
+fn tell_members(before: &ObservedCluster, now: &ObservedCluster) {
     for member in &now.servers {
         match before.member(member.id) {
             None => info!(

@@ -12,9 +12,9 @@ use std::{
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{DIFFERING_STATE, Fault, ServerStorageBackend, StateRowHashSum, StateStore};
+use quorid_net::named_server::NamedServer;
+use quorid_state::DirectoryStore;
+use quorid_storage::{DIFFERING_STATE, Disk, Fault, StateRowHashSum, StateStore};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval, timeout},
@@ -25,7 +25,7 @@ use tracing::{debug, error};
 use super::{
     network::PeerClientFactory,
     peer_service::IntoGrpcStatus as _,
-    start_refusal::ServerStartRefusalReason,
+    start_refusal::StartRefusal,
     types::{RaftEngine, current_members},
     wire::proto,
 };
@@ -38,12 +38,12 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Results of the comparisons of this server's state with other servers, for the server's status.
 #[derive(Debug, Default)]
-pub(super) struct StateChecksumComparisonStatus {
+pub(super) struct ChecksumStatus {
     count: AtomicU64,
     differs: AtomicBool,
 }
 
-impl StateChecksumComparisonStatus {
+impl ChecksumStatus {
     /// Number of state checksums of other servers that were compared with this server's checksum.
     pub(super) fn count(&self) -> u64 {
         self.count.load(Ordering::Relaxed)
@@ -60,10 +60,10 @@ impl StateChecksumComparisonStatus {
 pub(super) async fn compare(
     every: Duration,
     raft: RaftEngine,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     peers: PeerClientFactory,
-    compared: Arc<StateChecksumComparisonStatus>,
-    (disk, fault): (Arc<dyn ServerStorageBackend>, watch::Sender<Option<Fault>>),
+    compared: Arc<ChecksumStatus>,
+    (disk, fault): (Arc<dyn Disk>, watch::Sender<Option<Fault>>),
 ) {
     let mut timer = interval(every);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -88,31 +88,30 @@ pub(super) async fn compare(
         let count = answers.len() as u64;
         compared.count.fetch_add(count, Ordering::Relaxed);
         let verdict = judge(own, is_voter, voters, &answers);
-        compared.differs.store(
-            !matches!(verdict, StateChecksumComparisonVerdict::Same),
-            Ordering::Relaxed,
-        );
+        compared
+            .differs
+            .store(!matches!(verdict, Verdict::Same), Ordering::Relaxed);
         match verdict {
-            StateChecksumComparisonVerdict::Same => debug!(
+            Verdict::Same => debug!(
                 event = "state_compared",
                 revision = index,
                 servers = count,
                 "the state at revision {index} is the same on {count} other servers"
             ),
-            StateChecksumComparisonVerdict::OthersDiffer(names) => error!(
+            Verdict::OthersDiffer(names) => error!(
                 event = "state_differs",
                 revision = index,
                 "the state of {} at revision {index} is not that of the majority",
                 names.join(", ")
             ),
-            StateChecksumComparisonVerdict::Undecided(names) => error!(
+            Verdict::Undecided(names) => error!(
                 event = "state_differs",
                 revision = index,
                 "the state at revision {index} is not the same as on {}, and no majority tells which one is right; \
                  try: quorid cluster verify, once all servers are there",
                 names.join(", ")
             ),
-            StateChecksumComparisonVerdict::Wrong(names) => {
+            Verdict::Wrong(names) => {
                 let why = format!(
                     "the state at revision {index} is not that of the majority, {}",
                     names.join(", ")
@@ -135,9 +134,7 @@ pub(super) async fn compare(
                             "{why}, and {DIFFERING_STATE} has an earlier state that differed too"
                         );
                         error!(event = "state_differs", revision = index, "{what}");
-                        peers
-                            .roll()
-                            .end(ServerStartRefusalReason::Diverged { what });
+                        peers.roll().end(StartRefusal::Diverged { what });
                     }
                     Err(failed) => drop(fault.send_replace(Some(failed))),
                 }
@@ -158,7 +155,7 @@ fn follows_current_log(raft: &RaftEngine) -> bool {
 
 /// Result of a comparison of the servers' state checksums.
 #[derive(Debug, PartialEq, Eq)]
-enum StateChecksumComparisonVerdict {
+enum Verdict {
     /// The states of all servers that answered are equal.
     Same,
     /// This server and a majority have the same state checksum, and the named servers have others.
@@ -178,27 +175,27 @@ fn judge(
     is_voter: bool,
     voters: usize,
     answers: &[(String, StateRowHashSum)],
-) -> StateChecksumComparisonVerdict {
+) -> Verdict {
     let names = |of: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
         let those = answers.iter().filter(|(_, sum)| of(*sum));
         those.map(|(name, _)| name.clone()).collect()
     };
     let differ = names(&|sum| sum != own);
     if differ.is_empty() || is_planted(PlantedBug::SumNotCompared) {
-        return StateChecksumComparisonVerdict::Same;
+        return Verdict::Same;
     }
     let majority = voters / 2 + 1;
     for (_, other) in answers.iter().filter(|(_, sum)| *sum != own) {
         let same = names(&|sum| sum == *other);
         if same.len() >= majority {
-            return StateChecksumComparisonVerdict::Wrong(same);
+            return Verdict::Wrong(same);
         }
     }
     let with_own = answers.len() - differ.len() + usize::from(is_voter);
     if with_own >= majority {
-        StateChecksumComparisonVerdict::OthersDiffer(differ)
+        Verdict::OthersDiffer(differ)
     } else {
-        StateChecksumComparisonVerdict::Undecided(differ)
+        Verdict::Undecided(differ)
     }
 }
 
@@ -207,7 +204,7 @@ fn judge(
 async fn ask(
     peers: &PeerClientFactory,
     id: u64,
-    server: &ServerNameAndAddresses,
+    server: &NamedServer,
     index: u64,
 ) -> Option<(String, StateRowHashSum)> {
     let mut client = peers.vote_connection_client(id, server);
@@ -225,7 +222,7 @@ async fn ask(
 /// Waits for a short time until the entry is applied.
 pub(super) async fn answer(
     raft: &RaftEngine,
-    store: &DirectoryStateStore,
+    store: &DirectoryStore,
     index: u64,
 ) -> Result<proto::RowSumResponse, Status> {
     let mut metrics = raft.metrics();
@@ -261,55 +258,50 @@ mod tests {
     fn only_a_majority_makes_a_state_wrong() {
         let names = |of: &[&str]| of.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         let cases = [
-            (3, true, answers(&[]), StateChecksumComparisonVerdict::Same),
-            (
-                3,
-                true,
-                answers(&[("b", 1), ("c", 1)]),
-                StateChecksumComparisonVerdict::Same,
-            ),
+            (3, true, answers(&[]), Verdict::Same),
+            (3, true, answers(&[("b", 1), ("c", 1)]), Verdict::Same),
             (
                 3,
                 true,
                 answers(&[("b", 2), ("c", 2)]),
-                StateChecksumComparisonVerdict::Wrong(names(&["b", "c"])),
+                Verdict::Wrong(names(&["b", "c"])),
             ),
             (
                 3,
                 true,
                 answers(&[("b", 1), ("c", 2)]),
-                StateChecksumComparisonVerdict::OthersDiffer(names(&["c"])),
+                Verdict::OthersDiffer(names(&["c"])),
             ),
             (
                 3,
                 true,
                 answers(&[("c", 2)]),
-                StateChecksumComparisonVerdict::Undecided(names(&["c"])),
+                Verdict::Undecided(names(&["c"])),
             ),
             (
                 3,
                 true,
                 answers(&[("b", 2), ("c", 3)]),
-                StateChecksumComparisonVerdict::Undecided(names(&["b", "c"])),
+                Verdict::Undecided(names(&["b", "c"])),
             ),
             (
                 2,
                 true,
                 answers(&[("b", 2)]),
-                StateChecksumComparisonVerdict::Undecided(names(&["b"])),
+                Verdict::Undecided(names(&["b"])),
             ),
             // This server is a learner, so its own state checksum does not count for a majority.
             (
                 1,
                 false,
                 answers(&[("a", 2)]),
-                StateChecksumComparisonVerdict::Wrong(names(&["a"])),
+                Verdict::Wrong(names(&["a"])),
             ),
             (
                 5,
                 true,
                 answers(&[("b", 2), ("c", 2), ("d", 2), ("e", 1)]),
-                StateChecksumComparisonVerdict::Wrong(names(&["b", "c", "d"])),
+                Verdict::Wrong(names(&["b", "c", "d"])),
             ),
         ];
         for (voters, is_voter, answers, expected) in cases {

@@ -3,15 +3,15 @@
 use std::{path::PathBuf, time::Duration};
 
 use quorid_directory::FeatureLevel;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_storage::{RaftLogStorageOptions, StateStoreOptions};
+use quorid_net::named_server::NamedServer;
+use quorid_storage::{LogOptions, StateStoreOptions};
 use serde::Deserialize;
 
 use super::wire::{self, proto};
 
 /// Intervals and time-outs of heartbeats and elections, in ms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RaftHeartbeatAndElectionTiming {
+pub struct Timing {
     /// Interval between two heartbeats of the Raft leader, in ms.
     pub heartbeat_ms: u64,
     /// Minimum time in ms after which a server that knows no leader starts an election.
@@ -37,19 +37,19 @@ pub enum RaftTimingPreset {
 impl RaftTimingPreset {
     /// Returns the Raft heartbeat interval and election time-outs of this preset.
     #[must_use]
-    pub fn timing(self) -> RaftHeartbeatAndElectionTiming {
+    pub fn timing(self) -> Timing {
         match self {
-            Self::Lan => RaftHeartbeatAndElectionTiming {
+            Self::Lan => Timing {
                 heartbeat_ms: 40,
                 election_min_ms: 150,
                 election_max_ms: 350,
             },
-            Self::Wan => RaftHeartbeatAndElectionTiming {
+            Self::Wan => Timing {
                 heartbeat_ms: 500,
                 election_min_ms: 2000,
                 election_max_ms: 4000,
             },
-            Self::Busy => RaftHeartbeatAndElectionTiming {
+            Self::Busy => Timing {
                 heartbeat_ms: 200,
                 election_min_ms: 700,
                 election_max_ms: 2500,
@@ -62,10 +62,10 @@ impl RaftTimingPreset {
 #[derive(Debug, Clone)]
 pub struct ClusterNodeConfig {
     /// Name and addresses of this server.
-    pub own: ServerNameAndAddresses,
+    pub own: NamedServer,
     /// The servers that form a new cluster. Each of these servers needs the same list in the same
     /// order.
-    pub initial_servers: Vec<ServerNameAndAddresses>,
+    pub initial_servers: Vec<NamedServer>,
     /// True if this server waits until an existing cluster adds it, instead of forming a new
     /// cluster.
     pub join: bool,
@@ -80,7 +80,7 @@ pub struct ClusterNodeConfig {
     /// as low on disk space.
     pub disk_reserve_bytes: u64,
     /// Intervals and time-outs of Raft heartbeats and elections.
-    pub timing: RaftHeartbeatAndElectionTiming,
+    pub timing: Timing,
     /// Maximum time until a change of the directory is part of a checkpoint.
     pub checkpoint_interval: Duration,
     /// Interval of the comparisons of this server's state with those of other servers, and of the steps of the log's
@@ -96,7 +96,7 @@ pub struct ClusterNodeConfig {
     /// Storage options of the directory's state.
     pub store: StateStoreOptions,
     /// Storage options of the Raft log.
-    pub log: RaftLogStorageOptions,
+    pub log: LogOptions,
 }
 
 impl ClusterNodeConfig {
@@ -106,7 +106,7 @@ impl ClusterNodeConfig {
             .is_some_and(|first| first.name == self.own.name)
     }
 
-    pub(super) fn others(&self) -> impl Iterator<Item = &ServerNameAndAddresses> {
+    pub(super) fn others(&self) -> impl Iterator<Item = &NamedServer> {
         self.initial_servers
             .iter()
             .filter(|server| server.name != self.own.name)
@@ -123,7 +123,7 @@ impl ClusterNodeConfig {
     }
 
     pub(super) fn engine(&self, cluster_id: &str) -> openraft::Config {
-        let RaftHeartbeatAndElectionTiming {
+        let Timing {
             heartbeat_ms,
             election_min_ms,
             election_max_ms,

@@ -10,11 +10,11 @@ use std::{
 
 use hyper_util::rt::TokioIo;
 use quorid_net::{
-    named_server::{ServerNameAndAddresses, check_address},
+    named_server::{NamedServer, check_address},
     tls::{PeerTlsClientConfig, issued, peer_server_name},
 };
 use quorid_runtime::{
-    revoked::{CertificateHolderAndIssueTime, CertificateRevocationList},
+    revoked::{Issuance, RevocationList},
     seams::{BoxedIo, Network},
 };
 use rustls_pki_types::ServerName;
@@ -67,13 +67,13 @@ impl PeerDialer {
     }
 
     /// The list of revoked TLS certificates.
-    pub(super) fn revoked(&self) -> &CertificateRevocationList {
+    pub(super) fn revoked(&self) -> &RevocationList {
         &self.tls.revoked
     }
 
     /// A gRPC channel to another server. The channel connects at its first use and reconnects after
     /// an error. The certificate at the peer address must have the server's name.
-    pub(crate) fn channel(&self, server: &ServerNameAndAddresses) -> Channel {
+    pub(crate) fn channel(&self, server: &NamedServer) -> Channel {
         let address = server.peer_address.clone();
         self.channel_where(&server.name, move || address.clone())
     }
@@ -143,8 +143,8 @@ impl PeerDialer {
 /// server is revoked.
 struct RevocablePeerConnection {
     stream: TlsStream<BoxedIo>,
-    certificate: Option<CertificateHolderAndIssueTime>,
-    revoked: CertificateRevocationList,
+    certificate: Option<Issuance>,
+    revoked: RevocationList,
 }
 
 impl RevocablePeerConnection {

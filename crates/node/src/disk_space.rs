@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_storage::ServerStorageBackend;
+use quorid_net::named_server::NamedServer;
+use quorid_storage::Disk;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval, timeout},
@@ -54,7 +54,7 @@ impl fmt::Display for FreeDiskSpaceStatus {
             "{} MiB free in {}, and needs {} MiB",
             mebibytes(self.free_bytes),
             self.data_dir,
-            mebibytes(enough(self.is_low, self.reserve_bytes))
+            mebibytes(required_bytes(self.is_low, self.reserve_bytes))
         )
     }
 }
@@ -97,12 +97,12 @@ impl fmt::Display for VotersShortOfDiskSpace {
 
 /// Checks this server's free disk space, and keeps the result of the last check.
 pub(super) struct FreeDiskSpaceMonitor {
-    disk: Arc<dyn ServerStorageBackend>,
+    disk: Arc<dyn Disk>,
     found: Mutex<FreeDiskSpaceStatus>,
 }
 
 impl FreeDiskSpaceMonitor {
-    pub(super) fn new(disk: Arc<dyn ServerStorageBackend>, config: &ClusterNodeConfig) -> Self {
+    pub(super) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
         let own = Self {
             disk,
             found: Mutex::new(FreeDiskSpaceStatus {
@@ -112,7 +112,7 @@ impl FreeDiskSpaceMonitor {
                 is_low: false,
             }),
         };
-        own.look();
+        own.refresh();
         own
     }
 
@@ -139,14 +139,14 @@ impl FreeDiskSpaceMonitor {
 
     /// Checks the free space of this server's disk. If the check fails, the result of the last
     /// check stays, because the next write will report the error.
-    fn look(&self) {
+    fn refresh(&self) {
         let Ok(free_bytes) = self.disk.free_bytes() else {
             return;
         };
         let mut found = self.found.lock();
         let was_low = found.is_low;
         found.free_bytes = free_bytes;
-        found.is_low = free_bytes < enough(was_low, found.reserve_bytes);
+        found.is_low = free_bytes < required_bytes(was_low, found.reserve_bytes);
         match (was_low, found.is_low) {
             (false, true) => warn!(
                 event = "disk_low",
@@ -165,7 +165,7 @@ impl FreeDiskSpaceMonitor {
 
 /// Number of free bytes that a disk needs to count as having enough space. A disk that was low
 /// needs a quarter more than the reserve, so that the result does not change back and forth.
-fn enough(was_low: bool, reserve_bytes: u64) -> u64 {
+fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
     match was_low {
         true => reserve_bytes.saturating_add(reserve_bytes / 4),
         false => reserve_bytes,
@@ -217,7 +217,7 @@ pub(super) async fn watch_room(
         let looking = Arc::clone(&own);
         if peers
             .threads()
-            .run_in_pool(move || looking.look())
+            .run_in_pool(move || looking.refresh())
             .await
             .is_err()
         {
@@ -225,7 +225,7 @@ pub(super) async fn watch_room(
         }
         let members = current_members(&raft);
         let members = members.membership();
-        let voters: Vec<(u64, &ServerNameAndAddresses)> = members
+        let voters: Vec<(u64, &NamedServer)> = members
             .voter_ids()
             .filter_map(|id| Some((id, &members.get_node(&id)?.server)))
             .collect();
@@ -278,7 +278,7 @@ fn known_of(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
 async fn ask(
     peers: &PeerClientFactory,
     id: u64,
-    server: &ServerNameAndAddresses,
+    server: &NamedServer,
 ) -> Option<VoterDiskSpaceStatus> {
     let mut client = peers.vote_connection_client(id, server);
     let answer = timeout(ANSWER_TIMEOUT, client.room(proto::RoomRequest {})).await;
@@ -360,7 +360,7 @@ mod tests {
             (false, u64::MAX - 1, u64::MAX, true),
         ] {
             assert_eq!(
-                free < enough(was_low, reserve),
+                free < required_bytes(was_low, reserve),
                 expected,
                 "{free} {reserve}"
             );

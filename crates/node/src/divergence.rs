@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::{DurableRaftLog, RaftLogPosition, StoredRaftVote};
 use tonic::Status;
 
@@ -14,7 +14,7 @@ use super::{
     member_registry::ClusterMemberRegistry,
     peer_service::IntoGrpcStatus as _,
     snapshot::RaftSnapshotData,
-    start_refusal::ServerStartRefusalReason,
+    start_refusal::StartRefusal,
     types::{RaftAppendRequest, RaftSnapshot},
     wire,
 };
@@ -23,7 +23,7 @@ use super::{
 #[derive(Clone)]
 pub(super) struct DivergenceDetector {
     pub(super) log: Arc<dyn DurableRaftLog>,
-    pub(super) store: Arc<DirectoryStateStore>,
+    pub(super) store: Arc<DirectoryStore>,
     pub(super) registry: Arc<ClusterMemberRegistry>,
 }
 
@@ -80,7 +80,7 @@ impl DivergenceDetector {
     }
 
     fn stop(&self, what: String) -> Status {
-        let why = ServerStartRefusalReason::Diverged { what };
+        let why = StartRefusal::Diverged { what };
         let status = Status::failed_precondition(why.to_string());
         self.registry.end(why);
         status

@@ -8,13 +8,13 @@ use std::{sync::Arc, time::Duration};
 use openraft::{ServerState, async_runtime::watch::WatchReceiver as _};
 use tokio::time::timeout;
 
-use super::{RaftHeartbeatAndElectionTiming, leader_contact::LastLeaderContact, types::RaftEngine};
+use super::{Timing, leader_contact::LastLeaderContact, types::RaftEngine};
 
 /// Runs the engine's timer only on a server that may have to start an election. On a leader, triggers the heartbeats.
 pub(super) async fn run_when_needed(
     raft: RaftEngine,
     contact: Arc<LastLeaderContact>,
-    timing: RaftHeartbeatAndElectionTiming,
+    timing: Timing,
 ) {
     let silence_max = Duration::from_millis(timing.election_min_ms);
     let mut metrics = raft.server_metrics();

@@ -4,11 +4,11 @@
 use std::{io, sync::Arc, time::Duration};
 
 use quorid_directory::FeatureLevel;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_state::DirectoryStateStore;
+use quorid_net::named_server::NamedServer;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DurableRaftLog, Fault, RaftLogAndStateConsistency, RaftLogSummary, ServerIdentityFileContent,
-    ServerStorageBackend, StateStore, StateStoreOptions,
+    Disk, DurableRaftLog, Fault, LogCoverage, RaftLogSummary, ServerIdentity, StateStore,
+    StateStoreOptions,
 };
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -17,7 +17,7 @@ use tracing::{error, info, warn};
 use super::{
     ClusterNodeConfig,
     bootstrap::{self, status_text},
-    log_store::durably,
+    log_store::write_durably,
     network::PeerClientFactory,
     receive_snapshot,
     snapshot::RaftSnapshotData,
@@ -34,10 +34,10 @@ const REPORT: Duration = Duration::from_secs(5);
 /// Opens the directory's state on disk. A damaged state file is renamed, and an empty state takes
 /// its place. The damaged file is kept until the server has a complete state again.
 pub(super) fn open(
-    disk: &Arc<dyn ServerStorageBackend>,
+    disk: &Arc<dyn Disk>,
     options: &StateStoreOptions,
-) -> Result<DirectoryStateStore, Fault> {
-    let open = || DirectoryStateStore::open(Arc::clone(disk), options.clone());
+) -> Result<DirectoryStore, Fault> {
+    let open = || DirectoryStore::open(Arc::clone(disk), options.clone());
     match open() {
         Err(damage) if damage.is_damage() => {
             error!(
@@ -56,14 +56,14 @@ pub(super) fn open(
 /// server's state and the beginning of its log. Waits until a member can send the state.
 pub(super) async fn complete(
     config: &ClusterNodeConfig,
-    identity: &ServerIdentityFileContent,
+    identity: &ServerIdentity,
     log: &RaftLogSummary,
-    store: &DirectoryStateStore,
+    store: &DirectoryStore,
     peers: &PeerClientFactory,
 ) -> Result<(), ServerStartError> {
     match store.durable().log_coverage(log.last, log.purged) {
-        RaftLogAndStateConsistency::StateBehind => {}
-        RaftLogAndStateConsistency::Whole | RaftLogAndStateConsistency::LogBehind => return Ok(()),
+        LogCoverage::StateBehind => {}
+        LogCoverage::Whole | LogCoverage::LogBehind => return Ok(()),
     }
     let purged = log.purged.map_or(0, |at| at.index);
     let others = others(config, identity);
@@ -110,7 +110,7 @@ pub(super) async fn complete(
 /// corrupted.
 pub(super) async fn cut_off_replaced(
     log: &dyn DurableRaftLog,
-    store: &DirectoryStateStore,
+    store: &DirectoryStore,
 ) -> io::Result<()> {
     let (last, applied) = (log.state().last, store.durable().applied);
     let Some((last, applied)) = last.zip(applied) else {
@@ -119,16 +119,13 @@ pub(super) async fn cut_off_replaced(
     if last >= applied || last.index < applied.index {
         return Ok(());
     }
-    durably(|done| log.truncate(applied.index, done)).await
+    write_durably(|done| log.truncate(applied.index, done)).await
 }
 
 /// The members that may have a complete state of the directory, without this server.
-fn others(
-    config: &ClusterNodeConfig,
-    identity: &ServerIdentityFileContent,
-) -> Vec<ServerNameAndAddresses> {
-    let known = identity.members.iter().map(ServerNameAndAddresses::from);
-    let mut others: Vec<ServerNameAndAddresses> = known
+fn others(config: &ClusterNodeConfig, identity: &ServerIdentity) -> Vec<NamedServer> {
+    let known = identity.members.iter().map(NamedServer::from);
+    let mut others: Vec<NamedServer> = known
         .filter(|member| member.name != config.own.name)
         .collect();
     for initial in config.others() {
@@ -141,9 +138,9 @@ fn others(
 
 async fn fetch(
     config: &ClusterNodeConfig,
-    identity: &ServerIdentityFileContent,
-    (from, revision): (&ServerNameAndAddresses, u64),
-    store: &DirectoryStateStore,
+    identity: &ServerIdentity,
+    (from, revision): (&NamedServer, u64),
+    store: &DirectoryStore,
     peers: &PeerClientFactory,
 ) -> Result<(), Status> {
     let hello = bootstrap::hello(config, peers.votes().dialer(), from).await?;

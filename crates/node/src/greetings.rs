@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tracing::debug;
 
@@ -47,7 +47,7 @@ async fn greet_one(
     peers: &PeerClientFactory,
     config: &ClusterNodeConfig,
     roll: &ClusterMemberRegistry,
-    (id, server): &(u64, ServerNameAndAddresses),
+    (id, server): &(u64, NamedServer),
 ) {
     let mut client = peers.vote_connection_client(*id, server);
     let hello = client.hello(bootstrap::hello_request(config, server));

@@ -9,14 +9,14 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorid_directory::{ClientAddress, CommandOutcomeWithObject, Revision};
+use quorid_directory::{ClientAddress, CommandReply, Revision};
 use quorid_state::decode_reply;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response, Status};
 use tracing::debug;
 
 use super::{
-    ClusterMember, RunningRaftNode, ServerUnavailable,
+    ClusterMember, RaftNode, ServerUnavailable,
     bootstrap::status_text,
     network::{PeerClientFactory, PeerGrpcClient},
     wire::proto,
@@ -56,12 +56,12 @@ pub struct PasswordAttemptAtFollower {
     /// True if many people share the client's address, as behind a proxy.
     pub shared: bool,
     /// Result of checking the tried password.
-    pub tried: ReportedPasswordAttemptOutcome,
+    pub tried: AttemptOutcome,
 }
 
 /// Result of checking a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReportedPasswordAttemptOutcome {
+pub enum AttemptOutcome {
     /// The server has not checked the tried password yet.
     NotYet,
     /// The password was wrong. The number identifies the password, so that repeated attempts with
@@ -74,7 +74,7 @@ pub enum ReportedPasswordAttemptOutcome {
 /// The leader's answer to a follower about a password attempt: how long to wait, and whether to
 /// lock the account.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LoginDelayAndLockDecision {
+pub struct ThrottleDecision {
     /// Time that the follower must wait before it checks a password.
     pub wait: Duration,
     /// True if the limit of wrong passwords is reached, so that the account must be locked.
@@ -139,11 +139,11 @@ impl RequestToLeaderForwarder {
     /// command.
     pub(super) async fn propose(
         &self,
-        node: &RunningRaftNode,
+        node: &RaftNode,
         leader: &ClusterMember,
         command: &Bytes,
         until: Instant,
-    ) -> Result<CommandOutcomeWithObject, ForwardedRequestError> {
+    ) -> Result<CommandReply, ForwardedRequestError> {
         let mut client = self.client(leader);
         let request = proto::ProposeRequest {
             command: command.clone(),
@@ -159,7 +159,7 @@ impl RequestToLeaderForwarder {
     /// answered the running request before the caller's read began.
     pub(super) async fn read_index(
         &self,
-        node: &RunningRaftNode,
+        node: &RaftNode,
         leader: &ClusterMember,
         until: Instant,
     ) -> Result<ReadIndexRevisions, ForwardedRequestError> {
@@ -186,11 +186,11 @@ impl RequestToLeaderForwarder {
     /// Reports a password attempt to the leader. Returns `None` if the leader does not answer.
     pub(super) async fn count_guess(
         &self,
-        node: &RunningRaftNode,
+        node: &RaftNode,
         leader: &ClusterMember,
         guess: PasswordAttemptAtFollower,
         until: Instant,
-    ) -> Option<LoginDelayAndLockDecision> {
+    ) -> Option<ThrottleDecision> {
         let mut client = self.client(leader);
         let answer = client.count_guess(proto::CountGuessRequest {
             target: guess.target.to_vec(),
@@ -198,14 +198,14 @@ impl RequestToLeaderForwarder {
             familiar: guess.familiar,
             shared: guess.shared,
             wrong: match guess.tried {
-                ReportedPasswordAttemptOutcome::Wrong(mark) => mark,
-                ReportedPasswordAttemptOutcome::NotYet | ReportedPasswordAttemptOutcome::Right => 0,
+                AttemptOutcome::Wrong(mark) => mark,
+                AttemptOutcome::NotYet | AttemptOutcome::Right => 0,
             },
-            right: guess.tried == ReportedPasswordAttemptOutcome::Right,
+            right: guess.tried == AttemptOutcome::Right,
         });
         let lost = || ServerUnavailable::OutcomeUnknown;
         let answer = self.ask(node, leader, until, answer, lost).await.ok()?;
-        Some(LoginDelayAndLockDecision {
+        Some(ThrottleDecision {
             wait: Duration::from_millis(answer.wait_ms),
             last: answer.last,
         })
@@ -215,7 +215,7 @@ impl RequestToLeaderForwarder {
     /// known. `lost` is the error if there is no answer.
     async fn ask<A>(
         &self,
-        node: &RunningRaftNode,
+        node: &RaftNode,
         leader: &ClusterMember,
         until: Instant,
         answer: impl Future<Output = Result<Response<A>, Status>>,

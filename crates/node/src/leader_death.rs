@@ -34,7 +34,7 @@ use tracing::{debug, info};
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
-    succession::{ELECTION_DELAY_MIN, FollowedLeaderAndSuccessors, run_elections},
+    succession::{ELECTION_DELAY_MIN, FollowedLeader, run_elections},
     types::RaftEngine,
 };
 
@@ -49,7 +49,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Closed connections from other servers, and counters of detected deaths of the leader.
 #[derive(Default)]
 pub(super) struct LeaderDeathDetector {
-    ended: ServersWithClosedConnections,
+    ended: Disconnects,
     probed: AtomicU64,
     seen: AtomicU64,
 }
@@ -62,25 +62,25 @@ impl LeaderDeathDetector {
 
     /// Number of times that a connection from the leader closed and this server then probed the
     /// leader's port.
-    pub(super) fn probed(&self) -> u64 {
+    pub(super) fn probe_count(&self) -> u64 {
         self.probed.load(Ordering::Relaxed)
     }
 
     /// Number of times that the leader's port refused a connection, so that this server considered
     /// the leader dead.
-    pub(super) fn seen(&self) -> u64 {
+    pub(super) fn death_count(&self) -> u64 {
         self.seen.load(Ordering::Relaxed)
     }
 }
 
 /// Names of servers whose connections to this server closed. `next` returns each name once.
 #[derive(Default)]
-struct ServersWithClosedConnections {
+struct Disconnects {
     names: Mutex<BTreeSet<String>>,
     more: Notify,
 }
 
-impl ServersWithClosedConnections {
+impl Disconnects {
     fn note(&self, name: &str) {
         self.names.lock().insert(name.to_owned());
         self.more.notify_one();
@@ -108,7 +108,7 @@ pub(super) async fn watch_for_deaths(
 ) {
     loop {
         let name = deaths.ended.next().await;
-        let leader = FollowedLeaderAndSuccessors::followed(&raft.server_metrics().borrow_watched());
+        let leader = FollowedLeader::followed(&raft.server_metrics().borrow_watched());
         let Some(leader) = leader.filter(|leader| leader.name == name) else {
             continue;
         };

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use quorid_directory::{Command, CommandOutcomeWithObject, PlantedBug, Revision, is_planted};
+use quorid_directory::{Command, CommandReply, PlantedBug, Revision, is_planted};
 use quorid_state::encode_command;
 use tokio::{
     sync::watch,
@@ -17,10 +17,9 @@ use tokio::{
 };
 
 use super::{
-    ClusterMember, ObservedLeaderAndMembers, RunningRaftNode, ServerUnavailable,
+    ClusterMember, ObservedCluster, RaftNode, ServerUnavailable,
     leader_channel::{
-        ForwardedRequestError, LoginDelayAndLockDecision, PasswordAttemptAtFollower,
-        ReadIndexRevisions,
+        ForwardedRequestError, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
     },
 };
 
@@ -30,7 +29,7 @@ const GUESS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How a follower handles a request that only the leader can execute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum ForwardOrRefusePolicy {
+pub enum IfNotLeader {
     /// The follower sends the client's request to the leader and returns the answer.
     #[default]
     Forward,
@@ -41,13 +40,10 @@ pub enum ForwardOrRefusePolicy {
 
 // Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
 // them.
-impl RunningRaftNode {
+impl RaftNode {
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
-    pub async fn count_guess(
-        &self,
-        guess: PasswordAttemptAtFollower,
-    ) -> Option<LoginDelayAndLockDecision> {
+    pub async fn count_guess(&self, guess: PasswordAttemptAtFollower) -> Option<ThrottleDecision> {
         let state = self.state();
         let leader = state.leader_member().filter(|_| !state.leads())?;
         let until = Instant::now() + GUESS_TIMEOUT;
@@ -57,21 +53,18 @@ impl RunningRaftNode {
     }
 
     /// Returns true if a leader is known that can execute a request now.
-    pub fn knows_leader(&self, policy: ForwardOrRefusePolicy) -> bool {
+    pub fn knows_leader(&self, policy: IfNotLeader) -> bool {
         match policy {
-            ForwardOrRefusePolicy::Forward => self.state().leader_member().is_some(),
-            ForwardOrRefusePolicy::Refuse => self.check_leader().is_ok(),
+            IfNotLeader::Forward => self.state().leader_member().is_some(),
+            IfNotLeader::Refuse => self.check_leader().is_ok(),
         }
     }
 
     /// Waits until a leader is known. Callers do this before expensive work for a request to the
     /// leader.
-    pub async fn wait_for_leader(
-        &self,
-        policy: ForwardOrRefusePolicy,
-    ) -> Result<(), ServerUnavailable> {
+    pub async fn wait_for_leader(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.check_leader() {
-            Err(_) if policy == ForwardOrRefusePolicy::Forward => {
+            Err(_) if policy == IfNotLeader::Forward => {
                 let mut search = LeaderDiscoveryRetryLoop::of(self);
                 let found = search.next().boxed().await;
                 found.map(drop)
@@ -80,13 +73,13 @@ impl RunningRaftNode {
         }
     }
 
-    /// Appends a command to the replicated log at the current leader, as [`RunningRaftNode::propose`] does at this
-    /// server, and waits until [`RunningRaftNode::read`] shows its effect. The future is large, so callers box or spawn
+    /// Appends a command to the replicated log at the current leader, as [`RaftNode::propose`] does at this
+    /// server, and waits until [`RaftNode::read`] shows its effect. The future is large, so callers box or spawn
     /// it.
     pub async fn propose_anywhere(
         &self,
         command: Command,
-    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
+    ) -> Result<CommandReply, ServerUnavailable> {
         let command = Bytes::from(encode_command(&command));
         let mut search = LeaderDiscoveryRetryLoop::of(self);
         loop {
@@ -104,13 +97,13 @@ impl RunningRaftNode {
         }
     }
 
-    /// Waits until [`RunningRaftNode::read`] shows every change that any server had acknowledged before this call.
+    /// Waits until [`RaftNode::read`] shows every change that any server had acknowledged before this call.
     pub async fn read_barrier_anywhere(
         &self,
-        policy: ForwardOrRefusePolicy,
+        policy: IfNotLeader,
     ) -> Result<(), ServerUnavailable> {
         match self.read_barrier().await {
-            Err(why) if policy == ForwardOrRefusePolicy::Forward => {
+            Err(why) if policy == IfNotLeader::Forward => {
                 let caught_up = self.catch_up(why, |index| index.acknowledged);
                 caught_up.boxed().await
             }
@@ -118,11 +111,11 @@ impl RunningRaftNode {
         }
     }
 
-    /// Waits until [`RunningRaftNode::read`] shows the effect of every entry that the leader's log had at the
+    /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at the
     /// time of the call.
-    pub async fn settle(&self, policy: ForwardOrRefusePolicy) -> Result<(), ServerUnavailable> {
+    pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
-            Err(why) if policy == ForwardOrRefusePolicy::Forward => {
+            Err(why) if policy == IfNotLeader::Forward => {
                 let caught_up = self.catch_up(why, |index| index.last);
                 caught_up.boxed().await
             }
@@ -135,7 +128,7 @@ impl RunningRaftNode {
         leader: &ClusterMember,
         command: &Bytes,
         until: Instant,
-    ) -> Result<CommandOutcomeWithObject, ForwardedRequestError> {
+    ) -> Result<CommandReply, ForwardedRequestError> {
         let channel = &self.inner.leader;
         let reply = channel.propose(self, leader, command, until).await?;
         // The client will read the result of its command from this server's state, so the follower waits until it has
@@ -181,14 +174,14 @@ impl RunningRaftNode {
 /// Finds the leader for a client's request, and the next leader after a failure, until the time for the request is
 /// over.
 struct LeaderDiscoveryRetryLoop<'n> {
-    node: &'n RunningRaftNode,
-    cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    node: &'n RaftNode,
+    cluster: watch::Receiver<Arc<ObservedCluster>>,
     until: Instant,
     failed: Option<ServerUnavailable>,
 }
 
 impl<'n> LeaderDiscoveryRetryLoop<'n> {
-    fn of(node: &'n RunningRaftNode) -> Self {
+    fn of(node: &'n RaftNode) -> Self {
         Self {
             node,
             cluster: node.cluster(),
@@ -207,7 +200,7 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
                 return Err(self.end(ServerUnavailable::ShuttingDown));
             }
         }
-        let is_known = |state: &Arc<ObservedLeaderAndMembers>| state.leader_member().is_some();
+        let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
         let known = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
         let known = known.map(|known| known.map(|state| Arc::clone(&state)));
         let state = match known {

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::{
     compare_clocks::LatestClockSkewStatus,
     leader_contact::LastLeaderContact,
-    succession::{FollowedLeaderAndSuccessors, election_delay, run_elections},
+    succession::{FollowedLeader, election_delay, run_elections},
     types::RaftEngine,
 };
 
@@ -32,7 +32,7 @@ pub(super) async fn watch_for_silence(
         if contact.silence() < until {
             continue;
         }
-        let leader = FollowedLeaderAndSuccessors::followed(&raft.server_metrics().borrow_watched());
+        let leader = FollowedLeader::followed(&raft.server_metrics().borrow_watched());
         if let Some(leader) = leader
             && run_elections(
                 &raft,

@@ -81,15 +81,14 @@ use openraft::{
     type_config::alias::WatchReceiverOf,
 };
 use quorid_directory::{
-    Command, CommandOutcomeWithObject, DirectoryStateReader as _, FeatureLevel, PlantedBug,
-    Revision, Schema, is_planted,
+    Command, CommandReply, FeatureLevel, PlantedBug, Revision, Schema, StateView as _, is_planted,
 };
 use quorid_runtime::{
-    revoked::CertificateHolderAndIssueTime,
-    seams::{ServerWorkExecutor, wake_in_batch},
+    revoked::Issuance,
+    seams::{Executor, wake_in_batch},
     traces::{self, TwoStageTraceSpan},
 };
-use quorid_state::{DirectoryReadView, DirectoryStateStore, encode_command};
+use quorid_state::{DirectoryStore, ReadView, encode_command};
 use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use tracing::{info, warn};
@@ -98,7 +97,7 @@ use self::{
     answer_followers::PasswordAttemptCallback,
     checkpoints::CheckpointWriter,
     compare_clocks::LatestClockSkewStatus,
-    compare_sums::StateChecksumComparisonStatus,
+    compare_sums::ChecksumStatus,
     dialer::PeerDialer,
     disk_space::FreeDiskSpaceMonitor,
     leader_channel::RequestToLeaderForwarder,
@@ -113,20 +112,19 @@ use self::{
 pub use self::{
     backup::{BackupError, BackupMetadata, StateBackupReader},
     bootstrap::new_cluster_id,
-    cluster::{ClusterMember, ObservedLeaderAndMembers, RaftRole},
-    config::{ClusterNodeConfig, RaftHeartbeatAndElectionTiming, RaftTimingPreset},
+    cluster::{ClusterMember, ObservedCluster, RaftRole},
+    config::{ClusterNodeConfig, RaftTimingPreset, Timing},
     disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
     leader_channel::{
-        ForwardedRequestCounts, LoginDelayAndLockDecision, PasswordAttemptAtFollower,
-        ReportedPasswordAttemptOutcome,
+        AttemptOutcome, ForwardedRequestCounts, PasswordAttemptAtFollower, ThrottleDecision,
     },
-    leader_operations::ForwardOrRefusePolicy,
-    membership::ClusterMembershipChangeError,
+    leader_operations::IfNotLeader,
+    membership::MembershipError,
     new_cluster::{apply_entries, begin_new_cluster, sole_member},
     peer_service::{PeerCertificateName, PeerService},
     peer_status::{ServerStatusCallback, ServerStatusForPeers},
     start::{ServerStartError, StartingClusterNode},
-    start_refusal::ServerStartRefusalReason,
+    start_refusal::StartRefusal,
     tasks::is_panic,
     unavailable::ServerUnavailable,
 };
@@ -204,20 +202,20 @@ pub struct ServerStatus {
 
 /// This server as a running member of the cluster. Clones share the same node.
 #[derive(Clone)]
-pub struct RunningRaftNode {
+pub struct RaftNode {
     inner: Arc<RunningRaftNodeInner>,
 }
 
 struct RunningRaftNodeInner {
     config: ClusterNodeConfig,
     raft: RaftEngine,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     log: Arc<dyn DurableRaftLog>,
     checkpoints: CheckpointWriter,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     dialer: PeerDialer,
     peers: PeerClientFactory,
-    compared: Arc<StateChecksumComparisonStatus>,
+    compared: Arc<ChecksumStatus>,
     damaged_log_files: Arc<AtomicU64>,
     roll: Arc<ClusterMemberRegistry>,
     own_clock: Arc<LatestClockSkewStatus>,
@@ -230,7 +228,7 @@ struct RunningRaftNodeInner {
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
     waiting: Arc<SharedRevisionWaiterQueue>,
-    cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    cluster: watch::Receiver<Arc<ObservedCluster>>,
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.
     changing: Arc<tokio::sync::Mutex<()>>,
     fault: watch::Receiver<Option<Fault>>,
@@ -238,20 +236,14 @@ struct RunningRaftNodeInner {
     supervisor: AbortHandle,
 }
 
-impl RunningRaftNode {
+impl RaftNode {
     /// Appends a command to the replicated log. Returns its outcome once the command is on the disks of a majority and
     /// this server has applied it. If the command was executed before, returns the first outcome.
-    pub async fn propose(
-        &self,
-        command: Command,
-    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
+    pub async fn propose(&self, command: Command) -> Result<CommandReply, ServerUnavailable> {
         self.propose_encoded(encode_command(&command).into()).await
     }
 
-    async fn propose_encoded(
-        &self,
-        command: Bytes,
-    ) -> Result<CommandOutcomeWithObject, ServerUnavailable> {
+    async fn propose_encoded(&self, command: Bytes) -> Result<CommandReply, ServerUnavailable> {
         let stages = |applied: &Result<AppliedLogEntryResult, _>| {
             let applied = applied.as_ref().ok()?;
             Some(TwoStageTraceSpan {
@@ -385,14 +377,14 @@ impl RunningRaftNode {
     }
 
     /// Opens a read transaction on this server's state, which may be behind the leader's.
-    pub fn read(&self) -> Result<DirectoryReadView, Fault> {
+    pub fn read(&self) -> Result<ReadView, Fault> {
         self.inner.store.read()
     }
 
     /// Returns true if a TLS certificate is revoked, according to the log entries that this server
     /// has applied.
     #[must_use]
-    pub fn has_revoked(&self, certificate: &CertificateHolderAndIssueTime) -> bool {
+    pub fn has_revoked(&self, certificate: &Issuance) -> bool {
         self.inner.dialer.revoked().has(certificate)
     }
 
@@ -418,7 +410,7 @@ impl RunningRaftNode {
 
     /// The leader and the members of the cluster, as this server knows them. The receiver is notified of every change.
     #[must_use]
-    pub fn cluster(&self) -> watch::Receiver<Arc<ObservedLeaderAndMembers>> {
+    pub fn cluster(&self) -> watch::Receiver<Arc<ObservedCluster>> {
         self.inner.cluster.clone()
     }
 
@@ -446,8 +438,8 @@ impl RunningRaftNode {
             changes_bytes,
             staged_changes: view.staged_changes()?.len() as u64,
             disk_bytes: self.inner.store.disk_bytes() + self.inner.log.disk_bytes(),
-            leader_probes: self.inner.deaths.probed(),
-            leader_deaths: self.inner.deaths.seen(),
+            leader_probes: self.inner.deaths.probe_count(),
+            leader_deaths: self.inner.deaths.death_count(),
             forwarded: self.inner.leader.forwarded(),
             comparisons: self.inner.compared.count(),
             damaged_log_files: self.inner.damaged_log_files.load(Ordering::Relaxed),
@@ -509,7 +501,7 @@ impl RunningRaftNode {
         }
     }
 
-    fn state(&self) -> Arc<ObservedLeaderAndMembers> {
+    fn state(&self) -> Arc<ObservedCluster> {
         Arc::clone(&self.inner.cluster.borrow())
     }
 

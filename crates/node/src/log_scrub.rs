@@ -12,7 +12,7 @@ use std::{
 };
 
 use openraft::errors::Fatal;
-use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_runtime::seams::Executor;
 use quorid_storage::{DurableRaftLog, LogDamage};
 use tokio::time::sleep;
 use tracing::{error, info};
@@ -24,7 +24,7 @@ pub(super) async fn run(
     every: Duration,
     raft: RaftEngine,
     log: Arc<dyn DurableRaftLog>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     damaged_files: Arc<AtomicU64>,
 ) {
     let mut reported = None;

@@ -90,7 +90,7 @@ fn indexes_of(range: &impl RangeBounds<u64>) -> Range<u64> {
 }
 
 /// Writes to the Raft log and waits until the data is on disk.
-pub(super) async fn durably(
+pub(super) async fn write_durably(
     write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>,
 ) -> io::Result<()> {
     let (tell, told) = oneshot::channel();
@@ -161,7 +161,7 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
         self.given.note(*vote);
         let kept = wire::log_vote(vote);
-        durably(|done| self.log.save_vote(kept, done)).await?;
+        write_durably(|done| self.log.save_vote(kept, done)).await?;
         self.given.note_kept(vote);
         Ok(())
     }
@@ -212,14 +212,14 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
 
     async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> Result<(), io::Error> {
         let index = last_log_id.map_or(0, |last| last.index + 1);
-        durably(|done| self.log.truncate(index, done)).await?;
-        self.flushed.cut(index.checked_sub(1));
+        write_durably(|done| self.log.truncate(index, done)).await?;
+        self.flushed.note_truncation(index.checked_sub(1));
         Ok(())
     }
 
     async fn purge(&mut self, log_id: RaftLogId) -> Result<(), io::Error> {
         let upto = wire::log_pos(&log_id);
-        durably(|done| self.log.purge(upto, done)).await
+        write_durably(|done| self.log.purge(upto, done)).await
     }
 }
 

@@ -13,21 +13,19 @@ use std::{collections::BTreeMap, sync::OnceLock};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_storage::{
-    IdentityFileClusterMember, MinimumExpectedDiskProgress, ServerIdentityFileContent, StartMarks,
-};
+use quorid_net::named_server::NamedServer;
+use quorid_storage::{ExpectedProgress, IdentityFileClusterMember, ServerIdentity, StartMarks};
 use tokio::sync::{Notify, watch};
 use tracing::{error, warn};
 
 pub(super) use self::peer_refusal::PeerMessageRefusalReason;
 use self::{
     acknowledged::{acknowledged_from, acknowledged_message, is_behind, missing_data},
-    registry_data::{ClusterMemberAddressChange, ClusterMemberList, ClusterMemberRegistryData},
+    registry_data::{AddressChange, ClusterMemberList, ClusterMemberRegistryData},
 };
 use super::{
-    start_refusal::ServerStartRefusalReason,
-    types::{RaftEngine, RaftMembershipWithLogId},
+    start_refusal::StartRefusal,
+    types::{RaftEngine, StoredMembership},
     wire::{self, proto},
 };
 
@@ -36,16 +34,16 @@ pub(super) struct OwnClusterMemberIdentity {
     pub(super) cluster_id: String,
     pub(super) id: u64,
     /// Name and addresses of this server, as in its configuration.
-    pub(super) server: ServerNameAndAddresses,
+    pub(super) server: NamedServer,
     /// Number of times that this server was started.
     pub(super) starts: u64,
     /// Function that returns this server's last vote term and log indexes, as stored on disk.
-    pub(super) kept: Box<dyn Fn() -> DurableTermAndLogIndexes + Send + Sync>,
+    pub(super) kept: Box<dyn Fn() -> DurableProgress + Send + Sync>,
 }
 
 /// Progress of a server's log and votes, as far as they are on disk.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct DurableTermAndLogIndexes {
+pub(super) struct DurableProgress {
     /// Term of the last Raft vote that the server gave.
     pub(super) term: u64,
     /// Index of the last entry in the server's Raft log.
@@ -68,7 +66,7 @@ pub(super) struct ClusterMemberRegistry {
     facts: Mutex<ClusterMemberRegistryData>,
     /// Reason why this server must stop being a member of the cluster; `None` while it may
     /// continue.
-    lapse: watch::Sender<Option<ServerStartRefusalReason>>,
+    lapse: watch::Sender<Option<StartRefusal>>,
     /// Notified when a server that is no known member sends a message.
     stranger: Notify,
     /// Signal that a start of another member has become known.
@@ -78,17 +76,17 @@ pub(super) struct ClusterMemberRegistry {
 impl ClusterMemberRegistry {
     /// Creates the registry from the members that are stored in this server's identity file. `mark` is the random
     /// number that identifies this run of the server.
-    pub(super) fn new(mark: u64, identity: Option<&ServerIdentityFileContent>) -> Self {
+    pub(super) fn new(mark: u64, identity: Option<&ServerIdentity>) -> Self {
         let mut facts = ClusterMemberRegistryData::default();
         if let Some(identity) = identity {
             facts.member_as_of = identity.member_as_of;
             for member in &identity.members {
-                let server = ServerNameAndAddresses::from(member);
+                let server = NamedServer::from(member);
                 if let Some(from) = member.moved_from.clone() {
                     let to = server.clone();
                     facts
                         .moves
-                        .insert(member.server_id, ClusterMemberAddressChange { from, to });
+                        .insert(member.server_id, AddressChange { from, to });
                 }
                 facts.committed.servers.insert(member.server_id, server);
                 // This server's own log and vote progress is read from its Raft log, so the entry
@@ -133,7 +131,7 @@ impl ClusterMemberRegistry {
     }
 
     /// Completes when this server must stop being a member of the cluster. Returns the reason.
-    pub(super) async fn wait_membership_end(&self) -> ServerStartRefusalReason {
+    pub(super) async fn wait_membership_end(&self) -> StartRefusal {
         let mut lapse = self.lapse.subscribe();
         let known = lapse.wait_for(Option::is_some).await;
         // The channel cannot be closed, because `self` owns its sender.
@@ -159,7 +157,7 @@ impl ClusterMemberRegistry {
         &self,
         facts: &mut ClusterMemberRegistryData,
         id: u64,
-        said: MinimumExpectedDiskProgress,
+        said: ExpectedProgress,
     ) {
         if facts.take_acknowledged(id, said) {
             self.new_start.notify_one();
@@ -167,18 +165,13 @@ impl ClusterMemberRegistry {
     }
 
     /// Updates the list of members from the memberships in this server's log.
-    pub(super) fn note_members(
-        &self,
-        effective: &RaftMembershipWithLogId,
-        committed: &RaftMembershipWithLogId,
-    ) {
+    pub(super) fn note_members(&self, effective: &StoredMembership, committed: &StoredMembership) {
         let mut facts = self.facts.lock();
         let (effective_now, committed) = (
             ClusterMemberList::of(effective),
             ClusterMemberList::of(committed),
         );
-        let known =
-            |id: &u64, it: &ClusterMemberAddressChange| Some(&it.to) == committed.servers.get(id);
+        let known = |id: &u64, it: &AddressChange| Some(&it.to) == committed.servers.get(id);
         facts.moves.retain(|id, it| !known(id, it));
         facts.effective = effective_now.found(&facts.moves);
         facts.voters = effective.membership().voter_ids().collect();
@@ -197,7 +190,7 @@ impl ClusterMemberRegistry {
         for member in roll.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
             // A report from before a term in which the member has answered this server would be taken for that term's.
-            let known = MinimumExpectedDiskProgress {
+            let known = ExpectedProgress {
                 term: self.known_of(&facts, member.server_id).term,
                 ..facts.heard_of(member.server_id)
             };
@@ -223,7 +216,7 @@ impl ClusterMemberRegistry {
     }
 
     /// Members whose current addresses differ from those in the log, by server id.
-    pub(super) fn moved(&self) -> BTreeMap<u64, ServerNameAndAddresses> {
+    pub(super) fn moved(&self) -> BTreeMap<u64, NamedServer> {
         let facts = self.facts.lock();
         let moves = facts.moves.iter();
         moves.map(|(id, it)| (*id, it.to.clone())).collect()
@@ -231,7 +224,7 @@ impl ClusterMemberRegistry {
 
     /// The members to which this server sends greeting messages. These are the other voters, or all
     /// other members if another server has reported a later membership than that of the log.
-    pub(super) fn to_greet(&self) -> Vec<(u64, ServerNameAndAddresses)> {
+    pub(super) fn to_greet(&self) -> Vec<(u64, NamedServer)> {
         let facts = self.facts.lock();
         let own = self.id();
         let by_log = facts.effective.index >= facts.committed.index;
@@ -252,7 +245,7 @@ impl ClusterMemberRegistry {
 
     /// The log entries and votes that another server has acknowledged, according to its messages.
     #[cfg(test)]
-    pub(super) fn heard_of(&self, id: u64) -> MinimumExpectedDiskProgress {
+    pub(super) fn heard_of(&self, id: u64) -> ExpectedProgress {
         self.facts.lock().heard_of(id)
     }
 
@@ -266,7 +259,7 @@ impl ClusterMemberRegistry {
     }
 
     /// The current peer address of a member, which may differ from the address in `server`.
-    pub(super) fn address_of(&self, id: u64, server: &ServerNameAndAddresses) -> String {
+    pub(super) fn address_of(&self, id: u64, server: &NamedServer) -> String {
         let facts = self.facts.lock();
         let known = facts.members().servers.get(&id).unwrap_or(server);
         known.peer_address.clone()
@@ -423,7 +416,7 @@ impl ClusterMemberRegistry {
 
     /// Returns true if this server has everything on disk that other members know it acknowledged.
     /// Otherwise the server must stop.
-    fn compare_own(&self, known: &MinimumExpectedDiskProgress) -> bool {
+    fn compare_own(&self, known: &ExpectedProgress) -> bool {
         let Some(own) = self.own.get() else {
             return true;
         };
@@ -432,7 +425,7 @@ impl ClusterMemberRegistry {
         let Some(what) = missing_data(known, &has, kept.last_index) else {
             return true;
         };
-        self.end(ServerStartRefusalReason::Forgot {
+        self.end(StartRefusal::Forgot {
             cluster_id: own.cluster_id.clone(),
             name: own.server.name.clone(),
             server_id: own.id,
@@ -453,7 +446,7 @@ impl ClusterMemberRegistry {
             && facts.committed.index > facts.member_as_of
             && !is_planted(PlantedBug::RemovedServerContinues)
         {
-            self.end(ServerStartRefusalReason::Removed {
+            self.end(StartRefusal::Removed {
                 cluster_id: own.cluster_id.clone(),
                 name: own.server.name.clone(),
                 server_id: own.id,
@@ -462,7 +455,7 @@ impl ClusterMemberRegistry {
     }
 
     /// Makes this server stop being a member of the cluster.
-    pub(super) fn end(&self, why: ServerStartRefusalReason) {
+    pub(super) fn end(&self, why: StartRefusal) {
         self.lapse.send_if_modified(|known| {
             let first = known.is_none();
             if first {
@@ -477,7 +470,7 @@ impl ClusterMemberRegistry {
     ///
     /// Only that server may compare the result with its disk. A comparison elsewhere would use
     /// delayed messages, and could wrongly report lost data.
-    fn known_of(&self, facts: &ClusterMemberRegistryData, id: u64) -> MinimumExpectedDiskProgress {
+    fn known_of(&self, facts: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
         let mut known = facts.heard_of(id);
         known.term = known.term.max(facts.votes.get(&id).copied().unwrap_or(0));
         if let Some((term, index)) = self.replicated(id) {
@@ -506,9 +499,9 @@ impl ClusterMemberRegistry {
     fn own_progress(
         &self,
         own: &OwnClusterMemberIdentity,
-        kept: DurableTermAndLogIndexes,
-    ) -> MinimumExpectedDiskProgress {
-        MinimumExpectedDiskProgress {
+        kept: DurableProgress,
+    ) -> ExpectedProgress {
+        ExpectedProgress {
             starts: own.starts,
             mark: self.mark,
             earlier_marks: self.earlier_marks,

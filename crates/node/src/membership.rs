@@ -13,7 +13,7 @@ use openraft::{
     errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError},
 };
 use quorid_directory::{Command, CommandOutcome, FeatureLevel};
-use quorid_net::{named_server::ServerNameAndAddresses, tls::lacks_host};
+use quorid_net::{named_server::NamedServer, tls::lacks_host};
 use quorid_storage::Fault;
 use tokio::{
     sync::MutexGuard,
@@ -22,7 +22,7 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
-    RunningRaftNode,
+    RaftNode,
     bootstrap::{self, status_text},
     cluster::ClusterMember,
     joint_consensus::is_joint,
@@ -45,7 +45,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reason why the members of the cluster were not changed.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum ClusterMembershipChangeError {
+pub enum MembershipError {
     /// This server cannot change the cluster's membership now. The request may be repeated, here or
     /// at the leader.
     #[error(transparent)]
@@ -95,25 +95,25 @@ pub enum ClusterMembershipChangeError {
     },
 }
 
-impl From<Fault> for ClusterMembershipChangeError {
+impl From<Fault> for MembershipError {
     fn from(fault: Fault) -> Self {
         Self::Unavailable(fault.into())
     }
 }
 
-impl RunningRaftNode {
+impl RaftNode {
     /// Adds a server that was started with `--join` to the cluster. The server becomes a learner,
     /// and a voter once it has caught up, unless `stays_learner` is set.
     pub async fn add_server(
         &self,
-        new: ServerNameAndAddresses,
+        new: NamedServer,
         stays_learner: bool,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    ) -> Result<(), MembershipError> {
         let _one = self.begin_change().await?;
         let state = self.state();
         let known = state.named(&new.name);
         if known.is_some_and(|member| member.voter || stays_learner) {
-            return Err(ClusterMembershipChangeError::Exists(new.name));
+            return Err(MembershipError::Exists(new.name));
         }
         // If an earlier attempt to add the server has already made it a learner, this attempt
         // continues from there.
@@ -127,7 +127,7 @@ impl RunningRaftNode {
 
     /// Removes a member from the cluster permanently. If the member is the leader, it first hands
     /// over leadership.
-    pub async fn remove_server(&self, name: &str) -> Result<(), ClusterMembershipChangeError> {
+    pub async fn remove_server(&self, name: &str) -> Result<(), MembershipError> {
         let _one = self.begin_change().await?;
         let member = self.member(name)?;
         if member.voter {
@@ -139,10 +139,7 @@ impl RunningRaftNode {
     /// Returns an error if the voters that remain after a removal would have no majority that
     /// answers. Without a majority, the cluster could commit nothing, not even another change of
     /// its membership.
-    async fn check_removable(
-        &self,
-        voter: &ClusterMember,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    async fn check_removable(&self, voter: &ClusterMember) -> Result<(), MembershipError> {
         let state = self.state();
         let others = state.servers.iter();
         let others: Vec<_> = others.filter(|it| it.voter && it.id != voter.id).collect();
@@ -164,22 +161,22 @@ impl RunningRaftNode {
             ),
         };
         let name = voter.server.name.clone();
-        Err(ClusterMembershipChangeError::Needed { name, why })
+        Err(MembershipError::Needed { name, why })
     }
 
     /// Adds a new server to the cluster, and removes the lost server that it replaces.
     pub async fn replace_server(
         &self,
         name: &str,
-        new: ServerNameAndAddresses,
-    ) -> Result<(), ClusterMembershipChangeError> {
+        new: NamedServer,
+    ) -> Result<(), MembershipError> {
         let _one = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
         // An earlier attempt may have made the new server a learner.
         let is_other = |it: &ClusterMember| it.voter || it.server != new;
         if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
-            return Err(ClusterMembershipChangeError::Exists(new.name));
+            return Err(MembershipError::Exists(new.name));
         }
         let replaced =
             |member: &ClusterMember| member.server.name == new.name && member.id != old.id;
@@ -219,10 +216,7 @@ impl RunningRaftNode {
 
     /// Changes the addresses of a cluster member in the log. The member must already answer at the
     /// new address.
-    pub async fn move_server(
-        &self,
-        moved: ServerNameAndAddresses,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    pub async fn move_server(&self, moved: NamedServer) -> Result<(), MembershipError> {
         let _one = self.begin_change().await?;
         let member = self.member(&moved.name)?;
         let state = self.state();
@@ -270,10 +264,7 @@ impl RunningRaftNode {
 
     /// Hands leadership to the member with this name, or without a name to the voter with the
     /// longest log.
-    pub async fn transfer_leadership(
-        &self,
-        to: Option<&str>,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<(), MembershipError> {
         let target = match to {
             Some(name) => self.member(name)?,
             None => self
@@ -305,7 +296,7 @@ impl RunningRaftNode {
         &self,
         to: Option<FeatureLevel>,
         command: impl FnOnce(FeatureLevel) -> Command,
-    ) -> Result<(FeatureLevel, CommandOutcome), ClusterMembershipChangeError> {
+    ) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
         let _one = self.begin_change().await?;
         let state = self.state();
         let asked = join_all(state.servers.iter().map(|member| self.supported_by(member)));
@@ -322,7 +313,7 @@ impl RunningRaftNode {
                 Err(why) => why,
             };
             let name = member.server.name.clone();
-            return Err(ClusterMembershipChangeError::LevelNotSupported { name, why });
+            return Err(MembershipError::LevelNotSupported { name, why });
         }
         let to = to.unwrap_or(lowest);
         let reply = self.propose(command(to)).await?;
@@ -391,10 +382,7 @@ impl RunningRaftNode {
 
     /// Sends a greeting message to a server at these addresses. Checks that the addresses are those
     /// in the server's own configuration.
-    async fn greet(
-        &self,
-        server: &ServerNameAndAddresses,
-    ) -> Result<HelloResponse, ClusterMembershipChangeError> {
+    async fn greet(&self, server: &NamedServer) -> Result<HelloResponse, MembershipError> {
         let not_ready = |why: String| not_ready(&server.name, why);
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
@@ -406,7 +394,7 @@ impl RunningRaftNode {
         })?;
         let own = hello.own.clone().unwrap_or_default();
         compare(server, &own.client_address, &own.peer_address)?;
-        let ServerNameAndAddresses {
+        let NamedServer {
             name,
             client_address,
             ..
@@ -430,10 +418,7 @@ impl RunningRaftNode {
 
     /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has caught up with the
     /// log. Returns its server id.
-    async fn add_learner(
-        &self,
-        new: &ServerNameAndAddresses,
-    ) -> Result<u64, ClusterMembershipChangeError> {
+    async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
         let not_ready = |why: String| not_ready(&new.name, why);
         let hello = self.greet(new).await?;
         if !hello.initial_servers.is_empty() && hello.cluster_id.is_empty() {
@@ -487,7 +472,7 @@ impl RunningRaftNode {
             Ok(result) => result.map(drop).map_err(|error| self.refused(error))?,
             Err(_) => {
                 let name = new.name.clone();
-                return Err(ClusterMembershipChangeError::CatchingUp { name });
+                return Err(MembershipError::CatchingUp { name });
             }
         }
         Ok(id)
@@ -512,12 +497,12 @@ impl RunningRaftNode {
 
     /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until
     /// the returned guard is dropped.
-    async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, ClusterMembershipChangeError> {
+    async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
         let locked = self.inner.changing.try_lock();
-        let locked = locked.map_err(|_| ClusterMembershipChangeError::InProgress)?;
+        let locked = locked.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
         match is_joint(self.raft()) {
-            true => Err(ClusterMembershipChangeError::InProgress),
+            true => Err(MembershipError::InProgress),
             false => Ok(locked),
         }
     }
@@ -531,10 +516,7 @@ impl RunningRaftNode {
 
     /// Removes a member from the cluster. A voter first becomes a learner, because Raft cannot change voters and
     /// members in one step.
-    async fn remove_member(
-        &self,
-        member: &ClusterMember,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    async fn remove_member(&self, member: &ClusterMember) -> Result<(), MembershipError> {
         let ids = BTreeSet::from([member.id]);
         if member.voter {
             self.change(ChangeMembers::RemoveVoters(ids.clone()))
@@ -543,10 +525,7 @@ impl RunningRaftNode {
         self.change(ChangeMembers::RemoveNodes(ids)).await
     }
 
-    async fn change(
-        &self,
-        change: ChangeMembers<u64, RaftMember>,
-    ) -> Result<(), ClusterMembershipChangeError> {
+    async fn change(&self, change: ChangeMembers<u64, RaftMember>) -> Result<(), MembershipError> {
         let change = self.raft().change_membership(change, true);
         let change = self.while_leader_known(change, || ServerUnavailable::OutcomeUnknown);
         match timeout(CHANGE_TIMEOUT, change).await {
@@ -558,13 +537,11 @@ impl RunningRaftNode {
     fn refused(
         &self,
         error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
-    ) -> ClusterMembershipChangeError {
+    ) -> MembershipError {
         if let RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) = &error {
             return match error {
                 ChangeMembershipError::InProgress(_)
-                | ChangeMembershipError::UncommittedLeaderLog(_) => {
-                    ClusterMembershipChangeError::InProgress
-                }
+                | ChangeMembershipError::UncommittedLeaderLog(_) => MembershipError::InProgress,
                 ChangeMembershipError::EmptyMembership(_)
                 | ChangeMembershipError::LearnerNotFound(_)
                 | ChangeMembershipError::UnsupportedMembershipTransition(_)
@@ -573,30 +550,30 @@ impl RunningRaftNode {
                 }
             };
         }
-        ClusterMembershipChangeError::Unavailable(self.write_refused(error))
+        MembershipError::Unavailable(self.write_refused(error))
     }
 
     /// The member of the cluster with this name.
-    pub fn member(&self, name: &str) -> Result<ClusterMember, ClusterMembershipChangeError> {
+    pub fn member(&self, name: &str) -> Result<ClusterMember, MembershipError> {
         let state = self.state();
         let member = state.named(name).cloned();
-        member.ok_or_else(|| ClusterMembershipChangeError::NotFound(name.to_owned()))
+        member.ok_or_else(|| MembershipError::NotFound(name.to_owned()))
     }
 }
 
 /// Creates the error for a server that cannot be added, moved or made the leader.
-fn not_ready(name: &str, why: impl Into<String>) -> ClusterMembershipChangeError {
+fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
     let (name, why) = (name.to_owned(), why.into());
-    ClusterMembershipChangeError::NotReady { name, why }
+    MembershipError::NotReady { name, why }
 }
 
 /// Returns an error if the addresses that the operator gave are not those in the server's own
 /// configuration.
 fn compare(
-    asked: &ServerNameAndAddresses,
+    asked: &NamedServer,
     client_address: &str,
     peer_address: &str,
-) -> Result<(), ClusterMembershipChangeError> {
+) -> Result<(), MembershipError> {
     for (what, its, asked_for) in [
         ("clients reach it", client_address, &asked.client_address),
         ("other servers reach it", peer_address, &asked.peer_address),

@@ -31,8 +31,8 @@ use openraft::{
     },
 };
 use prost::Message as _;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_net::named_server::NamedServer;
+use quorid_runtime::seams::Executor;
 use tokio::time::timeout;
 use tonic::{
     Code, Request, Status,
@@ -41,7 +41,7 @@ use tonic::{
     transport::Channel,
 };
 
-use self::answers::{RaftAppendResponseReceiver, SentAppendRequestCount};
+use self::answers::{AppendResponses, SentAppendRequestCount};
 use super::{
     dialer::PeerDialer,
     member_registry::ClusterMemberRegistry,
@@ -67,12 +67,12 @@ pub(crate) const INTRODUCTION_HEADER: &str = "quorid-introduction-bin";
 
 /// Adds the header that introduces this server to each gRPC call to another member.
 #[derive(Clone)]
-pub(crate) struct ServerIdentityHeaderInterceptor {
+pub(crate) struct IdentityInterceptor {
     roll: Arc<ClusterMemberRegistry>,
     to: u64,
 }
 
-impl Interceptor for ServerIdentityHeaderInterceptor {
+impl Interceptor for IdentityInterceptor {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         let introduction = self.roll.introduction(self.to).encode_to_vec();
         let value = MetadataValue::from_bytes(&introduction);
@@ -87,18 +87,18 @@ impl Interceptor for ServerIdentityHeaderInterceptor {
 #[derive(Clone)]
 pub(crate) struct PeerClientFactory {
     votes: VoteRpcConnections,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     roll: Arc<ClusterMemberRegistry>,
     patience: Duration,
-    told: HighestAnnouncedCommitIndex,
+    told: AnnouncedCommit,
 }
 
 /// The highest log index that this server has reported as committed to any follower. From then on,
 /// a follower may show the effect of that entry to its clients. Clones share the same value.
 #[derive(Clone, Default)]
-pub(super) struct HighestAnnouncedCommitIndex(Arc<AtomicU64>);
+pub(super) struct AnnouncedCommit(Arc<AtomicU64>);
 
-impl HighestAnnouncedCommitIndex {
+impl AnnouncedCommit {
     /// Records the commit index in an append request that is about to be sent.
     fn note(&self, message: &RaftAppendRequest) {
         if let Some(committed) = message.leader_commit {
@@ -117,7 +117,7 @@ impl PeerClientFactory {
     /// than the Raft engine's time-out for heartbeats, because the follower's disk may be slow.
     pub(crate) fn new(
         dialer: PeerDialer,
-        threads: Arc<dyn ServerWorkExecutor>,
+        threads: Arc<dyn Executor>,
         roll: Arc<ClusterMemberRegistry>,
         patience: Duration,
     ) -> Self {
@@ -126,7 +126,7 @@ impl PeerClientFactory {
             threads,
             roll,
             patience,
-            told: HighestAnnouncedCommitIndex::default(),
+            told: AnnouncedCommit::default(),
         }
     }
 
@@ -137,7 +137,7 @@ impl PeerClientFactory {
     }
 
     /// The highest commit index that this server has sent to any follower.
-    pub(super) fn sent_commit_index(&self) -> &HighestAnnouncedCommitIndex {
+    pub(super) fn sent_commit_index(&self) -> &AnnouncedCommit {
         &self.told
     }
 
@@ -147,12 +147,12 @@ impl PeerClientFactory {
     }
 
     /// Thread pool in which snapshots are read from disk.
-    pub(super) fn threads(&self) -> &Arc<dyn ServerWorkExecutor> {
+    pub(super) fn threads(&self) -> &Arc<dyn Executor> {
         &self.threads
     }
 
-    fn label(&self, target: u64) -> ServerIdentityHeaderInterceptor {
-        ServerIdentityHeaderInterceptor {
+    fn label(&self, target: u64) -> IdentityInterceptor {
+        IdentityInterceptor {
             roll: Arc::clone(&self.roll),
             to: target,
         }
@@ -160,7 +160,7 @@ impl PeerClientFactory {
 
     /// Creates a client for calls to another server. It uses a separate connection, which is opened
     /// at the first call.
-    pub(super) fn client(&self, target: u64, server: &ServerNameAndAddresses) -> PeerGrpcClient {
+    pub(super) fn client(&self, target: u64, server: &NamedServer) -> PeerGrpcClient {
         let (roll, known) = (Arc::clone(&self.roll), server.clone());
         let address = move || roll.address_of(target, &known);
         let channel = self.votes.dialer().channel_where(&server.name, address);
@@ -174,7 +174,7 @@ impl PeerClientFactory {
     pub(super) fn vote_connection_client(
         &self,
         target: u64,
-        server: &ServerNameAndAddresses,
+        server: &NamedServer,
     ) -> PeerGrpcClient {
         PeerClient::with_interceptor(self.votes.to(server), self.label(target))
     }
@@ -184,7 +184,7 @@ impl PeerClientFactory {
         self.roll.id()
     }
 
-    fn connection(&self, target: u64, server: &ServerNameAndAddresses) -> RaftPeerClient {
+    fn connection(&self, target: u64, server: &NamedServer) -> RaftPeerClient {
         RaftPeerClient {
             client: self.client(target, server),
             heartbeats: None,
@@ -219,15 +219,14 @@ pub(crate) struct RaftPeerClient {
     client: PeerGrpcClient,
     /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
     heartbeats: Option<HeartbeatSender>,
-    server: ServerNameAndAddresses,
+    server: NamedServer,
     target: u64,
     peers: PeerClientFactory,
 }
 
 /// gRPC client for calls to another member. It adds the header that introduces this server to each
 /// call.
-pub(super) type PeerGrpcClient =
-    PeerClient<InterceptedService<Channel, ServerIdentityHeaderInterceptor>>;
+pub(super) type PeerGrpcClient = PeerClient<InterceptedService<Channel, IdentityInterceptor>>;
 
 pub(super) type RaftRpcError = RPCError<TypeConfig>;
 
@@ -246,8 +245,8 @@ impl RaftPeerClient {
     }
 
     /// Name and current addresses of the server that this client calls.
-    fn server(&self) -> ServerNameAndAddresses {
-        ServerNameAndAddresses {
+    fn server(&self) -> NamedServer {
+        NamedServer {
             peer_address: self.peers.roll.address_of(self.target, &self.server),
             ..self.server.clone()
         }
@@ -403,7 +402,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                     client.append_stream(requests),
                 )
                 .await?;
-            let step = RaftAppendResponseReceiver {
+            let step = AppendResponses {
                 responses,
                 sent,
                 received: 0,

@@ -5,19 +5,19 @@ use std::{collections::BTreeMap, io, sync::mpsc};
 
 use openraft::EntryPayload;
 use quorid_directory::{FeatureLevel, Revision};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_runtime::seams::RandomByteSource;
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DIRECTORY_FORMATS, DurableRaftLog, Fault, IdentityFileClusterMember, IntoStorageFault as _,
-    RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition, ServerIdentityFileContent,
-    ServerStorageBackend, StoredRaftVote,
+    DIRECTORY_FORMATS, Disk, DurableRaftLog, Fault, IdentityFileClusterMember,
+    IntoStorageFault as _, LogPayload, RaftLogFlushCallback, RaftLogPosition, ServerIdentity,
+    StoredRaftVote,
 };
 
 use super::{
     bootstrap::new_cluster_id,
     state_machine::store_membership,
-    types::{RaftMember, RaftMembership, RaftMembershipWithLogId},
+    types::{RaftMember, RaftMembership, StoredMembership},
     wire,
 };
 
@@ -35,16 +35,16 @@ const BATCH_ENTRIES: usize = 1024;
 
 /// Applies consecutive log entries to the directory's state.
 pub fn apply_entries(
-    state: &DirectoryStateStore,
-    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
+    state: &DirectoryStore,
+    entries: &[(RaftLogPosition, LogPayload)],
 ) -> Result<(), Fault> {
     let mut batches = entries.chunks(BATCH_ENTRIES);
     batches.try_for_each(|batch| apply_batch(state, batch))
 }
 
 fn apply_batch(
-    state: &DirectoryStateStore,
-    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
+    state: &DirectoryStore,
+    entries: &[(RaftLogPosition, LogPayload)],
 ) -> Result<(), Fault> {
     state.write(|changes| {
         for (at, payload) in entries.iter().cloned() {
@@ -62,9 +62,7 @@ fn apply_batch(
 }
 
 /// The id and the addresses of the cluster's only member; `None` if the state knows no member or several.
-pub fn sole_member(
-    state: &DirectoryStateStore,
-) -> Result<Option<(u64, ServerNameAndAddresses)>, Fault> {
+pub fn sole_member(state: &DirectoryStore) -> Result<Option<(u64, NamedServer)>, Fault> {
     let stored = state.read()?.position()?.membership;
     let stored = wire::decode_stored_membership(&stored)?;
     let mut members = stored.membership().nodes();
@@ -75,12 +73,12 @@ pub fn sole_member(
 /// Converts the directory's state and the log into those of a new cluster with one member. The
 /// member gets a server id that was never used.
 pub fn begin_new_cluster(
-    disk: &dyn ServerStorageBackend,
+    disk: &dyn Disk,
     log: &dyn DurableRaftLog,
-    state: &DirectoryStateStore,
-    server: ServerNameAndAddresses,
+    state: &DirectoryStore,
+    server: NamedServer,
     entropy: &dyn RandomByteSource,
-) -> Result<ServerIdentityFileContent, Fault> {
+) -> Result<ServerIdentity, Fault> {
     const BEGINNING: &str = "beginning a new cluster";
     let (view, held) = (state.read()?, log.state());
     let last = view.position()?.applied.unwrap_or_default();
@@ -112,7 +110,7 @@ pub fn begin_new_cluster(
     };
     let membership = RaftMembership::new(vec![[id].into()], BTreeMap::from([(id, member)]));
     let membership = membership.or_fault(BEGINNING)?;
-    let stored = RaftMembershipWithLogId::new(Some(wire::log_id(at)), membership);
+    let stored = StoredMembership::new(Some(wire::log_id(at)), membership);
     let stored = wire::encode_stored_membership(&stored);
     drop(view);
     state.write(|changes| {
@@ -127,9 +125,9 @@ pub fn begin_new_cluster(
         candidate: id,
         committed: false,
     };
-    durably(|done| log.save_vote(vote, done)).or_fault(BEGINNING)?;
-    durably(|done| log.purge(at, done)).or_fault(BEGINNING)?;
-    let identity = ServerIdentityFileContent {
+    write_durably(|done| log.save_vote(vote, done)).or_fault(BEGINNING)?;
+    write_durably(|done| log.purge(at, done)).or_fault(BEGINNING)?;
+    let identity = ServerIdentity {
         format_version: DIRECTORY_FORMATS.newest,
         cluster_id: new_cluster_id(entropy),
         server_id: id,
@@ -143,14 +141,14 @@ pub fn begin_new_cluster(
             client_address: server.client_address,
             ..IdentityFileClusterMember::default()
         }],
-        ..ServerIdentityFileContent::default()
+        ..ServerIdentity::default()
     };
     disk.save_identity(&identity).or_fault(BEGINNING)?;
     Ok(identity)
 }
 
 /// Writes to the Raft log and waits until the data is on disk.
-fn durably(write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>) -> io::Result<()> {
+fn write_durably(write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>) -> io::Result<()> {
     let (tell, told) = mpsc::channel();
     write(Box::new(move |result| drop(tell.send(result))))?;
     told.recv().map_err(io::Error::other)?

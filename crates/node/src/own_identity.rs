@@ -5,30 +5,26 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_storage::{
-    DIRECTORY_FORMATS, Fault, IdentityFileClusterMember, IntoStorageFault as _,
-    ServerIdentityFileContent, ServerStorageBackend, StoredStartRefusal,
+    DIRECTORY_FORMATS, Disk, Fault, IdentityFileClusterMember, IntoStorageFault as _,
+    ServerIdentity, StoredStartRefusal,
 };
 use tokio::sync::watch;
 use tracing::info;
 
-use super::start_refusal::ServerStartRefusalReason;
+use super::start_refusal::StartRefusal;
 
 /// The cluster id and server id of this server, in memory and on disk.
 pub(super) struct OwnServerIdentityStore {
     name: String,
-    disk: Arc<dyn ServerStorageBackend>,
-    known: watch::Sender<Option<ServerIdentityFileContent>>,
+    disk: Arc<dyn Disk>,
+    known: watch::Sender<Option<ServerIdentity>>,
     /// Locked while this server's identity is changed.
     changing: Mutex<()>,
 }
 
 impl OwnServerIdentityStore {
     /// `known` is the server identity that is on disk, if there is one.
-    pub(super) fn new(
-        name: String,
-        disk: Arc<dyn ServerStorageBackend>,
-        known: Option<ServerIdentityFileContent>,
-    ) -> Self {
+    pub(super) fn new(name: String, disk: Arc<dyn Disk>, known: Option<ServerIdentity>) -> Self {
         Self {
             name,
             disk,
@@ -38,12 +34,12 @@ impl OwnServerIdentityStore {
     }
 
     /// The cluster id and server id of this server, or `None` if it belongs to no cluster yet.
-    pub(super) fn known(&self) -> watch::Ref<'_, Option<ServerIdentityFileContent>> {
+    pub(super) fn known(&self) -> watch::Ref<'_, Option<ServerIdentity>> {
         self.known.borrow()
     }
 
     /// Waits until this server belongs to a cluster, and returns the server's identity.
-    pub(super) async fn enlisted(&self) -> ServerIdentityFileContent {
+    pub(super) async fn enlisted(&self) -> ServerIdentity {
         let mut known = self.known.subscribe();
         loop {
             if let Some(identity) = known.borrow_and_update().clone() {
@@ -70,12 +66,12 @@ impl OwnServerIdentityStore {
                 known.name, known.cluster_id, known.server_id
             ));
         }
-        let identity = ServerIdentityFileContent {
+        let identity = ServerIdentity {
             format_version: DIRECTORY_FORMATS.newest,
             cluster_id: cluster_id.to_owned(),
             server_id,
             name: self.name.clone(),
-            ..ServerIdentityFileContent::default()
+            ..ServerIdentity::default()
         };
         self.disk
             .save_identity(&identity)
@@ -127,20 +123,20 @@ impl OwnServerIdentityStore {
     }
 
     /// Stores why this server stops being a member, so that it does not start again.
-    pub(super) fn note_end(&self, why: &ServerStartRefusalReason) -> Result<(), Fault> {
+    pub(super) fn note_end(&self, why: &StartRefusal) -> Result<(), Fault> {
         self.change(|identity| {
-            if let ServerStartRefusalReason::Forgot { what, .. } = why {
+            if let StartRefusal::Forgot { what, .. } = why {
                 identity.start_refusal = Some(StoredStartRefusal::Outdated(what.clone()));
-            } else if let ServerStartRefusalReason::Diverged { what } = why {
+            } else if let StartRefusal::Diverged { what } = why {
                 identity.start_refusal = Some(StoredStartRefusal::Diverged(what.clone()));
-            } else if let ServerStartRefusalReason::Removed { .. } = why {
+            } else if let StartRefusal::Removed { .. } = why {
                 identity.removed = true;
             }
         })
     }
 
     /// Changes this server's identity on disk. Does nothing if the server belongs to no cluster.
-    fn change(&self, change: impl FnOnce(&mut ServerIdentityFileContent)) -> Result<(), Fault> {
+    fn change(&self, change: impl FnOnce(&mut ServerIdentity)) -> Result<(), Fault> {
         let _one = self.changing.lock();
         let known = self.known.borrow().clone();
         let Some(known) = known else {

@@ -7,8 +7,8 @@ use axum::{
     response::Response,
 };
 use quorid_net::{
-    ports::{ConnectionHandler, PortProtocolConfig, RemotePartyInfoAndLimits},
-    tls::TlsCertificateHolderRole,
+    ports::{ConnectionHandler, PortProtocolConfig, Remote},
+    tls::Holder,
 };
 use tonic::{Status, service::Routes};
 
@@ -26,7 +26,7 @@ pub fn protocol(gate: &PeerService) -> PortProtocolConfig {
         let served = http(stream, remote, phase);
         Box::pin(async move {
             let goes_on = served.await;
-            if let TlsCertificateHolderRole::Server(name) = &holder {
+            if let Holder::Server(name) = &holder {
                 gate.connection_ended(name);
             }
             goes_on
@@ -49,16 +49,16 @@ fn router(gate: &PeerService) -> axum::Router {
 async fn name_peer(mut request: Request, next: Next) -> Response {
     let holder = request
         .extensions()
-        .get::<RemotePartyInfoAndLimits>()
+        .get::<Remote>()
         .map(|remote| remote.holder.clone());
     match holder {
-        Some(TlsCertificateHolderRole::Server(name)) => {
+        Some(Holder::Server(name)) => {
             request.extensions_mut().insert(PeerCertificateName(name));
             next.run(request).await
         }
         // The TLS configuration of the port already refuses clients without a server's certificate.
         // This is a second check.
-        Some(TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other) | None => {
+        Some(Holder::Operator(_) | Holder::Other) | None => {
             Status::permission_denied("this port is for servers only").into_http()
         }
     }

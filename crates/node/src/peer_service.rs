@@ -15,14 +15,14 @@ use openraft::{
 };
 use prost::Message as _;
 use quorid_directory::{FeatureLevel, PlantedBug, Time, is_planted};
-use quorid_runtime::seams::{Clock, InjectedServerDependencies, ServerWorkExecutor};
-use quorid_state::{DirectoryStateStore, PartlyDecodedLogCommand};
-use quorid_storage::{DurableRaftLog, ROW_FORMATS, ServerIdentityFileContent, StoredRaftVote};
+use quorid_runtime::seams::{Clock, Executor, Seams};
+use quorid_state::{DirectoryStore, PartlyDecodedLogCommand};
+use quorid_storage::{DurableRaftLog, ROW_FORMATS, ServerIdentity, StoredRaftVote};
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 use tracing::{error, warn};
 
 use super::{
-    ClusterNodeConfig, RunningRaftNode,
+    ClusterNodeConfig, RaftNode,
     answer_followers::{self, WeakRaftNodeHandle},
     compare_sums,
     disk_space::FreeDiskSpaceMonitor,
@@ -81,8 +81,8 @@ struct PeerServiceInner {
 
 struct RunningRaftEngine {
     raft: RaftEngine,
-    store: Arc<DirectoryStateStore>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
     divergence: DivergenceDetector,
     /// Locked while a snapshot is received and installed, so that only one is received at a time.
     receiving: Arc<tokio::sync::Mutex<()>>,
@@ -91,8 +91,8 @@ struct RunningRaftEngine {
 impl PeerService {
     pub(super) fn new(
         config: &ClusterNodeConfig,
-        outside: &InjectedServerDependencies,
-        identity: Option<ServerIdentityFileContent>,
+        outside: &Seams,
+        identity: Option<ServerIdentity>,
     ) -> Self {
         let disk = Arc::clone(&outside.disk);
         let mut mark = [0; 8];
@@ -143,8 +143,8 @@ impl PeerService {
         &self,
         raft: RaftEngine,
         log: Arc<dyn DurableRaftLog>,
-        store: Arc<DirectoryStateStore>,
-        threads: Arc<dyn ServerWorkExecutor>,
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
     ) {
         let divergence = DivergenceDetector {
             log,
@@ -165,14 +165,14 @@ impl PeerService {
     }
 
     /// Starts answering requests that followers forward for their own clients. Call it once.
-    pub(super) fn lead(&self, node: &RunningRaftNode) {
+    pub(super) fn lead(&self, node: &RaftNode) {
         let set = self.inner.node.set(node.downgrade());
         assert!(set.is_ok(), "a node is started once");
     }
 
     /// Checks a request that a follower forwards for its own client, and returns the node that
     /// executes it.
-    fn node_for<T>(&self, request: &Request<T>) -> Result<RunningRaftNode, Status> {
+    fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
         let node = self.inner.node.get().and_then(WeakRaftNodeHandle::upgrade);
         node.ok_or_else(|| Status::failed_precondition("this server does not lead"))
@@ -181,7 +181,7 @@ impl PeerService {
     /// Checks that a call about cluster secrets comes from a known member, and returns the node
     /// that executes it. The general check of callers is too weak here: a server that is still
     /// being added accepts any server certificate of the cluster's authority.
-    fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RunningRaftNode, Status> {
+    fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         let (running, from) = self.engine(request)?;
         let members = current_members(&running.raft);
         let member = members.membership().get_node(&from);

@@ -9,9 +9,7 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::{
-    RunningRaftNode, bootstrap::status_text, peer_service::IntoGrpcStatus as _, wire::proto,
-};
+use super::{RaftNode, bootstrap::status_text, peer_service::IntoGrpcStatus as _, wire::proto};
 
 /// Time-out for another server's answer with its status. After that, the server counts as
 /// unreachable.
@@ -31,7 +29,7 @@ pub struct ServerStatusForPeers {
 /// Function that returns the status of this server; `None` while the server is shutting down.
 pub type ServerStatusCallback = Box<dyn Fn() -> Option<ServerStatusForPeers> + Send + Sync>;
 
-impl RunningRaftNode {
+impl RaftNode {
     /// Sets the function that returns this server's status for other servers. Call it once.
     pub fn set_status_provider(&self, describe: ServerStatusCallback) {
         let set = self.inner.describe.set(describe);
@@ -68,7 +66,7 @@ impl RunningRaftNode {
 
 /// Answers another server that asks for this server's status. The work runs in the thread pool,
 /// because counting the groups would delay consensus.
-pub(super) async fn answer(node: RunningRaftNode) -> Result<proto::DescribeResponse, Status> {
+pub(super) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, Status> {
     let threads = Arc::clone(&node.inner.threads);
     let describe = move || node.inner.describe.get().and_then(|describe| describe());
     let described = threads.run_in_pool(describe).await.or_internal()?;

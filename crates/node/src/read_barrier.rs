@@ -20,11 +20,11 @@ use tokio::{
 };
 
 use super::{
-    RaftHeartbeatAndElectionTiming,
+    Timing,
     ask_voters::{LeadershipCheckResponse, LeadershipCheckStreams},
     last_vote::LastRaftVoteToPersist,
-    network::{HighestAnnouncedCommitIndex, PeerClientFactory},
-    types::{RaftEngine, RaftLogId, RaftMembership, RaftMembershipWithLogId, RaftVote, TypeConfig},
+    network::{AnnouncedCommit, PeerClientFactory},
+    types::{RaftEngine, RaftLogId, RaftMembership, RaftVote, StoredMembership, TypeConfig},
     unavailable::ServerUnavailable,
 };
 
@@ -60,7 +60,7 @@ impl ReadBarrier {
         raft: RaftEngine,
         given: Arc<LastRaftVoteToPersist>,
         peers: PeerClientFactory,
-        timing: RaftHeartbeatAndElectionTiming,
+        timing: Timing,
     ) -> (Self, impl Future<Output = ()> + Send + 'static) {
         let (waiting, queue) = mpsc::channel(WAITING_MAX);
         let election = Duration::from_millis(timing.election_max_ms);
@@ -90,7 +90,7 @@ impl ReadBarrier {
 struct ReadBarrierTask {
     raft: RaftEngine,
     given: Arc<LastRaftVoteToPersist>,
-    told: HighestAnnouncedCommitIndex,
+    told: AnnouncedCommit,
     voters: LeadershipCheckStreams,
     /// Pause before the voters that have not confirmed this server's leadership are asked again.
     ask_again: Duration,
@@ -118,7 +118,7 @@ impl ReadBarrierTask {
 
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
         let shown = self.told.index();
-        let LeaderVoteAndMembers {
+        let Leadership {
             this,
             vote,
             members,
@@ -141,7 +141,7 @@ impl ReadBarrierTask {
         while !is_majority(members, &round.held) {
             tokio::select! {
                 biased;
-                answer = self.voters.answer() => round.hear(&answer),
+                answer = self.voters.answer() => round.record_answer(&answer),
                 () = sleep_until(ask_all) => {
                     if self.leadership()?.vote != vote {
                         return Err(ReadBarrierError::NotLeader);
@@ -163,9 +163,9 @@ impl ReadBarrierTask {
 
     /// The vote that elected this leader, and the members of the cluster. Returns an error if this
     /// server does not lead, or has given another vote since.
-    fn leadership(&self) -> Result<LeaderVoteAndMembers, ReadBarrierError> {
+    fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
         let metrics = self.raft.server_metrics();
-        let leadership = LeaderVoteAndMembers::of(&metrics.borrow_watched())?;
+        let leadership = Leadership::of(&metrics.borrow_watched())?;
         match self.given.is_for(&leadership.vote) {
             true => Ok(leadership),
             false => Err(ReadBarrierError::NotLeader),
@@ -202,15 +202,15 @@ impl ReadBarrierTask {
 }
 
 /// The vote that elected a leader, and the members of its cluster.
-struct LeaderVoteAndMembers {
+struct Leadership {
     this: u64,
     vote: RaftVote,
     /// The latest membership in the Raft log, or the one before it. A read barrier may use either,
     /// because majorities of successive memberships overlap.
-    members: Arc<RaftMembershipWithLogId>,
+    members: Arc<StoredMembership>,
 }
 
-impl LeaderVoteAndMembers {
+impl Leadership {
     fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Result<Self, ReadBarrierError> {
         match metrics.state {
             ServerState::Leader => Ok(Self {
@@ -247,7 +247,7 @@ impl ReadBarrierRound {
         }
     }
 
-    fn hear(&mut self, answer: &LeadershipCheckResponse) {
+    fn record_answer(&mut self, answer: &LeadershipCheckResponse) {
         let from = answer.from;
         if answer.question < self.question || self.held.contains(&from) {
             return;
@@ -327,7 +327,7 @@ mod tests {
     fn a_round_counts_each_voter_once_if_it_holds_the_vote_now() {
         let mut round = ReadBarrierRound::new(5, 1);
         let mut hear = |from, question, held| {
-            round.hear(&LeadershipCheckResponse {
+            round.record_answer(&LeadershipCheckResponse {
                 from,
                 question,
                 held,
@@ -349,13 +349,13 @@ mod tests {
             question,
             held: false,
         };
-        round.hear(&denies(2, 5));
-        round.hear(&denies(2, 6));
-        round.hear(&denies(3, 4));
+        round.record_answer(&denies(2, 5));
+        round.record_answer(&denies(2, 6));
+        round.record_answer(&denies(3, 4));
         assert!(!round.is_lost(&three), "server 3 may hold it");
-        round.hear(&denies(3, 5));
+        round.record_answer(&denies(3, 5));
         assert!(round.is_lost(&three));
-        round.hear(&LeadershipCheckResponse {
+        round.record_answer(&LeadershipCheckResponse {
             held: true,
             ..denies(3, 6)
         });

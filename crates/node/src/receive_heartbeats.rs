@@ -28,7 +28,7 @@ pub(super) fn answers<F>(
 where
     F: Future<Output = Result<AppendEntriesResponse<TypeConfig>, Status>> + Send + 'static,
 {
-    let heard = FollowerHeartbeatResponder {
+    let heard = Responder {
         requests,
         append,
         under_way: None,
@@ -42,13 +42,13 @@ where
     })
 }
 
-struct FollowerHeartbeatResponder<R, A> {
+struct Responder<R, A> {
     requests: R,
     append: A,
     under_way: Option<HeartbeatInProgress>,
 }
 
-impl<R, A, F> FollowerHeartbeatResponder<R, A>
+impl<R, A, F> Responder<R, A>
 where
     R: Stream<Item = Result<proto::HeartbeatRequest, Status>> + Unpin,
     A: FnMut(RaftAppendRequest) -> F,

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use openraft::raft::{AppendEntriesResponse, SnapshotResponse};
 use quorid_directory::FeatureLevel;
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_state::DirectoryStateStore;
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
 use tokio::{sync::Mutex, time::timeout};
 use tonic::{Status, Streaming};
 use tracing::info;
@@ -25,8 +25,8 @@ const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn receive(
     raft: RaftEngine,
     check: impl Fn(&RaftVote, &RaftSnapshot) -> Result<(), Status>,
-    store: &DirectoryStateStore,
-    threads: &dyn ServerWorkExecutor,
+    store: &DirectoryStore,
+    threads: &dyn Executor,
     receiving: &Arc<Mutex<()>>,
     supports: FeatureLevel,
     parts: Streaming<proto::SnapshotPart>,
@@ -48,8 +48,8 @@ pub(super) async fn receive(
 /// Receives a snapshot into a second file beside the state file. Returns an error if the snapshot
 /// is older than `revision`. `why` is the reason for the transfer, for the log line.
 pub(super) async fn load(
-    store: &DirectoryStateStore,
-    threads: &dyn ServerWorkExecutor,
+    store: &DirectoryStore,
+    threads: &dyn Executor,
     supports: FeatureLevel,
     mut parts: Streaming<proto::SnapshotPart>,
     (revision, why): (u64, &str),

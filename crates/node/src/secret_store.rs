@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 use quorid_oidc::ClusterSecret;
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_storage::{CLUSTER_SECRETS_MAX, Fault, IntoStorageFault as _, ServerStorageBackend};
+use quorid_runtime::seams::Executor;
+use quorid_storage::{CLUSTER_SECRETS_MAX, Disk, Fault, IntoStorageFault as _};
 use tokio::sync::watch;
 use tracing::warn;
 
@@ -13,8 +13,8 @@ use crate::secrets::find;
 
 /// The cluster secrets of this server, in memory and on disk.
 pub(super) struct ClusterSecretStore {
-    disk: Arc<dyn ServerStorageBackend>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    disk: Arc<dyn Disk>,
+    threads: Arc<dyn Executor>,
     /// Fingerprint of the current cluster secret, according to the replicated state.
     current: watch::Receiver<Option<[u8; 16]>>,
     /// The cluster secrets on this server's disk, the newest first.
@@ -27,7 +27,7 @@ pub(super) struct ClusterSecretStore {
 
 /// Reads the cluster secrets from the server's disk. A damaged file counts as empty; see
 /// [`ClusterSecretStore::salvage`].
-pub(super) fn read(disk: &dyn ServerStorageBackend) -> Vec<Arc<ClusterSecret>> {
+pub(super) fn read(disk: &dyn Disk) -> Vec<Arc<ClusterSecret>> {
     let secrets = disk.cluster_secrets().unwrap_or_else(|error| {
         warn!(
             event = "secrets_unreadable",
@@ -44,8 +44,8 @@ impl ClusterSecretStore {
     /// Creates the store of cluster secrets. `stored` are the secrets that [`read`] returned, and
     /// `current` is the fingerprint of the current secret in the replicated state.
     pub(super) fn new(
-        disk: Arc<dyn ServerStorageBackend>,
-        threads: Arc<dyn ServerWorkExecutor>,
+        disk: Arc<dyn Disk>,
+        threads: Arc<dyn Executor>,
         stored: Vec<Arc<ClusterSecret>>,
         current: watch::Receiver<Option<[u8; 16]>>,
         fault: watch::Sender<Option<Fault>>,

@@ -10,8 +10,8 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, Stream, StreamExt as _, future, stream};
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_state::DirectoryStateStore;
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
 use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotReader};
 
 use super::{
@@ -36,7 +36,7 @@ pub(super) fn snapshot_head(
         vote: Some(wire::vote_message(vote)),
         meta: Some(wire::snapshot_meta_message(meta)),
         format_version: ROW_FORMATS.newest,
-        level: DirectoryStateStore::level_of(reader)?.0,
+        level: DirectoryStore::level_of(reader)?.0,
     })
 }
 
@@ -45,7 +45,7 @@ pub(super) fn snapshot_head(
 pub(super) fn snapshot_parts(
     head: proto::SnapshotHead,
     reader: SnapshotReader,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     progress: Arc<AtomicU64>,
 ) -> impl Stream<Item = proto::SnapshotPart> + Send + 'static {
     let part = |part| proto::SnapshotPart { part: Some(part) };
@@ -82,7 +82,7 @@ pub(super) fn snapshot_parts(
 /// Reads the next chunk of a snapshot from disk in the thread pool.
 pub(super) async fn read_on(
     mut reader: SnapshotReader,
-    threads: &dyn ServerWorkExecutor,
+    threads: &dyn Executor,
 ) -> Result<(Option<SnapshotChunk>, SnapshotReader), Fault> {
     let read = move || {
         let next = reader.next_chunk();
@@ -121,7 +121,7 @@ mod tests {
     async fn a_transfer_stalls_only_before_its_last_message() {
         let folder = tempfile::TempDir::new().expect("a temporary folder");
         let disk = DataDirectory::open(&folder.path().join("data")).expect("a data directory");
-        let store = DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default());
+        let store = DirectoryStore::open(Arc::new(disk), StateStoreOptions::default());
         let store = store.expect("a state");
         for (messages_read, stalls) in [(1, true), (usize::MAX, false)] {
             let progress = Arc::new(AtomicU64::new(0));

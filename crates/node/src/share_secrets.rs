@@ -11,7 +11,7 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use super::{
-    RunningRaftNode, ServerUnavailable,
+    RaftNode, ServerUnavailable,
     network::PeerClientFactory,
     peer_service::IntoGrpcStatus as _,
     secret_store::ClusterSecretStore,
@@ -28,7 +28,7 @@ const ROUND: Duration = Duration::from_secs(1);
 /// Earlier failures are normal while other members start.
 const WARNING_ROUND: u64 = 5;
 
-impl RunningRaftNode {
+impl RaftNode {
     /// Returns the cluster secret with this fingerprint, if this server has it. Does not read the disk.
     #[must_use]
     pub fn secret(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
@@ -90,7 +90,7 @@ fn is_majority(members: &RaftMembership, servers: &BTreeSet<u64>) -> bool {
 
 /// Answers another member that sends a cluster secret.
 pub(super) async fn store(
-    node: &RunningRaftNode,
+    node: &RaftNode,
     request: proto::StoreSecretRequest,
 ) -> Result<proto::StoreSecretResponse, Status> {
     let secret = secret_from(&request.secret)
@@ -101,7 +101,7 @@ pub(super) async fn store(
 
 /// Answers another member that lacks a cluster secret.
 pub(super) fn fetch(
-    node: &RunningRaftNode,
+    node: &RaftNode,
     request: &proto::FetchSecretRequest,
 ) -> Result<proto::FetchSecretResponse, Status> {
     let fingerprint = request.fingerprint.as_slice().try_into();

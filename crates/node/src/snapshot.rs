@@ -1,10 +1,10 @@
 //! The content of snapshots for the Raft engine, and the receiver of snapshots from other servers.
 
 use quorid_directory::FeatureLevel;
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
     IncomingSnapshotWriter, ROW_FORMATS, SnapshotChunk, SnapshotReader, SnapshotReadyToInstall,
-    SnapshotRowCountAndChecksum,
+    SnapshotTotals,
 };
 use tonic::Status;
 
@@ -39,7 +39,7 @@ impl SnapshotReceiver {
     /// membership. Returns an error if this server cannot read the format or does not support the
     /// feature level.
     pub(super) fn begin(
-        store: &DirectoryStateStore,
+        store: &DirectoryStore,
         supports: FeatureLevel,
         head: proto::SnapshotHead,
     ) -> Result<Self, Status> {
@@ -90,7 +90,7 @@ impl SnapshotReceiver {
         self,
         tail: proto::SnapshotTail,
     ) -> Result<(RaftVote, RaftSnapshot), Status> {
-        let totals = SnapshotRowCountAndChecksum {
+        let totals = SnapshotTotals {
             rows: tail.rows,
             crc32: tail.crc32,
         };
@@ -125,20 +125,20 @@ mod tests {
     use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions, StoredRaftVote};
 
     use super::*;
-    use crate::types::{RaftMember, RaftMembership, RaftMembershipWithLogId};
+    use crate::types::{RaftMember, RaftMembership, StoredMembership};
 
-    fn stored_membership(at: RaftLogPosition, voter: u64) -> RaftMembershipWithLogId {
+    fn stored_membership(at: RaftLogPosition, voter: u64) -> StoredMembership {
         let members = BTreeMap::from([(voter, RaftMember::default())]);
         let membership = RaftMembership::new(vec![[voter].into()], members).expect("a membership");
-        RaftMembershipWithLogId::new(Some(wire::log_id(at)), membership)
+        StoredMembership::new(Some(wire::log_id(at)), membership)
     }
 
     /// Sends the state of a store as a snapshot with this log position and membership. Returns true
     /// if the receiver accepts the snapshot.
     fn received(
-        store: &DirectoryStateStore,
+        store: &DirectoryStore,
         last: RaftLogPosition,
-        membership: RaftMembershipWithLogId,
+        membership: StoredMembership,
     ) -> bool {
         let vote = wire::vote(StoredRaftVote {
             term: 1,
@@ -161,7 +161,7 @@ mod tests {
         while let Some(chunk) = reader.next_chunk().expect("a chunk") {
             receiver.add(chunk.into()).expect("a chunk of ours");
         }
-        let SnapshotRowCountAndChecksum { rows, crc32 } = reader.totals();
+        let SnapshotTotals { rows, crc32 } = reader.totals();
         receiver.finish(proto::SnapshotTail { rows, crc32 }).is_ok()
     }
 
@@ -169,7 +169,7 @@ mod tests {
     fn a_snapshot_that_differs_from_its_head_is_refused() {
         let folder = tempfile::tempdir().expect("a folder");
         let disk = Arc::new(DataDirectory::open(folder.path()).expect("a data directory"));
-        let store = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state");
+        let store = DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state");
         let at = RaftLogPosition { term: 1, index: 5 };
         let bytes = wire::encode_stored_membership(&stored_membership(at, 1));
         store

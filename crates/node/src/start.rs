@@ -13,19 +13,18 @@ use openraft::{
 use quorid_directory::FeatureLevel;
 use quorid_net::tls::PeerTlsClientConfig;
 use quorid_oidc::ClusterSecret;
-use quorid_runtime::seams::{Clock, InjectedServerDependencies};
-use quorid_state::DirectoryStateStore;
+use quorid_runtime::seams::{Clock, Seams};
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
-    ServerStorageBackend,
+    Disk, DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
 };
 use tokio::{sync::watch, task::JoinSet};
 use tracing::{info, warn};
 
 use super::{
-    ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, RunningRaftNodeInner, bootstrap,
+    ClusterNodeConfig, ObservedCluster, RaftNode, RunningRaftNodeInner, bootstrap,
     checkpoints::CheckpointWriter,
-    cluster::{LeaderAndQuorumLossTimeouts, watch_cluster},
+    cluster::{LossTimeouts, watch_cluster},
     compare_clocks::{self, LatestClockSkewStatus},
     compare_sums,
     dialer::PeerDialer,
@@ -34,14 +33,14 @@ use super::{
     leader_channel::RequestToLeaderForwarder,
     leader_death, leader_silence, log_scrub,
     log_store::RaftLogStore,
-    member_registry::{DurableTermAndLogIndexes, OwnClusterMemberIdentity},
+    member_registry::{DurableProgress, OwnClusterMemberIdentity},
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
     secret_store::{self, ClusterSecretStore},
     share_secrets,
-    start_refusal::ServerStartRefusalReason,
+    start_refusal::StartRefusal,
     state_machine::DirectoryRaftStateMachine,
     tasks,
     types::{RaftEngine, RaftMember},
@@ -52,7 +51,7 @@ use super::{
 pub enum ServerStartError {
     /// The server must not start with this data directory or configuration.
     #[error(transparent)]
-    Refused(#[from] ServerStartRefusalReason),
+    Refused(#[from] StartRefusal),
     /// The server did not start because of a disk error or a bug.
     #[error(transparent)]
     Fault(#[from] Fault),
@@ -111,7 +110,7 @@ impl ServerStartError {
 /// open before [`start`](Self::start) is awaited, because the servers wait for each other.
 pub struct StartingClusterNode {
     config: ClusterNodeConfig,
-    outside: InjectedServerDependencies,
+    outside: Seams,
     /// TLS configuration for connections to other servers.
     peer_tls: PeerTlsClientConfig,
     gate: PeerService,
@@ -121,7 +120,7 @@ impl StartingClusterNode {
     /// Reads the server's identity (cluster id and server id) from its disk, if it has one.
     pub fn new(
         config: ClusterNodeConfig,
-        outside: InjectedServerDependencies,
+        outside: Seams,
         peer_tls: PeerTlsClientConfig,
     ) -> Result<Self, Fault> {
         let identity = outside
@@ -145,7 +144,7 @@ impl StartingClusterNode {
 
     /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for the other servers
     /// without a time-out.
-    pub async fn start(self) -> Result<RunningRaftNode, ServerStartError> {
+    pub async fn start(self) -> Result<RaftNode, ServerStartError> {
         let Self {
             config,
             outside,
@@ -170,7 +169,7 @@ impl StartingClusterNode {
         let state = log.state();
         let empty = state.last.is_none() && state.vote.is_none();
         if !has_identity && !empty {
-            return Err(ServerStartRefusalReason::IdentityGone.into());
+            return Err(StartRefusal::IdentityGone.into());
         }
         let start =
             bootstrap::find_cluster(gate.identity(), &config, &dialer, &*outside.entropy, empty)
@@ -197,7 +196,7 @@ impl StartingClusterNode {
                 "opened: checkpoint at revision {checkpoint}, log up to entry {last_log}"
             );
         }
-        ServerStartRefusalReason::check_log(&identity, &state, &store.durable())?;
+        StartRefusal::check_log(&identity, &state, &store.durable())?;
         warn_of_repeated_replay(gate.identity(), &state, &store)?;
         let roll = Arc::clone(gate.roll());
         roll.begin(OwnClusterMemberIdentity {
@@ -205,7 +204,7 @@ impl StartingClusterNode {
             id: identity.server_id,
             server: config.own.clone(),
             starts: gate.identity().begin(roll.mark())?,
-            kept: kept(
+            kept: progress_reader(
                 Arc::clone(&log),
                 Arc::clone(&store),
                 Arc::clone(gate.given()),
@@ -257,7 +256,7 @@ impl StartingClusterNode {
         if let Some(members) = start.initial_members.filter(|_| empty) {
             form(&raft, &identity.cluster_id, members).await?;
         }
-        let engine = RaftEngineAndStorage {
+        let engine = Engine {
             raft,
             store,
             log,
@@ -266,7 +265,7 @@ impl StartingClusterNode {
             secrets,
             clock: outside.clock,
         };
-        Ok(RunningRaftNode::run(
+        Ok(RaftNode::run(
             config,
             engine,
             peers,
@@ -281,7 +280,7 @@ impl StartingClusterNode {
 fn warn_of_repeated_replay(
     identity: &OwnServerIdentityStore,
     log: &RaftLogSummary,
-    store: &DirectoryStateStore,
+    store: &DirectoryStore,
 ) -> Result<(), Fault> {
     let checkpoint = store.durable().applied.map_or(0, |at| at.index);
     if log.last.is_none_or(|last| last.index <= checkpoint) {
@@ -302,11 +301,11 @@ fn warn_of_repeated_replay(
 
 /// Returns a function that reads how far this server's log and votes are on disk. The log up to a
 /// checkpoint counts as present, even if its entries were removed.
-fn kept(
+fn progress_reader(
     log: Arc<dyn DurableRaftLog>,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     given: Arc<LastRaftVoteToPersist>,
-) -> Box<dyn Fn() -> DurableTermAndLogIndexes + Send + Sync> {
+) -> Box<dyn Fn() -> DurableProgress + Send + Sync> {
     // Term of the last Raft vote that the server gave before this start.
     let term = log.state().vote.map_or(0, |vote| vote.term);
     Box::new(move || {
@@ -314,7 +313,7 @@ fn kept(
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
         let term = given.kept_term().max(term);
-        DurableTermAndLogIndexes {
+        DurableProgress {
             term,
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
@@ -325,12 +324,12 @@ fn kept(
 }
 
 /// The running Raft engine with its log and state storage.
-struct RaftEngineAndStorage {
+struct Engine {
     raft: RaftEngine,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     log: Arc<dyn DurableRaftLog>,
     checkpoints: CheckpointWriter,
-    disk: Arc<dyn ServerStorageBackend>,
+    disk: Arc<dyn Disk>,
     /// The cluster secrets that are on the disk.
     secrets: Vec<Arc<ClusterSecret>>,
     clock: Arc<dyn Clock>,
@@ -356,15 +355,15 @@ async fn form(
     }
 }
 
-impl RunningRaftNode {
+impl RaftNode {
     fn run(
         config: ClusterNodeConfig,
-        engine: RaftEngineAndStorage,
+        engine: Engine,
         peers: PeerClientFactory,
         cluster_id: &str,
         gate: &PeerService,
     ) -> Self {
-        let RaftEngineAndStorage {
+        let Engine {
             raft,
             store,
             log,
@@ -373,12 +372,11 @@ impl RunningRaftNode {
             secrets,
             clock,
         } = engine;
-        let state =
-            ObservedLeaderAndMembers::of(cluster_id, &raft.server_metrics().borrow_watched());
+        let state = ObservedCluster::of(cluster_id, &raft.server_metrics().borrow_watched());
         let (state, cluster) = watch::channel(Arc::new(state));
         let (fault, faults) = watch::channel(None);
         let (votes, threads) = (peers.votes().clone(), Arc::clone(peers.threads()));
-        let lease = LeaderAndQuorumLossTimeouts {
+        let lease = LossTimeouts {
             lease: Duration::from_millis(config.timing.election_max_ms),
             silence: Duration::from_millis(2 * config.timing.election_max_ms),
             every: Duration::from_millis(config.timing.heartbeat_ms),

@@ -1,13 +1,13 @@
 //! Reasons why a server refuses to start, with hints for its operator.
 
 use quorid_storage::{
-    AppliedPositionAndMembership, FormatVersionRange, RaftLogAndStateConsistency, RaftLogSummary,
-    ServerIdentityFileContent, StoredStartRefusal, damage_advice,
+    FormatVersionRange, LogCoverage, RaftLogSummary, ServerIdentity, StatePosition,
+    StoredStartRefusal, damage_advice,
 };
 
 /// Reason why a server refuses to start, or to continue as a member of its cluster.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum ServerStartRefusalReason {
+pub enum StartRefusal {
     /// The data directory is empty, but the cluster knows this server as a member.
     #[error(
         "the data directory is empty, but cluster {cluster_id} knows this server, {name}, as \
@@ -189,10 +189,10 @@ pub enum ServerStartRefusalReason {
     Identity(String),
 }
 
-impl ServerStartRefusalReason {
+impl StartRefusal {
     /// Fails if an earlier run of this server has stored in its identity that it must not start again.
-    pub fn check_identity(identity: &ServerIdentityFileContent) -> Result<(), Self> {
-        let ServerIdentityFileContent {
+    pub fn check_identity(identity: &ServerIdentity) -> Result<(), Self> {
+        let ServerIdentity {
             cluster_id,
             name,
             server_id,
@@ -219,12 +219,12 @@ impl ServerStartRefusalReason {
 
     /// Fails if the log is gone or ends before the state. It has then lost what this server acknowledged.
     pub fn check_log(
-        identity: &ServerIdentityFileContent,
+        identity: &ServerIdentity,
         log: &RaftLogSummary,
-        state: &AppliedPositionAndMembership,
+        state: &StatePosition,
     ) -> Result<(), Self> {
         let is_alone = identity.is_alone();
-        let ServerIdentityFileContent {
+        let ServerIdentity {
             cluster_id,
             name,
             server_id,
@@ -239,7 +239,7 @@ impl ServerStartRefusalReason {
                 is_alone,
             });
         }
-        if state.log_coverage(log.last, log.purged) == RaftLogAndStateConsistency::LogBehind {
+        if state.log_coverage(log.last, log.purged) == LogCoverage::LogBehind {
             return Err(Self::LogBehind {
                 cluster_id,
                 name,

@@ -8,14 +8,13 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use quorid_directory::{
-    DirectoryStateReader as _, FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId,
-    is_planted,
+    FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId, StateView as _, is_planted,
 };
-use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_runtime::seams::Executor;
 use quorid_state::{
-    DirectoryStateStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,
+    DirectoryStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,
 };
-use quorid_storage::{AppliedPositionAndMembership, Fault, IntoStorageFault as _};
+use quorid_storage::{Fault, IntoStorageFault as _, StatePosition};
 use tokio::{task::yield_now, time::Instant};
 use tracing::info;
 
@@ -24,8 +23,8 @@ use super::{
     log_store::tell_entries,
     snapshot::RaftSnapshotData,
     types::{
-        AppliedLogEntryResult, RaftLogId, RaftMembership, RaftMembershipWithLogId, RaftSnapshot,
-        RaftSnapshotMetadata, TypeConfig,
+        AppliedLogEntryResult, RaftLogId, RaftMembership, RaftSnapshot, RaftSnapshotMetadata,
+        StoredMembership, TypeConfig,
     },
     wire,
 };
@@ -40,8 +39,8 @@ const BATCH_ROWS: usize = 2_500;
 
 /// Applies committed log entries to the directory's state, in batches.
 pub(crate) struct DirectoryRaftStateMachine {
-    store: Arc<DirectoryStateStore>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
     checkpoints: CheckpointWriter,
     /// The highest feature level that this server supports.
     supports: FeatureLevel,
@@ -51,8 +50,8 @@ impl DirectoryRaftStateMachine {
     /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
     /// it.
     pub(crate) fn new(
-        store: Arc<DirectoryStateStore>,
-        threads: Arc<dyn ServerWorkExecutor>,
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
         flushed: LastSyncedRaftLogIndex,
         supports: FeatureLevel,
     ) -> Self {
@@ -181,9 +180,7 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
     type SnapshotData = RaftSnapshotData;
     type SnapshotBuilder = RaftCheckpointBuilder;
 
-    async fn applied_state(
-        &mut self,
-    ) -> Result<(Option<RaftLogId>, RaftMembershipWithLogId), io::Error> {
+    async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
         let durable = self.store.read()?.position()?;
         Ok(position(&durable)?)
     }
@@ -298,15 +295,15 @@ pub(super) fn store_membership(
     membership: RaftMembership,
 ) -> Result<(), Fault> {
     let highest = membership.nodes().map(|(id, _)| *id).max();
-    let stored = RaftMembershipWithLogId::new(Some(log_id), membership);
+    let stored = StoredMembership::new(Some(log_id), membership);
     let bytes = wire::encode_stored_membership(&stored);
     let level = wire::level_of(stored.membership());
     state.membership(wire::log_pos(&log_id), &bytes, highest.unwrap_or(0), level)
 }
 
 pub(super) fn position(
-    durable: &AppliedPositionAndMembership,
-) -> Result<(Option<RaftLogId>, RaftMembershipWithLogId), Fault> {
+    durable: &StatePosition,
+) -> Result<(Option<RaftLogId>, StoredMembership), Fault> {
     let membership = wire::decode_stored_membership(&durable.membership)?;
     Ok((durable.applied.map(wire::log_id), membership))
 }

@@ -32,7 +32,7 @@ pub(super) fn election_delay(heartbeat: Duration) -> Duration {
 
 /// The Raft leader that this voter follows.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct FollowedLeaderAndSuccessors {
+pub(super) struct FollowedLeader {
     pub(super) id: u64,
     pub(super) name: String,
     /// Address of the Raft leader's peer port.
@@ -45,7 +45,7 @@ pub(super) struct FollowedLeaderAndSuccessors {
     successors: u32,
 }
 
-impl FollowedLeaderAndSuccessors {
+impl FollowedLeader {
     /// Returns the current leader, if this server is a voter that can succeed the leader.
     pub(super) fn followed(metrics: &RaftServerMetrics<TypeConfig>) -> Option<Self> {
         let id = metrics.current_leader.filter(|id| *id != metrics.id)?;
@@ -73,7 +73,7 @@ impl FollowedLeaderAndSuccessors {
 /// none either.
 pub(super) async fn run_elections(
     raft: &RaftEngine,
-    leader: &FollowedLeaderAndSuccessors,
+    leader: &FollowedLeader,
     own_clock: &LatestClockSkewStatus,
     (turn, patience): (Duration, Duration),
 ) -> Result<(), Fatal<TypeConfig>> {

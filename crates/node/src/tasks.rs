@@ -6,12 +6,10 @@ use futures_util::FutureExt as _;
 use openraft::{
     ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _, errors::Fatal,
 };
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_runtime::seams::ServerWorkExecutor;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{
-    Fault, IntoStorageFault as _, ServerStorageBackend, StateScrubProgress, StateStore,
-};
+use quorid_net::named_server::NamedServer;
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Disk, Fault, IntoStorageFault as _, StateScrubProgress, StateStore};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet},
@@ -40,7 +38,7 @@ const PLACE_CHECK: Duration = Duration::from_secs(1);
 /// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
 /// after many changes.
 pub(super) async fn make_checkpoints(
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     checkpoints: CheckpointWriter,
     raft: RaftEngine,
     every: Duration,
@@ -87,8 +85,8 @@ pub(super) async fn note_members(
     raft: RaftEngine,
     own: Arc<OwnServerIdentityStore>,
     roll: Arc<ClusterMemberRegistry>,
-    (configured, every): (ServerNameAndAddresses, Duration),
-    threads: Arc<dyn ServerWorkExecutor>,
+    (configured, every): (NamedServer, Duration),
+    threads: Arc<dyn Executor>,
     fault: watch::Sender<Option<Fault>>,
 ) {
     let mut metrics = raft.metrics();
@@ -98,7 +96,7 @@ pub(super) async fn note_members(
         }
     }
     let mut metrics = raft.server_metrics();
-    let mut known = None::<ServerNameAndAddresses>;
+    let mut known = None::<NamedServer>;
     loop {
         {
             let metrics = metrics.borrow_watched();
@@ -107,7 +105,7 @@ pub(super) async fn note_members(
         }
         let (member_as_of, members) = roll.to_remember();
         let found = members.iter().find(|it| it.name == configured.name);
-        let found = found.map(ServerNameAndAddresses::from);
+        let found = found.map(NamedServer::from);
         if found != known {
             tell_of_own(found.as_ref(), &configured);
             known = found;
@@ -187,9 +185,9 @@ pub(super) async fn watch_membership(
 }
 
 /// Warns the operator if the cluster knows this server at other addresses than those in the server's configuration.
-fn tell_of_own(known: Option<&ServerNameAndAddresses>, configured: &ServerNameAndAddresses) {
+fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
     if let Some(known) = known.filter(|known| *known != configured) {
-        let ServerNameAndAddresses {
+        let NamedServer {
             name,
             client_address,
             peer_address,
@@ -206,7 +204,7 @@ fn tell_of_own(known: Option<&ServerNameAndAddresses>, configured: &ServerNameAn
 
 /// Reads the whole state of the directory from disk in small steps, again and again, to find damage. [`watch_state`]
 /// stops the server if there is any.
-pub(super) async fn scrub(store: Arc<DirectoryStateStore>, threads: Arc<dyn ServerWorkExecutor>) {
+pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>) {
     let mut timer = interval(SCRUB_PAUSE);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut scrub = StateScrubProgress::of(&store);
@@ -227,8 +225,8 @@ pub(super) async fn scrub(store: Arc<DirectoryStateStore>, threads: Arc<dyn Serv
 /// Stops this server when its state on disk is damaged, and renames the state file. At the next
 /// start, the server fetches the state from another member.
 pub(super) async fn watch_state(
-    store: Arc<DirectoryStateStore>,
-    disk: Arc<dyn ServerStorageBackend>,
+    store: Arc<DirectoryStore>,
+    disk: Arc<dyn Disk>,
     fault: watch::Sender<Option<Fault>>,
 ) {
     let damage = store.damaged().await;
@@ -247,8 +245,8 @@ pub(super) async fn watch_state(
 /// Stops this server when its data directory is removed or replaced. Everything that the server
 /// wrote after that would be lost when the process ends.
 pub(super) async fn watch_place(
-    disk: Arc<dyn ServerStorageBackend>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    disk: Arc<dyn Disk>,
+    threads: Arc<dyn Executor>,
     fault: watch::Sender<Option<Fault>>,
 ) {
     let mut timer = interval(PLACE_CHECK);
@@ -280,7 +278,7 @@ pub(super) async fn watch_place(
 /// Stops this server when the Raft engine stops, as it does after the first disk error.
 pub(super) async fn watch_engine(
     raft: RaftEngine,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     fault: watch::Sender<Option<Fault>>,
 ) {
     let mut server = raft.server_metrics();

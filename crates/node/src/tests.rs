@@ -31,10 +31,8 @@ use openraft::{
 };
 use quorid_directory::FeatureLevel;
 use quorid_runtime::seams::CallerThreadExecutor;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{
-    DataDirectory, RaftLogStorageOptions, ServerStorageBackend, StateStoreOptions, StoredRaftVote,
-};
+use quorid_state::DirectoryStore;
+use quorid_storage::{DataDirectory, Disk, LogOptions, StateStoreOptions, StoredRaftVote};
 use tempfile::TempDir;
 
 use super::{
@@ -60,12 +58,10 @@ impl StoreBuilder<TypeConfig, RaftLogStore, DirectoryRaftStateMachine, TempDir>
 }
 
 fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
-    let disk: Arc<dyn ServerStorageBackend> =
+    let disk: Arc<dyn Disk> =
         Arc::new(DataDirectory::open(&folder.path().join("data")).expect("a data directory"));
-    let log = disk
-        .open_log(&RaftLogStorageOptions::default())
-        .expect("a log");
-    let store = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state");
+    let log = disk.open_log(&LogOptions::default()).expect("a log");
+    let store = DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state");
     let flushed = LastSyncedRaftLogIndex::default();
     // The conformance suite applies entries that it never appended to the log, so the whole log
     // counts as synced.

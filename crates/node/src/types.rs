@@ -7,8 +7,8 @@ use openraft::{
     async_runtime::watch::WatchReceiver as _,
     type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf},
 };
-use quorid_directory::{CommandOutcomeWithObject, FeatureLevel};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_directory::{CommandReply, FeatureLevel};
+use quorid_net::named_server::NamedServer;
 use tokio::time::Instant;
 
 use super::snapshot::RaftSnapshotData;
@@ -30,14 +30,14 @@ pub(crate) type RaftLogId = LogIdOf<TypeConfig>;
 pub(crate) type RaftVote = VoteOf<TypeConfig>;
 pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
 pub(crate) type RaftMembership = openraft::Membership<u64, RaftMember>;
-pub(crate) type RaftMembershipWithLogId = StoredMembershipOf<TypeConfig>;
+pub(crate) type StoredMembership = StoredMembershipOf<TypeConfig>;
 pub(crate) type RaftSnapshotMetadata = SnapshotMetaOf<TypeConfig>;
 pub(crate) type RaftSnapshot = SnapshotOf<TypeConfig, RaftSnapshotData>;
 pub(crate) type RaftAppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
 pub(crate) type RaftStreamAppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
 
 /// The latest membership in this server's Raft log, committed or not.
-pub(super) fn current_members(raft: &RaftEngine) -> Arc<RaftMembershipWithLogId> {
+pub(super) fn current_members(raft: &RaftEngine) -> Arc<StoredMembership> {
     Arc::clone(&raft.server_metrics().borrow_watched().membership_config)
 }
 
@@ -45,7 +45,7 @@ pub(super) fn current_members(raft: &RaftEngine) -> Arc<RaftMembershipWithLogId>
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct RaftMember {
     /// Name and addresses of the cluster member.
-    pub(crate) server: ServerNameAndAddresses,
+    pub(crate) server: NamedServer,
     /// The highest feature level that the member supported when it joined the cluster.
     pub(crate) level: FeatureLevel,
 }
@@ -72,7 +72,7 @@ impl fmt::Display for EncodedLogCommand {
 #[derive(Debug, Clone)]
 pub(crate) struct AppliedLogEntryResult {
     /// Reply to the command in the log entry; `None` if the entry has no command.
-    pub(crate) reply: Option<CommandOutcomeWithObject>,
+    pub(crate) reply: Option<CommandReply>,
     /// Time at which the server began to apply the batch that includes this log entry.
     pub(crate) began: Instant,
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
@@ -42,7 +42,7 @@ impl VoteRpcConnections {
     }
 
     /// Returns the connection for votes to the given server, and creates it if there is none.
-    pub(super) fn to(&self, server: &ServerNameAndAddresses) -> Channel {
+    pub(super) fn to(&self, server: &NamedServer) -> Channel {
         let mut open = self.open.lock();
         let known = open
             .entry(key(server))
@@ -54,7 +54,7 @@ impl VoteRpcConnections {
     }
 
     /// Records that the other server has answered on its connection for votes.
-    pub(super) fn record_answer(&self, server: &ServerNameAndAddresses) {
+    pub(super) fn record_answer(&self, server: &NamedServer) {
         if let Some(known) = self.open.lock().get_mut(&key(server)) {
             known.heard = Instant::now();
         }
@@ -64,7 +64,7 @@ impl VoteRpcConnections {
     /// may stay silent long after the path works again. So the connection is dropped if it was silent for longer than
     /// opening a new one takes; the next use opens a new one. With a shorter limit, a connection to a busy server would
     /// never be completed.
-    pub(super) fn record_time_out(&self, server: &ServerNameAndAddresses) {
+    pub(super) fn record_time_out(&self, server: &NamedServer) {
         let patience = self.dialer.connects_within();
         let mut open = self.open.lock();
         if let Entry::Occupied(known) = open.entry(key(server))
@@ -75,12 +75,12 @@ impl VoteRpcConnections {
     }
 
     /// Closes the connections for votes to all servers except the given ones.
-    pub(super) fn retain(&self, servers: &[(u64, ServerNameAndAddresses)]) {
+    pub(super) fn retain(&self, servers: &[(u64, NamedServer)]) {
         let keys: Vec<_> = servers.iter().map(|(_, server)| key(server)).collect();
         self.open.lock().retain(|key, _| keys.contains(key));
     }
 }
 
-fn key(server: &ServerNameAndAddresses) -> (String, String) {
+fn key(server: &NamedServer) -> (String, String) {
     (server.name.clone(), server.peer_address.clone())
 }

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use openraft::{EntryPayload, entry::RaftEntry as _, impls::leader_id_std};
 use prost::Message as _;
 use quorid_directory::FeatureLevel;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_state::{first_level, proto as state};
-use quorid_storage::{Fault, RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
+use quorid_storage::{Fault, LogPayload, RaftLogPosition, StoredRaftVote};
 
 use super::types::{
     EncodedLogCommand, RaftAppendRequest, RaftEntry, RaftLogId, RaftMember, RaftMembership,
-    RaftMembershipWithLogId, RaftSnapshotMetadata, RaftStreamAppendResult, RaftVote,
+    RaftSnapshotMetadata, RaftStreamAppendResult, RaftVote, StoredMembership,
 };
 
 /// Code that is generated from `proto/peer.proto`.
@@ -76,13 +76,13 @@ pub(crate) fn vote(vote: StoredRaftVote) -> RaftVote {
     }
 }
 
-pub(crate) fn payload(entry: RaftEntry) -> (RaftLogPosition, RaftLogEntryPayload) {
+pub(crate) fn payload(entry: RaftEntry) -> (RaftLogPosition, LogPayload) {
     let at = log_pos(&entry.log_id);
     let payload = match entry.payload {
-        EntryPayload::Blank => RaftLogEntryPayload::Blank,
-        EntryPayload::Normal(proposal) => RaftLogEntryPayload::Command(proposal.0),
+        EntryPayload::Blank => LogPayload::Blank,
+        EntryPayload::Normal(proposal) => LogPayload::Command(proposal.0),
         EntryPayload::Membership(membership) => {
-            RaftLogEntryPayload::Membership(Bytes::from(encode_membership(&membership)))
+            LogPayload::Membership(Bytes::from(encode_membership(&membership)))
         }
     };
     (at, payload)
@@ -90,14 +90,12 @@ pub(crate) fn payload(entry: RaftEntry) -> (RaftLogPosition, RaftLogEntryPayload
 
 pub(crate) fn entry(
     at: RaftLogPosition,
-    payload: RaftLogEntryPayload,
+    payload: LogPayload,
 ) -> Result<RaftEntry, MalformedPeerMessage> {
     let payload = match payload {
-        RaftLogEntryPayload::Blank => EntryPayload::Blank,
-        RaftLogEntryPayload::Command(bytes) => EntryPayload::Normal(EncodedLogCommand(bytes)),
-        RaftLogEntryPayload::Membership(bytes) => {
-            EntryPayload::Membership(decode_membership(&bytes)?)
-        }
+        LogPayload::Blank => EntryPayload::Blank,
+        LogPayload::Command(bytes) => EntryPayload::Normal(EncodedLogCommand(bytes)),
+        LogPayload::Membership(bytes) => EntryPayload::Membership(decode_membership(&bytes)?),
     };
     Ok(RaftEntry::new(log_id(at), payload))
 }
@@ -144,7 +142,7 @@ fn membership_from(message: state::Membership) -> Result<RaftMembership, Malform
         .members
         .into_iter()
         .map(|member| {
-            let server = ServerNameAndAddresses {
+            let server = NamedServer {
                 name: member.name,
                 client_address: member.client_address,
                 peer_address: member.peer_address,
@@ -165,7 +163,7 @@ pub(crate) fn level_of(membership: &RaftMembership) -> FeatureLevel {
 }
 
 /// Encodes a cluster membership with its log position, to store it in the directory's state.
-pub(crate) fn encode_stored_membership(membership: &RaftMembershipWithLogId) -> Vec<u8> {
+pub(crate) fn encode_stored_membership(membership: &StoredMembership) -> Vec<u8> {
     stored_membership_message(membership).encode_to_vec()
 }
 
@@ -173,13 +171,13 @@ pub(crate) fn encode_stored_membership(membership: &RaftMembershipWithLogId) -> 
 /// servers.
 pub(crate) fn decode_stored_membership(
     bytes: &[u8],
-) -> Result<RaftMembershipWithLogId, MalformedPeerMessage> {
+) -> Result<StoredMembership, MalformedPeerMessage> {
     let message = state::StoredMembership::decode(bytes)
         .map_err(|_| MalformedPeerMessage("stored membership"))?;
     stored_membership_from(message)
 }
 
-fn stored_membership_message(stored: &RaftMembershipWithLogId) -> state::StoredMembership {
+fn stored_membership_message(stored: &StoredMembership) -> state::StoredMembership {
     state::StoredMembership {
         log_id: stored.log_id().as_ref().map(log_id_message),
         membership: Some(membership_message(stored.membership())),
@@ -188,9 +186,9 @@ fn stored_membership_message(stored: &RaftMembershipWithLogId) -> state::StoredM
 
 fn stored_membership_from(
     message: state::StoredMembership,
-) -> Result<RaftMembershipWithLogId, MalformedPeerMessage> {
+) -> Result<StoredMembership, MalformedPeerMessage> {
     let membership = membership_from(message.membership.unwrap_or_default())?;
-    Ok(RaftMembershipWithLogId::new(
+    Ok(StoredMembership::new(
         message.log_id.map(log_id_from),
         membership,
     ))
@@ -232,7 +230,7 @@ pub(crate) fn vote_from(message: Option<state::Vote>) -> Result<RaftVote, Malfor
     }))
 }
 
-pub(super) fn initial_server_message(server: &ServerNameAndAddresses) -> proto::InitialServer {
+pub(super) fn initial_server_message(server: &NamedServer) -> proto::InitialServer {
     proto::InitialServer {
         name: server.name.clone(),
         peer_address: server.peer_address.clone(),
@@ -240,8 +238,8 @@ pub(super) fn initial_server_message(server: &ServerNameAndAddresses) -> proto::
     }
 }
 
-pub(super) fn initial_server_from(message: &proto::InitialServer) -> ServerNameAndAddresses {
-    ServerNameAndAddresses {
+pub(super) fn initial_server_from(message: &proto::InitialServer) -> NamedServer {
+    NamedServer {
         name: message.name.clone(),
         peer_address: message.peer_address.clone(),
         client_address: message.client_address.clone(),

@@ -10,7 +10,7 @@ use crate::{
     claims::{PASSWORD_ACR, SECOND_FACTOR_ACR},
     closest_redirect_uri, first_difference,
     parameters::{
-        OauthRequestParameters, ParameterNameAndMaxLength, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
+        OauthRequestParameters, ParameterSpec, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
         WORD_BYTES_MAX,
     },
     redirect_uri_matches,
@@ -20,7 +20,7 @@ use crate::{
 /// web servers limit headers to 8 KiB.
 pub const STATE_BYTES_MAX: usize = 4096;
 
-const PARAMETERS: &[ParameterNameAndMaxLength] = &[
+const PARAMETERS: &[ParameterSpec] = &[
     ("client_id", WORD_BYTES_MAX),
     ("redirect_uri", URI_BYTES_MAX),
     ("response_type", WORD_BYTES_MAX),
@@ -80,7 +80,7 @@ pub struct OauthAuthorizationRequest {
 /// Authorization request that matches the registration of its app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct ValidOauthAuthorizationRequest {
+pub struct AuthorizationRequest {
     /// Client id of the app.
     pub client_id: String,
     /// Where and how the authorization response is sent to the app.
@@ -107,7 +107,7 @@ pub struct ValidOauthAuthorizationRequest {
     pub code_challenge: Option<PkceCodeChallenge>,
 }
 
-impl ValidOauthAuthorizationRequest {
+impl AuthorizationRequest {
     /// Whether the app asks for a login with a second factor, and names no weaker one that it accepts too.
     pub fn wants_second_factor(&self) -> bool {
         let names = |acr| self.acr_values.iter().any(|it| it == acr);
@@ -126,7 +126,7 @@ impl ValidOauthAuthorizationRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OauthAuthorizationError {
     /// The user sees an error page, because the request's redirect URI could belong to an attacker.
-    Page(NonRedirectableOauthError),
+    Page(NonRedirectableError),
     /// The error is sent to the app at its redirect URI.
     Redirect {
         /// Where and how the error response is sent to the app.
@@ -139,7 +139,7 @@ pub enum OauthAuthorizationError {
 /// Error in an authorization request that is shown on a page, because no trusted redirect URI is
 /// known.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NonRedirectableOauthError {
+pub enum NonRedirectableError {
     /// The client id is missing.
     #[error("the request has no client_id")]
     MissingClientId,
@@ -167,7 +167,7 @@ pub enum NonRedirectableOauthError {
     },
 }
 
-impl NonRedirectableOauthError {
+impl NonRedirectableError {
     /// A sentence for operators: the first difference between the redirect URI and the most similar registered one.
     pub fn difference(&self) -> Option<String> {
         match self {
@@ -191,13 +191,13 @@ impl OauthAuthorizationRequest {
     /// app.
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
-    ) -> Result<Self, NonRedirectableOauthError> {
+    ) -> Result<Self, NonRedirectableError> {
         let parameters = OauthRequestParameters::read(pairs, PARAMETERS);
         let client_id = parameters
             .text("client_id")
-            .map_err(NonRedirectableOauthError::InvalidParameter)?;
+            .map_err(NonRedirectableError::InvalidParameter)?;
         Ok(Self {
-            client_id: client_id.ok_or(NonRedirectableOauthError::MissingClientId)?,
+            client_id: client_id.ok_or(NonRedirectableError::MissingClientId)?,
             parameters,
         })
     }
@@ -211,10 +211,10 @@ impl OauthAuthorizationRequest {
     pub fn check(
         &self,
         app: &OidcAppRegistration,
-    ) -> Result<ValidOauthAuthorizationRequest, OauthAuthorizationError> {
+    ) -> Result<AuthorizationRequest, OauthAuthorizationError> {
         let sent = self.parameters.text("redirect_uri");
         let sent = sent.map_err(|error| {
-            OauthAuthorizationError::Page(NonRedirectableOauthError::InvalidParameter(error))
+            OauthAuthorizationError::Page(NonRedirectableError::InvalidParameter(error))
         })?;
         let has_redirect_uri = sent.is_some();
         let redirect_uri = self
@@ -239,16 +239,16 @@ impl OauthAuthorizationRequest {
         &self,
         app: &OidcAppRegistration,
         sent: Option<String>,
-    ) -> Result<String, NonRedirectableOauthError> {
+    ) -> Result<String, NonRedirectableError> {
         if self.client_id != app.client_id {
-            return Err(NonRedirectableOauthError::UnknownClient {
+            return Err(NonRedirectableError::UnknownClient {
                 client_id: self.client_id.clone(),
             });
         }
         let Some(sent) = sent else {
             return match &app.redirect_uris[..] {
                 [only] => Ok(only.clone()),
-                _ => Err(NonRedirectableOauthError::MissingRedirectUri),
+                _ => Err(NonRedirectableError::MissingRedirectUri),
             };
         };
         if app
@@ -259,7 +259,7 @@ impl OauthAuthorizationRequest {
             return Ok(sent);
         }
         let closest = closest_redirect_uri(&app.redirect_uris, &sent).map(str::to_owned);
-        Err(NonRedirectableOauthError::UnregisteredRedirectUri { sent, closest })
+        Err(NonRedirectableError::UnregisteredRedirectUri { sent, closest })
     }
 
     fn response_mode(&self) -> Result<OauthResponseMode, OauthError> {
@@ -284,7 +284,7 @@ impl OauthAuthorizationRequest {
         app: &OidcAppRegistration,
         target: OauthRedirectTarget,
         has_redirect_uri: bool,
-    ) -> Result<ValidOauthAuthorizationRequest, OauthError> {
+    ) -> Result<AuthorizationRequest, OauthError> {
         let parameters = &self.parameters;
         for (name, code) in [
             ("request", OauthErrorCode::RequestNotSupported),
@@ -312,7 +312,7 @@ impl OauthAuthorizationRequest {
             let text = "The request has no known scope. Add openid to the scopes of the app.";
             return Err(OauthError::new(OauthErrorCode::InvalidScope, text));
         }
-        Ok(ValidOauthAuthorizationRequest {
+        Ok(AuthorizationRequest {
             client_id: self.client_id.clone(),
             target,
             has_redirect_uri,
@@ -384,14 +384,14 @@ impl OauthAuthorizationRequest {
 /// Authorization request that waits for the person to log in. The login page contains it in sealed form, so that any
 /// server can continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OauthRequestAwaitingLogin {
+pub struct PendingAuthorization {
     /// The app's validated authorization request.
-    pub request: ValidOauthAuthorizationRequest,
+    pub request: AuthorizationRequest,
     /// Time at which the request arrived, in ms since 1970.
     pub received_at_ms: u64,
 }
 
-impl OauthRequestAwaitingLogin {
+impl PendingAuthorization {
     /// Time in ms after which an app has probably forgotten its authorization request.
     const STALE_AFTER_MS: u64 = 60 * 60 * 1_000;
     const PURPOSE: &str = "authorization request";

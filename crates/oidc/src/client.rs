@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     OauthError, OauthErrorCode, OidcAppRegistration, SecretFromOauthClient,
-    parameters::{OauthRequestParameters, ParameterNameAndMaxLength, REFUSED, WORD_BYTES_MAX},
+    parameters::{OauthRequestParameters, ParameterSpec, REFUSED, WORD_BYTES_MAX},
 };
 
 /// Base64 with or without padding, because some clients leave it out.
@@ -23,7 +23,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const HEADER_BYTES_MAX: usize = 16 + 2 * WORD_BYTES_MAX * 3 * 4 / 3;
 
 /// Parameters for the authentication of an app.
-pub(crate) const CLIENT_PARAMETERS: [ParameterNameAndMaxLength; 3] = [
+pub(crate) const CLIENT_PARAMETERS: [ParameterSpec; 3] = [
     ("client_id", WORD_BYTES_MAX),
     ("client_secret", WORD_BYTES_MAX),
     ("client_assertion", REFUSED),

@@ -7,8 +7,8 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use crate::{
-    ClusterSecret, OauthError, OauthErrorCode, OauthScopeSet, SecretFromOauthClient,
-    ValidOauthAuthorizationRequest,
+    AuthorizationRequest, ClusterSecret, OauthError, OauthErrorCode, OauthScopeSet,
+    SecretFromOauthClient,
 };
 
 /// SHA-256 digest of a verifier that only the app knows (PKCE, RFC 7636). Only an app that has the verifier can redeem
@@ -50,7 +50,7 @@ impl From<PkceCodeChallenge> for String {
 
 /// Content of an authorization code.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OauthAuthorizationCodeContent {
+pub struct AuthorizationCode {
     /// Request id of the replicated command that redeems the authorization code. Each request id is
     /// executed at most once, so two servers that redeem the same code create only one grant.
     pub request_id: [u8; 16],
@@ -100,14 +100,14 @@ impl From<InvalidOauthCodeReason> for OauthError {
     }
 }
 
-impl OauthAuthorizationCodeContent {
+impl AuthorizationCode {
     /// Time within which an app must redeem a code, in ms.
     pub const LIFETIME_MS: u64 = 60 * 1_000;
     const PURPOSE: &str = "authorization code";
 
     /// Creates the code for a request, with all requested scopes.
     pub fn new(
-        request: &ValidOauthAuthorizationRequest,
+        request: &AuthorizationRequest,
         request_id: [u8; 16],
         account_id: String,
         session_id: String,

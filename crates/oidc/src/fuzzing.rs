@@ -1,12 +1,11 @@
 //! Fuzz target `sso_requests`: everything that browsers and apps send for single sign-on.
 
 use crate::{
-    ClusterSecret, DeviceAuthorizationRequest, DeviceLoginUserCode, IntrospectOrRevokeTokenRequest,
-    JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OauthAuthorizationCodeContent,
-    OauthAuthorizationError, OauthAuthorizationRequest, OauthAuthorizationResponse,
-    OauthRedirectTarget, OauthRequestAwaitingLogin, OauthTokenRequest, OidcAppRegistration,
-    OidcIssuerUrl, OidcLogoutRequest, bearer_token, closest_redirect_uri, first_difference,
-    redirect_uri_matches, verify,
+    AuthorizationCode, AuthorizationResponse, ClusterSecret, DeviceAuthorizationRequest,
+    DeviceLoginUserCode, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey,
+    OauthAuthorizationError, OauthAuthorizationRequest, OauthRedirectTarget, OauthTokenRequest,
+    OidcAppRegistration, OidcIssuerUrl, OidcLogoutRequest, PendingAuthorization, TokenSubmission,
+    bearer_token, closest_redirect_uri, first_difference, redirect_uri_matches, verify,
 };
 
 const NOW_MS: u64 = 1_800_000_000_000;
@@ -32,7 +31,7 @@ pub fn check(data: &[u8]) {
             if let Ok(request) = OauthTokenRequest::parse(header, form()) {
                 assert!(!request.client.client_id.is_empty());
             }
-            let _ = IntrospectOrRevokeTokenRequest::parse(header, form());
+            let _ = TokenSubmission::parse(header, form());
             let _ = DeviceAuthorizationRequest::parse(header, form());
             let _ = bearer_token(header, form());
         }
@@ -85,8 +84,8 @@ fn check_target(target: &OauthRedirectTarget) {
     assert!(REDIRECT_URIS.iter().any(is_registered), "{target:?}");
     let issuer = OidcIssuerUrl::parse("https://id.example.org").expect("a valid issuer");
     match target.success(&issuer, "code") {
-        OauthAuthorizationResponse::Redirect { location } => check_location(&location),
-        OauthAuthorizationResponse::FormPost { action, .. } => {
+        AuthorizationResponse::Redirect { location } => check_location(&location),
+        AuthorizationResponse::FormPost { action, .. } => {
             assert_eq!(action, target.redirect_uri)
         }
     }
@@ -108,13 +107,13 @@ fn check_authorization(bytes: &[u8]) {
             check_target(&request.target);
             assert!(!request.scopes.is_empty());
             let secret = ClusterSecret::new([1; 32]);
-            let pending = OauthRequestAwaitingLogin {
+            let pending = PendingAuthorization {
                 request,
                 received_at_ms: NOW_MS,
             };
             let sealed = pending.seal(&secret, [2; 32]);
             assert_eq!(
-                OauthRequestAwaitingLogin::open(&secret, &sealed, NOW_MS),
+                PendingAuthorization::open(&secret, &sealed, NOW_MS),
                 Ok(pending)
             );
         }
@@ -136,7 +135,7 @@ fn check_logout(bytes: &[u8]) {
 /// Checks that fuzz input is never accepted as an encrypted or signed value.
 fn check_secrets(text: &str, bytes: &[u8]) {
     let secret = ClusterSecret::new([1; 32]);
-    assert!(OauthAuthorizationCodeContent::open(&secret, text, NOW_MS).is_err());
+    assert!(AuthorizationCode::open(&secret, text, NOW_MS).is_err());
     assert!(secret.unwrap_bytes("key", bytes).is_none());
     let point = [&[2, 4], &[7; 64][..]].concat();
     let key = JwtVerificationKey::from_bytes(&point).expect("the form of a P-256 key");

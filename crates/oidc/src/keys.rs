@@ -95,7 +95,7 @@ pub fn generate_key(
     document.to_bytes()
 }
 
-enum RsaOrP256PrivateKey {
+enum PrivateKey {
     Rsa(Box<ring::rsa::KeyPair>),
     /// `ring` draws the nonces of its ECDSA signatures from the operating system. The crate `p256` takes them from the
     /// caller, so that the simulation stays deterministic.
@@ -105,7 +105,7 @@ enum RsaOrP256PrivateKey {
 /// Private key that signs tokens. Its `Debug` output contains the id of its public key only. An ES256 key is wiped from
 /// memory after use, an RS256 key is not, because `ring` does not do so.
 pub struct JwtSigningKey {
-    private: RsaOrP256PrivateKey,
+    private: PrivateKey,
     public: JwtVerificationKey,
 }
 
@@ -125,19 +125,19 @@ impl JwtSigningKey {
                 let pair = ring::rsa::KeyPair::from_pkcs8(bytes)
                     .map_err(|_| InvalidJwtSigningKey(algorithm))?;
                 let parts = ring::rsa::PublicKeyComponents::<Vec<u8>>::from(pair.public());
-                let key = RsaOrP256PublicKey::Rsa {
+                let key = PublicKey::Rsa {
                     modulus: parts.n,
                     exponent: parts.e,
                 };
-                (RsaOrP256PrivateKey::Rsa(Box::new(pair)), key)
+                (PrivateKey::Rsa(Box::new(pair)), key)
             }
             JwtSigningAlgorithm::Es256 => {
                 let pair = p256::ecdsa::SigningKey::from_pkcs8_der(bytes);
                 let pair = pair.map_err(|_| InvalidJwtSigningKey(algorithm))?;
                 let point = pair.verifying_key().to_sec1_point(false);
-                let key = RsaOrP256PublicKey::from_point(point.as_bytes());
+                let key = PublicKey::from_point(point.as_bytes());
                 (
-                    RsaOrP256PrivateKey::P256(pair),
+                    PrivateKey::P256(pair),
                     key.ok_or(InvalidJwtSigningKey(algorithm))?,
                 )
             }
@@ -155,7 +155,7 @@ impl JwtSigningKey {
 
     pub(crate) fn signature(&self, message: &[u8], salt: [u8; 32]) -> Vec<u8> {
         match &self.private {
-            RsaOrP256PrivateKey::Rsa(pair) => {
+            PrivateKey::Rsa(pair) => {
                 let mut signature = vec![0; pair.public().modulus_len()];
                 // The padding of RS256 is not random, so `ring` draws no random bytes here.
                 let random = ring::rand::SystemRandom::new();
@@ -168,7 +168,7 @@ impl JwtSigningKey {
                 .expect("the buffer is as long as the modulus");
                 signature
             }
-            RsaOrP256PrivateKey::P256(key) => {
+            PrivateKey::P256(key) => {
                 let mut fill = |bytes: &mut [u8]| {
                     bytes
                         .iter_mut()
@@ -190,7 +190,7 @@ impl std::fmt::Debug for JwtSigningKey {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum RsaOrP256PublicKey {
+enum PublicKey {
     Rsa {
         modulus: Vec<u8>,
         exponent: Vec<u8>,
@@ -201,7 +201,7 @@ enum RsaOrP256PublicKey {
     },
 }
 
-impl RsaOrP256PublicKey {
+impl PublicKey {
     const UNCOMPRESSED_POINT: u8 = 4;
 
     fn from_point(bytes: &[u8]) -> Option<Self> {
@@ -220,23 +220,23 @@ impl RsaOrP256PublicKey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JwtVerificationKey {
     id: String,
-    key: RsaOrP256PublicKey,
+    key: PublicKey,
 }
 
 impl JwtVerificationKey {
-    fn new(key: RsaOrP256PublicKey) -> Self {
+    fn new(key: PublicKey) -> Self {
         let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
         // For the key's thumbprint, the JSON members must be in alphabetical order and without
         // spaces (RFC 7638, section 3).
         let canonical = match &key {
-            RsaOrP256PublicKey::Rsa { modulus, exponent } => {
+            PublicKey::Rsa { modulus, exponent } => {
                 format!(
                     r#"{{"e":"{}","kty":"RSA","n":"{}"}}"#,
                     encode(exponent),
                     encode(modulus)
                 )
             }
-            RsaOrP256PublicKey::P256 { x, y } => {
+            PublicKey::P256 { x, y } => {
                 format!(
                     r#"{{"crv":"P-256","kty":"EC","x":"{}","y":"{}"}}"#,
                     encode(x),
@@ -258,8 +258,8 @@ impl JwtVerificationKey {
     /// Algorithm of the signatures that the key verifies.
     pub fn algorithm(&self) -> JwtSigningAlgorithm {
         match self.key {
-            RsaOrP256PublicKey::Rsa { .. } => JwtSigningAlgorithm::Rs256,
-            RsaOrP256PublicKey::P256 { .. } => JwtSigningAlgorithm::Es256,
+            PublicKey::Rsa { .. } => JwtSigningAlgorithm::Rs256,
+            PublicKey::P256 { .. } => JwtSigningAlgorithm::Es256,
         }
     }
 
@@ -267,10 +267,10 @@ impl JwtVerificationKey {
     pub fn to_jwk(&self) -> Value {
         let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
         let mut jwk = match &self.key {
-            RsaOrP256PublicKey::Rsa { modulus, exponent } => {
+            PublicKey::Rsa { modulus, exponent } => {
                 json!({ "kty": "RSA", "n": encode(modulus), "e": encode(exponent) })
             }
-            RsaOrP256PublicKey::P256 { x, y } => {
+            PublicKey::P256 { x, y } => {
                 json!({ "kty": "EC", "crv": "P-256", "x": encode(x), "y": encode(y) })
             }
         };
@@ -284,13 +284,11 @@ impl JwtVerificationKey {
     /// exponent, the exponent and the modulus of an RSA key.
     pub fn to_bytes(&self) -> Vec<u8> {
         match &self.key {
-            RsaOrP256PublicKey::Rsa { modulus, exponent } => {
+            PublicKey::Rsa { modulus, exponent } => {
                 let length = u8::try_from(exponent.len()).expect("the exponent has up to 5 bytes");
                 [&[Self::RSA, length], &exponent[..], modulus].concat()
             }
-            RsaOrP256PublicKey::P256 { x, y } => {
-                [&[Self::P256], &RsaOrP256PublicKey::to_point(x, y)[..]].concat()
-            }
+            PublicKey::P256 { x, y } => [&[Self::P256], &PublicKey::to_point(x, y)[..]].concat(),
         }
     }
 
@@ -307,12 +305,12 @@ impl JwtVerificationKey {
                     && RSA_MODULUS_BYTES.contains(&modulus.len())
                     && exponent[0] != 0
                     && modulus[0] != 0;
-                is_valid.then(|| RsaOrP256PublicKey::Rsa {
+                is_valid.then(|| PublicKey::Rsa {
                     modulus: modulus.to_vec(),
                     exponent: exponent.to_vec(),
                 })?
             }
-            (&Self::P256, point) => RsaOrP256PublicKey::from_point(point)?,
+            (&Self::P256, point) => PublicKey::from_point(point)?,
             _ => return None,
         };
         Some(Self::new(key))
@@ -320,13 +318,13 @@ impl JwtVerificationKey {
 
     pub(crate) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         let result = match &self.key {
-            RsaOrP256PublicKey::Rsa { modulus, exponent } => signature::RsaPublicKeyComponents {
+            PublicKey::Rsa { modulus, exponent } => signature::RsaPublicKeyComponents {
                 n: modulus,
                 e: exponent,
             }
             .verify(&signature::RSA_PKCS1_2048_8192_SHA256, message, signature),
-            RsaOrP256PublicKey::P256 { x, y } => {
-                let point = RsaOrP256PublicKey::to_point(x, y);
+            PublicKey::P256 { x, y } => {
+                let point = PublicKey::to_point(x, y);
                 signature::UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point)
                     .verify(message, signature)
             }
@@ -354,7 +352,7 @@ mod tests {
     }
 
     fn rsa(modulus: &str) -> JwtVerificationKey {
-        JwtVerificationKey::new(RsaOrP256PublicKey::Rsa {
+        JwtVerificationKey::new(PublicKey::Rsa {
             modulus: decode(modulus),
             exponent: decode("AQAB"),
         })
@@ -368,7 +366,7 @@ mod tests {
             "KXBdQOS-UTo7WTBEMa2R2CapHg665xsmtdVMTBQY4uDZlxvb3qCo5ZwKh9kG4LT6_I5IhlJH7aGhyxXFvUK-DWNmoudF8NAco9_",
             "h9iaGNj8q2ethFkMLs91kzk2PAcDTW9gb54h4FRWyuXpoQ",
         ));
-        let p256 = JwtVerificationKey::new(RsaOrP256PublicKey::P256 {
+        let p256 = JwtVerificationKey::new(PublicKey::P256 {
             x: decode("f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU")
                 .try_into()
                 .unwrap(),

@@ -4,10 +4,10 @@
 //! A login at an app has these steps:
 //!
 //! 1. [`OauthAuthorizationRequest::parse`] and [`OauthAuthorizationRequest::check`] read the request that a browser brings from
-//!    the app. While the person logs in, the request is part of the login page as a sealed [`OauthRequestAwaitingLogin`].
-//! 2. [`OauthAuthorizationCodeContent::seal`] encrypts the result of the login into a code, and [`OauthRedirectTarget::success`] sends
+//!    the app. While the person logs in, the request is part of the login page as a sealed [`PendingAuthorization`].
+//! 2. [`AuthorizationCode::seal`] encrypts the result of the login into a code, and [`OauthRedirectTarget::success`] sends
 //!    it to the app.
-//! 3. [`OauthTokenRequest::parse`], [`OauthAuthorizationCodeContent::open`] and [`OauthAuthorizationCodeContent::check_redemption`] accept the code
+//! 3. [`OauthTokenRequest::parse`], [`AuthorizationCode::open`] and [`AuthorizationCode::check_redemption`] accept the code
 //!    from the app. [`IdTokenClaims`] and [`OauthAccessTokenClaims`] have the claims that [`JwtSigningKey::sign`] signs.
 //!
 //! Requests and codes are encrypted with the [`ClusterSecret`], which every server has. So any server can continue a
@@ -37,13 +37,12 @@ mod token;
 
 pub use app::OidcAppRegistration;
 pub use authorization::{
-    NonRedirectableOauthError, OauthAuthorizationError, OauthAuthorizationRequest,
-    OauthRequestAwaitingLogin, OidcPromptParameter, STATE_BYTES_MAX,
-    ValidOauthAuthorizationRequest,
+    AuthorizationRequest, NonRedirectableError, OauthAuthorizationError, OauthAuthorizationRequest,
+    OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX,
 };
 pub use claims::{IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims, OidcUserClaims};
 pub use client::OauthClientCredentials;
-pub use code::{InvalidOauthCodeReason, OauthAuthorizationCodeContent, PkceCodeChallenge};
+pub use code::{AuthorizationCode, InvalidOauthCodeReason, PkceCodeChallenge};
 pub use device::{DeviceLoginUserCode, InvalidDeviceLoginUserCode, device_authorization_response};
 pub use discovery::discovery;
 pub use error::{OauthError, OauthErrorCode};
@@ -59,11 +58,11 @@ pub use keys::{
 };
 pub use logout::{OidcLogoutRequest, logout_token_claims};
 pub use redirect_uri::{closest_redirect_uri, first_difference, redirect_uri_matches};
-pub use response::{OauthAuthorizationResponse, OauthRedirectTarget, OauthResponseMode};
+pub use response::{AuthorizationResponse, OauthRedirectTarget, OauthResponseMode};
 pub use scopes::{OauthScope, OauthScopeSet};
 pub use secret::ClusterSecret;
 pub use secret_text::SecretFromOauthClient;
 pub use token::{
-    DeviceAuthorizationRequest, IntrospectOrRevokeTokenRequest, OauthGrantToRedeem,
-    OauthTokenRequest, OauthTokenResponse, bearer_token,
+    DeviceAuthorizationRequest, OauthGrantToRedeem, OauthTokenRequest, OauthTokenResponse,
+    TokenSubmission, bearer_token,
 };

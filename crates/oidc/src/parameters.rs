@@ -18,7 +18,7 @@ pub(crate) const WORD_BYTES_MAX: usize = 512;
 pub(crate) const REFUSED: usize = 0;
 
 /// Name of a parameter and its longest value in bytes.
-pub(crate) type ParameterNameAndMaxLength = (&'static str, usize);
+pub(crate) type ParameterSpec = (&'static str, usize);
 
 enum ParsedOauthParameterValue {
     Valid(Zeroizing<String>),
@@ -32,7 +32,7 @@ pub(crate) struct OauthRequestParameters(Vec<(&'static str, ParsedOauthParameter
 impl OauthRequestParameters {
     pub(crate) fn read<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
-        known: &[ParameterNameAndMaxLength],
+        known: &[ParameterSpec],
     ) -> Self {
         let mut read = Self(Vec::new());
         for (name, value) in pairs {

@@ -54,7 +54,7 @@ pub struct OauthRedirectTarget {
 
 /// Answer to an authorization request, for the browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OauthAuthorizationResponse {
+pub enum AuthorizationResponse {
     /// The authorization response is a redirect to the app, with HTTP status 303.
     Redirect {
         /// Value of the header `Location`, in ASCII.
@@ -83,16 +83,12 @@ impl OauthRedirectTarget {
     }
 
     /// Creates the successful authorization response, which delivers the code to the app.
-    pub fn success(&self, issuer: &OidcIssuerUrl, code: &str) -> OauthAuthorizationResponse {
+    pub fn success(&self, issuer: &OidcIssuerUrl, code: &str) -> AuthorizationResponse {
         self.response(issuer, vec![("code", code.to_owned())])
     }
 
     /// Creates the authorization response that reports an error to the app.
-    pub fn failure(
-        &self,
-        issuer: &OidcIssuerUrl,
-        error: &OauthError,
-    ) -> OauthAuthorizationResponse {
+    pub fn failure(&self, issuer: &OidcIssuerUrl, error: &OauthError) -> AuthorizationResponse {
         let code = error.code().as_str().to_owned();
         let description = error.description().to_owned();
         self.response(
@@ -105,18 +101,18 @@ impl OauthRedirectTarget {
         &self,
         issuer: &OidcIssuerUrl,
         mut fields: Vec<(&'static str, String)>,
-    ) -> OauthAuthorizationResponse {
+    ) -> AuthorizationResponse {
         fields.extend(self.state.clone().map(|state| ("state", state)));
         // The parameter `iss` lets an app with several identity servers check which one sent the
         // response (RFC 9207).
         fields.push(("iss", issuer.as_str().to_owned()));
-        let redirect = |separator| OauthAuthorizationResponse::Redirect {
+        let redirect = |separator| AuthorizationResponse::Redirect {
             location: append(&self.redirect_uri, separator, &fields),
         };
         match self.mode {
             OauthResponseMode::Query => redirect('?'),
             OauthResponseMode::Fragment => redirect('#'),
-            OauthResponseMode::FormPost => OauthAuthorizationResponse::FormPost {
+            OauthResponseMode::FormPost => AuthorizationResponse::FormPost {
                 action: self.redirect_uri.clone(),
                 fields,
             },

@@ -8,8 +8,7 @@ use crate::{
     OauthClientCredentials, OauthError, OauthErrorCode, OauthScopeSet, SecretFromOauthClient,
     client::CLIENT_PARAMETERS,
     parameters::{
-        OauthRequestParameters, ParameterNameAndMaxLength, TOKEN_BYTES_MAX, URI_BYTES_MAX,
-        WORD_BYTES_MAX,
+        OauthRequestParameters, ParameterSpec, TOKEN_BYTES_MAX, URI_BYTES_MAX, WORD_BYTES_MAX,
     },
 };
 
@@ -32,7 +31,7 @@ pub struct OauthTokenRequest {
 pub enum OauthGrantToRedeem {
     /// An authorization code, which the app received after the user's login.
     AuthorizationCode {
-        /// Encrypted authorization code; see [`crate::OauthAuthorizationCodeContent::open`].
+        /// Encrypted authorization code; see [`crate::AuthorizationCode::open`].
         code: SecretFromOauthClient,
         /// Redirect URI to which the authorization code was sent.
         redirect_uri: Option<String>,
@@ -56,7 +55,7 @@ pub enum OauthGrantToRedeem {
 /// Reads the `known` parameters of a form, and those with which the app authenticates.
 fn read_form<'a>(
     pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
-    known: &[ParameterNameAndMaxLength],
+    known: &[ParameterSpec],
 ) -> OauthRequestParameters {
     OauthRequestParameters::read(pairs, &[&CLIENT_PARAMETERS, known].concat())
 }
@@ -107,14 +106,14 @@ impl OauthTokenRequest {
 /// Request to introspect or revoke a token (RFC 7662 and 7009).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
-pub struct IntrospectOrRevokeTokenRequest {
+pub struct TokenSubmission {
     /// Client id and secret of the app. The caller must verify them before it uses `token`.
     pub client: OauthClientCredentials,
     /// Access token or refresh token.
     pub token: SecretFromOauthClient,
 }
 
-impl IntrospectOrRevokeTokenRequest {
+impl TokenSubmission {
     /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the form in the body. The
     /// type of a token is visible in the token itself, so `token_type_hint` is ignored.
     pub fn parse<'a>(

@@ -20,7 +20,7 @@ use http::{Request, StatusCode, Uri, header};
 use http_body_util::Full;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use quorid_directory::{BackChannelLogoutNotice, ObjectId, TokenId};
+use quorid_directory::{LogoutNotice, ObjectId, TokenId};
 use quorid_runtime::seams::Network;
 use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
 use rustls::ClientConfig;
@@ -90,12 +90,12 @@ struct Progress {
 /// The notices of an app's next round: those after its cursor, and then the first ones.
 #[derive(Default)]
 struct Round {
-    ahead: Vec<BackChannelLogoutNotice>,
-    wrapped: Vec<BackChannelLogoutNotice>,
+    ahead: Vec<LogoutNotice>,
+    wrapped: Vec<LogoutNotice>,
 }
 
 impl Round {
-    fn offer(&mut self, notice: BackChannelLogoutNotice, cursor: Option<TokenId>) {
+    fn offer(&mut self, notice: LogoutNotice, cursor: Option<TokenId>) {
         let is_ahead = Some(notice.session) > cursor;
         let part = if is_ahead {
             &mut self.ahead
@@ -107,7 +107,7 @@ impl Round {
         }
     }
 
-    fn into_notices(self) -> Vec<BackChannelLogoutNotice> {
+    fn into_notices(self) -> Vec<LogoutNotice> {
         self.ahead
             .into_iter()
             .chain(self.wrapped)
@@ -151,7 +151,7 @@ impl LogoutNoticeSender {
     /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after a pause.
     async fn deliver(
         self: Arc<Self>,
-        notices: Vec<BackChannelLogoutNotice>,
+        notices: Vec<LogoutNotice>,
         mut progress: Progress,
     ) -> Progress {
         let mut has_failed = false;
@@ -195,7 +195,7 @@ impl LogoutNoticeSender {
     async fn send_all(
         &self,
         service: &DirectoryService,
-        notices: &[BackChannelLogoutNotice],
+        notices: &[LogoutNotice],
     ) -> (
         Vec<Key>,
         Option<(SignedLogoutNotice, LogoutNoticeDeliveryError)>,
@@ -278,7 +278,7 @@ impl LogoutNoticeSender {
 
 /// Chooses the notices for each app that has no running round. `read` returns the stored ones after a key.
 async fn next_rounds(
-    read: impl Fn(Option<Key>) -> Result<Vec<BackChannelLogoutNotice>, ServiceError>,
+    read: impl Fn(Option<Key>) -> Result<Vec<LogoutNotice>, ServiceError>,
     apps: &BTreeMap<ObjectId, Progress>,
 ) -> Result<BTreeMap<ObjectId, Round>, ServiceError> {
     let mut rounds: BTreeMap<_, Round> = BTreeMap::new();
@@ -313,7 +313,7 @@ fn warn_not_told(notice: &SignedLogoutNotice, error: &LogoutNoticeDeliveryError,
     );
 }
 
-fn key(notice: &BackChannelLogoutNotice) -> Key {
+fn key(notice: &LogoutNotice) -> Key {
     (notice.session, notice.app)
 }
 
@@ -326,7 +326,7 @@ mod tests {
     #[tokio::test]
     async fn a_failing_app_does_not_delay_others_and_gets_its_notices_in_turns() {
         let (dead, alive) = (ObjectId::from_bytes([1; 16]), ObjectId::from_bytes([2; 16]));
-        let notice = |session: u64, app| BackChannelLogoutNotice {
+        let notice = |session: u64, app| LogoutNotice {
             session: TokenId::from_bytes(session.to_be_bytes()),
             app,
             account: ObjectId::from_bytes([3; 16]),

@@ -6,7 +6,7 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_runtime::source::SourceAddress;
 use quorid_storage::{Fault, IntoStorageFault as _};
 use tokio::{sync::watch, time::Instant};
 
@@ -22,7 +22,7 @@ const MISSES_MAX: u32 = 2;
 #[derive(Debug, Clone, Copy)]
 pub struct Scope<'a> {
     /// Address of the client.
-    pub source: Option<RateLimitedClientAddress>,
+    pub source: Option<SourceAddress>,
     /// Id or name of the account that the password is for.
     pub account: &'a [u8],
 }
@@ -31,7 +31,7 @@ pub struct Scope<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     /// Address of the client, and a keyed digest of the account.
-    pub(super) scope: (Option<RateLimitedClientAddress>, [u8; 32]),
+    pub(super) scope: (Option<SourceAddress>, [u8; 32]),
     /// Keyed digest of account, stored hash and password.
     pub(super) input: [u8; 32],
 }

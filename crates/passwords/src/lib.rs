@@ -17,10 +17,10 @@ use argon2::{
     password_hash::{Output, SaltString},
 };
 use hmac::{Hmac, Mac as _};
-use quorid_directory::{ClearTextPassword, StoredPasswordHash, WeakPasswordReason};
+use quorid_directory::{ClearTextPassword, StoredHash, WeakPasswordReason};
 use quorid_runtime::{
-    seams::{RandomByteSource, ServerWorkExecutor},
-    source::{IpNetwork, RateLimitedClientAddress},
+    seams::{Executor, RandomByteSource},
+    source::{IpNetwork, SourceAddress},
     traces::part,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
@@ -34,7 +34,7 @@ pub use self::{
     queue::PasswordHashPriority,
     scheme::{
         BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
-        UnsupportedPasswordHashReason, given_hash, has_hash_scheme, is_hash,
+        UnsupportedHash, given_hash, has_hash_scheme, is_hash,
     },
 };
 
@@ -56,7 +56,7 @@ const RESERVED_MEMORY_KIB: u32 = 128 * 1024;
 
 /// Cost of password hashes, size of the thread pool, and minimum length of passwords.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PasswordHashAndLengthSettings {
+pub struct PasswordSettings {
     /// Memory that Argon2 uses for one password hash, in KiB.
     pub memory_kib: u32,
     /// Memory of the whole server, in KiB. It limits the hashes that are computed at the same time.
@@ -78,7 +78,7 @@ pub struct PasswordHashAndLengthSettings {
     pub shared_networks: Vec<IpNetwork>,
 }
 
-impl PasswordHashAndLengthSettings {
+impl PasswordSettings {
     /// Returns the Argon2id parameters that OWASP recommends, with a thread pool that uses all
     /// cores but one.
     #[must_use]
@@ -115,12 +115,12 @@ pub enum PasswordHashingError {
 }
 
 /// Thread pool for hashing and verifying passwords.
-pub struct PasswordHashThreadPool {
+pub struct HashPool {
     params: Params,
     entropy: Arc<dyn RandomByteSource>,
-    threads: Arc<dyn ServerWorkExecutor>,
+    threads: Arc<dyn Executor>,
     queue: Arc<PasswordHashQueue>,
-    hashes: Jobs<StoredPasswordHash>,
+    hashes: Jobs<StoredHash>,
     checks: Jobs<bool>,
     /// Memory that running hashes leave unused: one permit for each KiB.
     free_memory: Arc<Semaphore>,
@@ -132,10 +132,10 @@ pub struct PasswordHashThreadPool {
     shared_networks: Vec<IpNetwork>,
     /// Dummy password hash. A login to an account that does not exist or has no password is checked
     /// against it, so that the response time reveals nothing.
-    dummy_hash: StoredPasswordHash,
+    dummy_hash: StoredHash,
 }
 
-impl fmt::Debug for PasswordHashThreadPool {
+impl fmt::Debug for HashPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PasswordHashPool")
             .field("params", &self.params)
@@ -144,13 +144,13 @@ impl fmt::Debug for PasswordHashThreadPool {
     }
 }
 
-impl PasswordHashThreadPool {
+impl HashPool {
     /// Creates the thread pool for password hashing. Returns an error if the Argon2 parameters
     /// exceed their limits.
     pub fn new(
-        settings: PasswordHashAndLengthSettings,
+        settings: PasswordSettings,
         entropy: Arc<dyn RandomByteSource>,
-        threads: Arc<dyn ServerWorkExecutor>,
+        threads: Arc<dyn Executor>,
     ) -> Result<Self, Fault> {
         let params = Params::new(
             settings.memory_kib,
@@ -184,7 +184,7 @@ impl PasswordHashThreadPool {
     }
 
     /// Returns a hash that no password matches, in place of the hash of a new password in a dry run.
-    pub fn placeholder(&self) -> StoredPasswordHash {
+    pub fn placeholder(&self) -> StoredHash {
         self.dummy_hash.clone()
     }
 
@@ -231,7 +231,7 @@ impl PasswordHashThreadPool {
         password: ClearTextPassword,
         asker: PasswordHashPriority,
         scope: Scope<'_>,
-    ) -> Result<StoredPasswordHash, PasswordHashingError> {
+    ) -> Result<StoredHash, PasswordHashingError> {
         let key = self.key(scope, "", &password);
         let params = self.params.clone();
         let salt = salt(self.entropy.as_ref());
@@ -252,7 +252,7 @@ impl PasswordHashThreadPool {
     pub async fn verify(
         &self,
         password: ClearTextPassword,
-        verifier: Option<StoredPasswordHash>,
+        verifier: Option<StoredHash>,
         asker: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<bool, PasswordHashingError> {
@@ -281,14 +281,14 @@ impl PasswordHashThreadPool {
 
     /// Returns true if a stored password hash has the algorithm and the parameters that this server
     /// uses for new hashes.
-    pub fn are_as_made_here(&self, verifier: &StoredPasswordHash) -> bool {
+    pub fn are_as_made_here(&self, verifier: &StoredHash) -> bool {
         let scheme = ParsedPasswordHash::parse(verifier.as_str());
         scheme.is_ok_and(|scheme| scheme.is_argon2id_of(&self.params))
     }
 
     /// Returns true if the settings list the client address as one that many people share.
     #[must_use]
-    pub fn shares(&self, source: RateLimitedClientAddress) -> bool {
+    pub fn shares(&self, source: SourceAddress) -> bool {
         self.shared_networks.iter().any(|it| it.has(source))
     }
 
@@ -300,7 +300,7 @@ impl PasswordHashThreadPool {
 
     /// Whether checking a password against this hash can fit into the server's memory. Logs a warning if not. The client
     /// is not told, because the reason would reveal that the account exists.
-    fn has_memory_for(&self, verifier: &StoredPasswordHash) -> bool {
+    fn has_memory_for(&self, verifier: &StoredHash) -> bool {
         let (needed, has) = (memory_kib_of(verifier), self.server_memory_kib);
         if needed >= has {
             warn!(
@@ -368,7 +368,7 @@ impl PasswordHashThreadPool {
 }
 
 /// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check fails at once.
-fn memory_kib_of(verifier: &StoredPasswordHash) -> u32 {
+fn memory_kib_of(verifier: &StoredHash) -> u32 {
     ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |it| it.memory_kib())
 }
 
@@ -378,18 +378,15 @@ fn salt(entropy: &dyn RandomByteSource) -> SaltString {
     SaltString::encode_b64(&bytes).expect("16 bytes are a salt of valid length")
 }
 
-fn hash(params: &Params, password: &[u8], salt: &SaltString) -> Result<StoredPasswordHash, Fault> {
+fn hash(params: &Params, password: &[u8], salt: &SaltString) -> Result<StoredHash, Fault> {
     const DOING: &str = "hashing a password";
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params.clone());
     let phc = argon2.hash_password(password, salt).or_fault(DOING)?;
-    StoredPasswordHash::parse(&phc.to_string()).or_fault(DOING)
+    StoredHash::parse(&phc.to_string()).or_fault(DOING)
 }
 
 /// Creates a random password hash that matches no password, with these Argon2 parameters.
-fn random_hash(
-    params: &Params,
-    entropy: &dyn RandomByteSource,
-) -> Result<StoredPasswordHash, Fault> {
+fn random_hash(params: &Params, entropy: &dyn RandomByteSource) -> Result<StoredHash, Fault> {
     const DOING: &str = "creating a random password hash";
     let mut output = [0; Params::DEFAULT_OUTPUT_LEN];
     entropy.fill(&mut output);
@@ -401,13 +398,13 @@ fn random_hash(
         salt: Some(salt.as_salt()),
         hash: Some(Output::new(&output).or_fault(DOING)?),
     };
-    StoredPasswordHash::parse(&phc.to_string()).or_fault(DOING)
+    StoredHash::parse(&phc.to_string()).or_fault(DOING)
 }
 
-fn verify(password: &[u8], verifier: &StoredPasswordHash) -> Result<bool, Fault> {
+fn verify(password: &[u8], verifier: &StoredHash) -> Result<bool, Fault> {
     let scheme = ParsedPasswordHash::parse(verifier.as_str());
     let scheme = scheme.or_fault("using a stored password verifier")?;
-    Ok(scheme.fits(password))
+    Ok(scheme.verify(password))
 }
 
 fn within_bounds(params: &Params) -> Result<(), Fault> {
@@ -432,7 +429,7 @@ fn over_bounds(params: &Params) -> Option<(&'static str, u32, u32)> {
 
 #[cfg(test)]
 mod tests {
-    use quorid_runtime::seams::{CallerThreadExecutor, SystemRandomByteSource};
+    use quorid_runtime::seams::{CallerThreadExecutor, ThreadRandom};
 
     use super::*;
 
@@ -441,8 +438,8 @@ mod tests {
         account: b"ana",
     };
 
-    fn cheap(threads: usize, queue: usize) -> PasswordHashThreadPool {
-        let settings = PasswordHashAndLengthSettings {
+    fn cheap(threads: usize, queue: usize) -> HashPool {
+        let settings = PasswordSettings {
             memory_kib: 8,
             server_memory_kib: 48,
             iterations: 1,
@@ -453,9 +450,9 @@ mod tests {
             nist: false,
             shared_networks: Vec::new(),
         };
-        let passwords = PasswordHashThreadPool::new(
+        let passwords = HashPool::new(
             settings,
-            Arc::new(SystemRandomByteSource),
+            Arc::new(ThreadRandom),
             Arc::new(CallerThreadExecutor),
         );
         passwords.expect("valid settings")
@@ -490,7 +487,7 @@ mod tests {
     async fn hashes_with_other_parameters_are_accepted_up_to_the_limits() {
         let passwords = cheap(1, 8);
         let other = Params::new(16, 2, 1, None).expect("valid");
-        let verifier = hash(&other, b"right", &salt(&SystemRandomByteSource)).expect("hashed");
+        let verifier = hash(&other, b"right", &salt(&ThreadRandom)).expect("hashed");
         let check = |verifier| {
             passwords.verify(
                 password("right"),
@@ -502,7 +499,7 @@ mod tests {
         assert!(check(verifier).await.expect("checked"));
         let costly = "$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHRzb21lc2FsdA$\
                       Zm9ydHkgdHdvIGZvcnR5IHR3byBmb3J0eSB0d28gZm9ydHk";
-        let costly = StoredPasswordHash::parse(costly).expect("a PHC string");
+        let costly = StoredHash::parse(costly).expect("a PHC string");
         let refused = check(costly).await;
         assert!(
             matches!(refused, Err(PasswordHashingError::Fault(_))),
@@ -515,7 +512,7 @@ mod tests {
         let passwords = cheap(2, 8);
         let check = |memory_kib| {
             let params = Params::new(memory_kib, 1, 1, None).expect("valid");
-            let verifier = hash(&params, b"right", &salt(&SystemRandomByteSource)).expect("hashed");
+            let verifier = hash(&params, b"right", &salt(&ThreadRandom)).expect("hashed");
             Box::pin(passwords.verify(
                 password("right"),
                 Some(verifier),

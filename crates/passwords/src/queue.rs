@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorid_directory::ClientAddress;
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_runtime::source::SourceAddress;
 use tokio::sync::oneshot;
 
 /// Client that sent the password to be hashed. Determines the priority in the queue for password
@@ -27,7 +27,7 @@ pub enum PasswordHashPriority {
     /// has this lower priority, so that an import does not delay logins.
     Unknown {
         /// IP address of the client; none if many people share the address.
-        from: Option<RateLimitedClientAddress>,
+        from: Option<SourceAddress>,
         /// Number of recent wrong passwords from the client's address.
         failures: u32,
     },
@@ -53,7 +53,7 @@ type PasswordHashQueuePosition = (u32, u64);
 
 #[derive(Debug)]
 struct QueuedPasswordHashRequest {
-    from: Option<RateLimitedClientAddress>,
+    from: Option<SourceAddress>,
     turn: oneshot::Sender<PasswordHashingPermit>,
 }
 
@@ -86,8 +86,8 @@ impl PasswordHashQueue {
         asker: PasswordHashPriority,
     ) -> Result<PasswordHashingPermit, PasswordHashQueueFull> {
         let (place, turn) = match self.enter(asker)? {
-            HashingPermitOrQueuePosition::Turn(turn) => return Ok(turn),
-            HashingPermitOrQueuePosition::Waits(place, turn) => (place, turn),
+            Admission::Turn(turn) => return Ok(turn),
+            Admission::Waits(place, turn) => (place, turn),
         };
         let _leaves = QueuedHashRequestGuard { queue: self, place };
         // The sender is dropped if a request with a higher priority has removed this one from the
@@ -109,13 +109,11 @@ impl PasswordHashQueue {
     fn enter(
         self: &Arc<Self>,
         asker: PasswordHashPriority,
-    ) -> Result<HashingPermitOrQueuePosition, PasswordHashQueueFull> {
+    ) -> Result<Admission, PasswordHashQueueFull> {
         let mut state = self.state.lock();
         if state.free > 0 {
             state.free -= 1;
-            return Ok(HashingPermitOrQueuePosition::Turn(PasswordHashingPermit(
-                Arc::clone(self),
-            )));
+            return Ok(Admission::Turn(PasswordHashingPermit(Arc::clone(self))));
         }
         let place = (state.rank(asker), state.next);
         if state.waiting.len() >= self.waiting_max {
@@ -134,7 +132,7 @@ impl PasswordHashQueue {
         state
             .waiting
             .insert(place, QueuedPasswordHashRequest { from, turn });
-        Ok(HashingPermitOrQueuePosition::Waits(place, given))
+        Ok(Admission::Waits(place, given))
     }
 }
 
@@ -143,7 +141,7 @@ impl PasswordHashPriority {
     #[must_use]
     pub fn at(connection: &ClientAddress) -> Self {
         Self::Unknown {
-            from: RateLimitedClientAddress::parse(connection.as_str()),
+            from: SourceAddress::parse(connection.as_str()),
             failures: 0,
         }
     }
@@ -161,7 +159,7 @@ impl PasswordHashQueueState {
     }
 }
 
-enum HashingPermitOrQueuePosition {
+enum Admission {
     Turn(PasswordHashingPermit),
     Waits(
         PasswordHashQueuePosition,
@@ -207,7 +205,7 @@ mod tests {
 
     fn stranger(address: &str, failures: u32) -> PasswordHashPriority {
         PasswordHashPriority::Unknown {
-            from: RateLimitedClientAddress::parse(address),
+            from: SourceAddress::parse(address),
             failures,
         }
     }

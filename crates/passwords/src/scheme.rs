@@ -18,7 +18,7 @@ use base64::{
 use base64ct::{Base64ShaCrypt, Encoding as _};
 use hmac::{Hmac, Mac as _};
 use pbkdf2::pbkdf2_hmac;
-use quorid_directory::StoredPasswordHash;
+use quorid_directory::StoredHash;
 use quorid_runtime::hex;
 use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
 use sha1::Sha1;
@@ -50,7 +50,7 @@ const HASH_BYTES_MIN: usize = 16;
 
 /// Reason why an imported password hash is refused. The error messages contain no part of the hash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum UnsupportedPasswordHashReason {
+pub enum UnsupportedHash {
     /// The format of the password hash is not supported.
     #[error(
         "this format of password hashes is not supported; supported are $argon2id$, \
@@ -84,10 +84,7 @@ pub enum UnsupportedPasswordHashReason {
         most: u64,
     },
     /// The password hash is longer than any hash of a supported scheme.
-    #[error(
-        "it has {bytes} bytes; it may have {} at most",
-        StoredPasswordHash::BYTES_MAX
-    )]
+    #[error("it has {bytes} bytes; it may have {} at most", StoredHash::BYTES_MAX)]
     TooLong {
         /// Length of the refused password hash, in bytes.
         bytes: usize,
@@ -96,20 +93,20 @@ pub enum UnsupportedPasswordHashReason {
 
 /// Checks a password hash that another program created, and converts it for storage. Removes a
 /// redundant prefix, as in `{CRYPT}$6$...`.
-pub fn given_hash(text: &str) -> Result<StoredPasswordHash, UnsupportedPasswordHashReason> {
+pub fn given_hash(text: &str) -> Result<StoredHash, UnsupportedHash> {
     let mut text = text.trim();
     for wrapping in ["{CRYPT}", "{ARGON2}", "{BCRYPT}"] {
         if let Some(rest) = without_prefix(text, wrapping).filter(|rest| rest.starts_with('$')) {
             text = rest;
         }
     }
-    if text.len() > StoredPasswordHash::BYTES_MAX {
-        return Err(UnsupportedPasswordHashReason::TooLong { bytes: text.len() });
+    if text.len() > StoredHash::BYTES_MAX {
+        return Err(UnsupportedHash::TooLong { bytes: text.len() });
     }
     let converted = django::convert(text)?;
     let text = converted.as_deref().unwrap_or(text);
     ParsedPasswordHash::parse(text)?;
-    StoredPasswordHash::parse(text).map_err(|_| UnsupportedPasswordHashReason::Unknown)
+    StoredHash::parse(text).map_err(|_| UnsupportedHash::Unknown)
 }
 
 /// Whether a value of the LDAP attribute `userPassword` is a hash, supported or not. Schemes are written in capitals,
@@ -160,7 +157,7 @@ pub(super) enum ParsedPasswordHash<'t> {
         hash: Vec<u8>,
     },
     ShaCrypt {
-        function: PasswordHashShaVariant,
+        function: ShaVariant,
         rounds: usize,
         salt: &'t str,
         hash: &'t str,
@@ -172,7 +169,7 @@ pub(super) enum ParsedPasswordHash<'t> {
     },
     Phpass(PhpassHash<'t>),
     Pbkdf2 {
-        function: PasswordHashShaVariant,
+        function: ShaVariant,
         iterations: u32,
         salt: Vec<u8>,
         hash: Vec<u8>,
@@ -184,7 +181,7 @@ pub(super) enum ParsedPasswordHash<'t> {
     },
     /// Hash that applies a hash function once to the password and the salt, as in `{SSHA}`.
     Plain {
-        function: PasswordHashShaVariant,
+        function: ShaVariant,
         salt: Vec<u8>,
         hash: Vec<u8>,
     },
@@ -216,13 +213,13 @@ impl BcryptKeyDerivation {
 
 /// Hash function on which a password hash scheme is based, such as SHA-256.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum PasswordHashShaVariant {
+pub(super) enum ShaVariant {
     Sha1,
     Sha256,
     Sha512,
 }
 
-impl PasswordHashShaVariant {
+impl ShaVariant {
     fn bytes(self) -> usize {
         match self {
             Self::Sha1 => 20,
@@ -273,28 +270,23 @@ struct PasswordHashSchemeExample {
 }
 
 impl PasswordHashSchemeExample {
-    fn malformed(&self) -> UnsupportedPasswordHashReason {
-        UnsupportedPasswordHashReason::Malformed {
+    fn malformed(&self) -> UnsupportedHash {
+        UnsupportedHash::Malformed {
             scheme: self.scheme,
             example: self.example,
         }
     }
 
-    fn number<N: std::str::FromStr>(&self, text: &str) -> Result<N, UnsupportedPasswordHashReason> {
+    fn number<N: std::str::FromStr>(&self, text: &str) -> Result<N, UnsupportedHash> {
         let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let number = digits.then(|| text.parse().ok()).flatten();
         number.ok_or_else(|| self.malformed())
     }
 
-    fn bounded(
-        &self,
-        what: &'static str,
-        value: u64,
-        most: u64,
-    ) -> Result<(), UnsupportedPasswordHashReason> {
+    fn bounded(&self, what: &'static str, value: u64, most: u64) -> Result<(), UnsupportedHash> {
         match value <= most {
             true => Ok(()),
-            false => Err(UnsupportedPasswordHashReason::TooCostly {
+            false => Err(UnsupportedHash::TooCostly {
                 scheme: self.scheme,
                 what,
                 value,
@@ -305,12 +297,12 @@ impl PasswordHashSchemeExample {
 
     /// Decodes base64 with or without padding. Accepts `.` in place of `+`, because some programs
     /// write PBKDF2 hashes in this way.
-    fn bytes(&self, text: &str) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+    fn bytes(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
         let text = text.replace('.', "+");
         ANY_BASE64.decode(text).map_err(|_| self.malformed())
     }
 
-    fn salt(&self, text: &str) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+    fn salt(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
         let salt = self.bytes(text)?;
         match salt.len() <= SALT_BYTES_MAX {
             true => Ok(salt),
@@ -318,7 +310,7 @@ impl PasswordHashSchemeExample {
         }
     }
 
-    fn hash(&self, text: &str, bytes_max: usize) -> Result<Vec<u8>, UnsupportedPasswordHashReason> {
+    fn hash(&self, text: &str, bytes_max: usize) -> Result<Vec<u8>, UnsupportedHash> {
         let hash = self.bytes(text)?;
         match (HASH_BYTES_MIN..=bytes_max).contains(&hash.len()) {
             true => Ok(hash),
@@ -336,25 +328,25 @@ const BCRYPT_BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::BCRYPT, LEN
 impl<'t> ParsedPasswordHash<'t> {
     /// Parses a password hash. Returns an error if verifying a password against the hash would
     /// exceed the cost limits.
-    pub(super) fn parse(text: &'t str) -> Result<Self, UnsupportedPasswordHashReason> {
+    pub(super) fn parse(text: &'t str) -> Result<Self, UnsupportedHash> {
         if text.starts_with("$argon2") {
             return argon2(text);
         }
         for (prefix, function) in [
-            ("$pbkdf2-sha256$", PasswordHashShaVariant::Sha256),
-            ("$pbkdf2-sha512$", PasswordHashShaVariant::Sha512),
-            ("{PBKDF2-SHA256}", PasswordHashShaVariant::Sha256),
-            ("{PBKDF2-SHA512}", PasswordHashShaVariant::Sha512),
+            ("$pbkdf2-sha256$", ShaVariant::Sha256),
+            ("$pbkdf2-sha512$", ShaVariant::Sha512),
+            ("{PBKDF2-SHA256}", ShaVariant::Sha256),
+            ("{PBKDF2-SHA512}", ShaVariant::Sha512),
         ] {
             if let Some(rest) = without_prefix(text, prefix) {
                 return pbkdf2(rest, function);
             }
         }
         for (prefix, function, salted) in [
-            ("{SSHA}", PasswordHashShaVariant::Sha1, true),
-            ("{SSHA256}", PasswordHashShaVariant::Sha256, true),
-            ("{SSHA512}", PasswordHashShaVariant::Sha512, true),
-            ("{SHA512}", PasswordHashShaVariant::Sha512, false),
+            ("{SSHA}", ShaVariant::Sha1, true),
+            ("{SSHA256}", ShaVariant::Sha256, true),
+            ("{SSHA512}", ShaVariant::Sha512, true),
+            ("{SHA512}", ShaVariant::Sha512, false),
         ] {
             if let Some(rest) = without_prefix(text, prefix) {
                 return plain(rest, function, salted);
@@ -365,12 +357,12 @@ impl<'t> ParsedPasswordHash<'t> {
             ("2a" | "2b" | "2y", _) => bcrypt(&text[1..], BcryptKeyDerivation::Password),
             ("wp", rest) => bcrypt(rest, BcryptKeyDerivation::WordPress),
             ("bcrypt_sha256", rest) => bcrypt(rest, BcryptKeyDerivation::Django),
-            ("5", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha256),
-            ("6", rest) => sha_crypt(rest, PasswordHashShaVariant::Sha512),
+            ("5", rest) => sha_crypt(rest, ShaVariant::Sha256),
+            ("6", rest) => sha_crypt(rest, ShaVariant::Sha512),
             ("scrypt", rest) => scrypt(rest),
             ("y", rest) => yescrypt(rest),
             (id @ ("P" | "H" | "S"), rest) => PhpassHash::parse(id, rest).map(Self::Phpass),
-            _ => Err(UnsupportedPasswordHashReason::Unknown),
+            _ => Err(UnsupportedHash::Unknown),
         }
     }
 
@@ -404,7 +396,7 @@ impl<'t> ParsedPasswordHash<'t> {
     }
 
     /// Returns true if the password matches this stored hash.
-    pub(super) fn fits(&self, password: &[u8]) -> bool {
+    pub(super) fn verify(&self, password: &[u8]) -> bool {
         match self {
             Self::Argon2(argon2) => {
                 let (phc, _) = argon2.as_ref();
@@ -429,7 +421,7 @@ impl<'t> ParsedPasswordHash<'t> {
                 hash,
             } => {
                 let salt = salt.as_bytes();
-                let made = match *function == PasswordHashShaVariant::Sha256 {
+                let made = match *function == ShaVariant::Sha256 {
                     true => Sha256Params::new(*rounds)
                         .and_then(|it| sha256_crypt_b64(password, salt, &it)),
                     false => Sha512Params::new(*rounds)
@@ -441,7 +433,7 @@ impl<'t> ParsedPasswordHash<'t> {
                 let mut made = vec![0; hash.len()];
                 yescrypt::yescrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
             }
-            Self::Phpass(phpass) => phpass.fits(password),
+            Self::Phpass(phpass) => phpass.verify(password),
             Self::Pbkdf2 {
                 function,
                 iterations,
@@ -450,13 +442,11 @@ impl<'t> ParsedPasswordHash<'t> {
             } => {
                 let mut made = vec![0; hash.len()];
                 match function {
-                    PasswordHashShaVariant::Sha1 => {
-                        pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut made)
-                    }
-                    PasswordHashShaVariant::Sha256 => {
+                    ShaVariant::Sha1 => pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut made),
+                    ShaVariant::Sha256 => {
                         pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut made);
                     }
-                    PasswordHashShaVariant::Sha512 => {
+                    ShaVariant::Sha512 => {
                         pbkdf2_hmac::<Sha512>(password, salt, *iterations, &mut made);
                     }
                 }
@@ -473,9 +463,9 @@ impl<'t> ParsedPasswordHash<'t> {
             } => {
                 let both = [password, salt.as_slice()];
                 let made = match function {
-                    PasswordHashShaVariant::Sha1 => digest::<Sha1>(both),
-                    PasswordHashShaVariant::Sha256 => digest::<Sha256>(both),
-                    PasswordHashShaVariant::Sha512 => digest::<Sha512>(both),
+                    ShaVariant::Sha1 => digest::<Sha1>(both),
+                    ShaVariant::Sha256 => digest::<Sha256>(both),
+                    ShaVariant::Sha512 => digest::<Sha512>(both),
                 };
                 same(&made, hash)
             }
@@ -503,7 +493,7 @@ fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
     beginning.eq_ignore_ascii_case(prefix).then_some(rest)
 }
 
-fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || ARGON2.malformed();
     let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
     let known = Algorithm::try_from(phc.algorithm).is_ok();
@@ -522,10 +512,7 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashR
 }
 
 /// Parses a bcrypt hash without its first `$`.
-fn bcrypt(
-    text: &str,
-    key: BcryptKeyDerivation,
-) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+fn bcrypt(text: &str, key: BcryptKeyDerivation) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || BCRYPT.malformed();
     let Some(("2a" | "2b" | "2y", rest)) = text.split_once('$') else {
         return Err(malformed());
@@ -548,11 +535,8 @@ fn bcrypt(
     })
 }
 
-fn sha_crypt(
-    rest: &str,
-    function: PasswordHashShaVariant,
-) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
-    let (scheme, hash_chars) = match function == PasswordHashShaVariant::Sha256 {
+fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
+    let (scheme, hash_chars) = match function == ShaVariant::Sha256 {
         true => (SHA256_CRYPT, 43),
         false => (SHA512_CRYPT, 86),
     };
@@ -592,7 +576,7 @@ fn is_crypt_base64(text: &str) -> bool {
     bytes.all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
 }
 
-fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
     // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones could ask for any time.
@@ -611,10 +595,7 @@ fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHas
     }
 }
 
-fn pbkdf2(
-    rest: &str,
-    function: PasswordHashShaVariant,
-) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+fn pbkdf2(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || PBKDF2.malformed();
     let parts: Vec<_> = rest.split('$').collect();
     let [cost, salt, hash] = parts.as_slice() else {
@@ -647,7 +628,7 @@ fn pbkdf2(
     })
 }
 
-fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || SCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
     let [cost, salt, hash] = parts.as_slice() else {
@@ -676,9 +657,9 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashR
 
 fn plain(
     rest: &str,
-    function: PasswordHashShaVariant,
+    function: ShaVariant,
     salted: bool,
-) -> Result<ParsedPasswordHash<'_>, UnsupportedPasswordHashReason> {
+) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let mut hash = PLAIN.bytes(rest)?;
     let most = if salted { SALT_BYTES_MAX } else { 0 };
     let least = usize::from(salted);

@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// Access mode of the directory: whether clients without a login may read and change it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub enum AnonymousAccessMode {
+pub enum AccessMode {
     /// Closed directory: reading requires the login of an account or an operator's certificate.
     /// Accounts are created by operators and user managers.
     #[default]
@@ -17,7 +17,7 @@ pub enum AnonymousAccessMode {
     Open,
 }
 
-impl std::fmt::Display for AnonymousAccessMode {
+impl std::fmt::Display for AccessMode {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Closed => "closed",
@@ -26,7 +26,7 @@ impl std::fmt::Display for AnonymousAccessMode {
     }
 }
 
-impl AnonymousAccessMode {
+impl AccessMode {
     /// Returns true if unauthenticated clients may read the directory, and so learn whether an
     /// account exists.
     #[must_use]

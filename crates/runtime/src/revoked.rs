@@ -3,14 +3,14 @@
 
 use std::{collections::BTreeMap, future, sync::Arc};
 
-use quorid_directory::{CertificateHolderName, Time};
+use quorid_directory::{HolderName, Time};
 use tokio::sync::watch;
 
 /// Owner and time of issue of a TLS certificate. They determine whether the certificate is revoked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CertificateHolderAndIssueTime {
+pub struct Issuance {
     /// Server or operator that owns the certificate.
-    pub holder: CertificateHolderName,
+    pub holder: HolderName,
     /// Time at which the certificate was issued, rounded to seconds.
     pub at: Time,
 }
@@ -18,22 +18,22 @@ pub struct CertificateHolderAndIssueTime {
 /// List of revoked certificates: for each owner, all certificates that were issued until the given
 /// time. Clones share the list.
 #[derive(Debug, Clone, Default)]
-pub struct CertificateRevocationList(Arc<watch::Sender<BTreeMap<CertificateHolderName, Time>>>);
+pub struct RevocationList(Arc<watch::Sender<BTreeMap<HolderName, Time>>>);
 
-impl CertificateRevocationList {
+impl RevocationList {
     /// Replaces the list.
-    pub fn set(&self, all: BTreeMap<CertificateHolderName, Time>) {
+    pub fn set(&self, all: BTreeMap<HolderName, Time>) {
         self.0.send_replace(all);
     }
 
     /// Returns true if this certificate was revoked.
     #[must_use]
-    pub fn has(&self, certificate: &CertificateHolderAndIssueTime) -> bool {
+    pub fn has(&self, certificate: &Issuance) -> bool {
         covers(&self.0.borrow(), certificate)
     }
 
     /// Waits until this certificate is revoked. Never returns for `None`.
-    pub async fn until(&self, certificate: Option<&CertificateHolderAndIssueTime>) {
+    pub async fn until(&self, certificate: Option<&Issuance>) {
         let Some(certificate) = certificate else {
             return future::pending().await;
         };
@@ -43,10 +43,7 @@ impl CertificateRevocationList {
     }
 }
 
-fn covers(
-    all: &BTreeMap<CertificateHolderName, Time>,
-    certificate: &CertificateHolderAndIssueTime,
-) -> bool {
+fn covers(all: &BTreeMap<HolderName, Time>, certificate: &Issuance) -> bool {
     all.get(&certificate.holder)
         .is_some_and(|until| certificate.at <= *until)
 }

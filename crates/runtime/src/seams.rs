@@ -18,7 +18,7 @@ use std::{
 
 use futures_util::FutureExt as _;
 use quorid_directory::Time;
-use quorid_storage::ServerStorageBackend;
+use quorid_storage::Disk;
 use rustls_pki_types::CertificateDer;
 use socket2::SockRef;
 use tokio::{
@@ -26,16 +26,14 @@ use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
 };
 
-pub use self::threads::{
-    CallerThreadExecutor, ServerWorkExecutor, SystemThreadExecutor, wake_in_batch,
-};
+pub use self::threads::{CallerThreadExecutor, Executor, SystemThreadExecutor, wake_in_batch};
 
 /// Clock, randomness, network, disk, threads and trusted authorities of a server. A simulation
 /// replaces them.
 #[derive(Clone)]
-pub struct InjectedServerDependencies {
+pub struct Seams {
     /// Storage of the server's log, state and identity.
-    pub disk: Arc<dyn ServerStorageBackend>,
+    pub disk: Arc<dyn Disk>,
     /// Network through which the server connects to clients and other servers.
     pub network: Arc<dyn Network>,
     /// Clock that gives the server the time of day.
@@ -43,7 +41,7 @@ pub struct InjectedServerDependencies {
     /// Source of random bytes for ids, salts and keys.
     pub entropy: Arc<dyn RandomByteSource>,
     /// Threads on which the server runs long work and client connections.
-    pub threads: Arc<dyn ServerWorkExecutor>,
+    pub threads: Arc<dyn Executor>,
     /// Certificates of the authorities that the operating system trusts, for TLS connections to
     /// apps that use single sign-on.
     pub public_authorities: Vec<CertificateDer<'static>>,
@@ -93,12 +91,12 @@ pub trait Network: Send + Sync + 'static {
 
 /// Function that opens an accepted connection. It must be called in the tokio runtime that will
 /// serve the connection.
-pub type AcceptedSocketToStreamFn = Box<dyn FnOnce() -> io::Result<BoxedIo> + Send>;
+pub type AcceptedSocket = Box<dyn FnOnce() -> io::Result<BoxedIo> + Send>;
 
 /// A socket that accepts connections from clients or other servers.
 pub trait ConnectionListener: Send + 'static {
     /// Waits for the next connection and returns it with the address of its client.
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>>;
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocket, SocketAddr)>>;
 
     /// The address of the listening socket, with the port that the system chose.
     fn local_addr(&self) -> io::Result<SocketAddr>;
@@ -121,9 +119,9 @@ impl Clock for SystemClock {
 
 /// Random bytes of a thread-local generator, which the operating system seeds.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct SystemRandomByteSource;
+pub struct ThreadRandom;
 
-impl RandomByteSource for SystemRandomByteSource {
+impl RandomByteSource for ThreadRandom {
     #[allow(clippy::disallowed_methods, reason = "this is the source")]
     fn fill(&self, bytes: &mut [u8]) {
         rand::fill(bytes);
@@ -190,7 +188,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 }
 
 impl ConnectionListener for TcpListener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>> {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocket, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = Self::accept(self).await?;
             stream.set_nodelay(true)?;
@@ -199,7 +197,7 @@ impl ConnectionListener for TcpListener {
             let _unchanged = SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
             let stream = stream.into_std()?;
             let open = move || Ok(Box::new(TcpStream::from_std(stream)?) as BoxedIo);
-            Ok((Box::new(open) as AcceptedSocketToStreamFn, canonical(from)))
+            Ok((Box::new(open) as AcceptedSocket, canonical(from)))
         })
     }
 

@@ -12,9 +12,9 @@ const CUSTOMER_BITS: u8 = 64;
 
 /// Client address to which limits apply: an IPv4 address, or the `/64` network of an IPv6 address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RateLimitedClientAddress(IpAddr);
+pub struct SourceAddress(IpAddr);
 
-impl RateLimitedClientAddress {
+impl SourceAddress {
     /// Parses a client address with its port. Returns none if the text is not an address.
     #[must_use]
     pub fn parse(address: &str) -> Option<Self> {
@@ -41,7 +41,7 @@ pub struct IpNetwork {
 impl IpNetwork {
     /// Returns true if the network contains the client address.
     #[must_use]
-    pub fn has(&self, source: RateLimitedClientAddress) -> bool {
+    pub fn has(&self, source: SourceAddress) -> bool {
         // An IPv6 network that is smaller than `/64` counts as the whole `/64` network, because the
         // addresses in it are not distinguished.
         let bits = match self.first {
@@ -118,8 +118,8 @@ impl fmt::Display for IpNetwork {
 mod tests {
     use super::*;
 
-    fn source(address: &str) -> RateLimitedClientAddress {
-        RateLimitedClientAddress::parse(address).expect("an address")
+    fn source(address: &str) -> SourceAddress {
+        SourceAddress::parse(address).expect("an address")
     }
 
     #[test]
@@ -129,7 +129,7 @@ mod tests {
         assert_ne!(source("[2001:db8:1:3::1]:50000"), one);
         assert_eq!(source("[::ffff:192.0.2.1]:1"), source("192.0.2.1:2"));
         assert_ne!(source("192.0.2.2:1"), source("192.0.2.1:1"));
-        assert_eq!(RateLimitedClientAddress::parse("-"), None);
+        assert_eq!(SourceAddress::parse("-"), None);
     }
 
     #[test]

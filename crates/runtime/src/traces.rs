@@ -30,7 +30,7 @@ pub use self::{
     export::{InvalidCollectorAddress, TraceCollectorAddress},
     parent::ParentSpanContext,
 };
-use crate::seams::{Clock, InjectedServerDependencies, RandomByteSource};
+use crate::seams::{Clock, RandomByteSource, Seams};
 
 /// Protobuf messages of OpenTelemetry, for sending traces.
 pub mod proto {
@@ -106,7 +106,7 @@ impl RequestTracer {
     pub fn start(
         settings: TraceExportSettings,
         server: &str,
-        outside: &InjectedServerDependencies,
+        outside: &Seams,
         lost: IntCounter,
     ) -> Self {
         let (ended, waiting) = mpsc::channel(WAITING_MAX);

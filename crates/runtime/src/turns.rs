@@ -22,7 +22,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::source::RateLimitedClientAddress;
+use crate::source::SourceAddress;
 
 /// Number of times that a long-running task yields to other ready tasks before each of its steps. A
 /// small request needs about this many task switches until its response is written.
@@ -34,35 +34,35 @@ const YIELD_TIME_MAX: Duration = Duration::from_millis(1);
 thread_local! {
     /// Allows only one step of a long-running task (handshake, search, burst of requests) at a time
     /// on this thread.
-    static STEPS: Arc<PerClientFairSemaphore> = Arc::new(PerClientFairSemaphore::of(1));
+    static STEPS: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
     /// Queue for TLS handshakes.
-    pub static HANDSHAKES: Arc<PerClientFairSemaphore> = Arc::new(PerClientFairSemaphore::of(1));
+    pub static HANDSHAKES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
     /// Queue for connections that send many requests at once.
-    pub static REQUESTS: Arc<PerClientFairSemaphore> = Arc::new(PerClientFairSemaphore::of(1));
+    pub static REQUESTS: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
     /// Queue for searches that read many objects.
-    pub static SEARCHES: Arc<PerClientFairSemaphore> = Arc::new(PerClientFairSemaphore::of(1));
+    pub static SEARCHES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
     /// Queue for creating long pages of accounts for clients that are not operators. Only one page
     /// is created at a time, because each needs about a megabyte until it is sent.
-    pub static PAGES: Arc<PerClientFairSemaphore> = Arc::new(PerClientFairSemaphore::of(1));
+    pub static PAGES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
 }
 
 /// Queue with a limited number of slots that alternates between client addresses. So a client with
 /// one request does not wait behind a thousand requests of another client.
 #[derive(Debug)]
-pub struct PerClientFairSemaphore {
+pub struct FairSemaphore {
     places: Arc<Semaphore>,
     /// Semaphore for each client address. It lets only one request of an address at a time compete
     /// for a slot.
-    sources: Mutex<HashMap<Option<RateLimitedClientAddress>, Weak<Semaphore>>>,
+    sources: Mutex<HashMap<Option<SourceAddress>, Weak<Semaphore>>>,
 }
 
-/// Slot of a [`PerClientFairSemaphore`]. Dropping it lets the next waiting request run.
+/// Slot of a [`FairSemaphore`]. Dropping it lets the next waiting request run.
 #[derive(Debug)]
 pub struct FairSemaphorePermit {
     _place: Option<OwnedSemaphorePermit>,
 }
 
-impl PerClientFairSemaphore {
+impl FairSemaphore {
     /// Creates a queue in which this number of requests can run at the same time.
     pub fn of(places: usize) -> Self {
         Self {
@@ -72,7 +72,7 @@ impl PerClientFairSemaphore {
     }
 
     /// Waits for a permit. Client addresses take turns.
-    pub async fn turn(&self, from: Option<RateLimitedClientAddress>) -> FairSemaphorePermit {
+    pub async fn turn(&self, from: Option<SourceAddress>) -> FairSemaphorePermit {
         let source = self.source(from);
         // `acquire` fails only if a semaphore is closed, and the semaphores of this queue are never
         // closed.
@@ -82,7 +82,7 @@ impl PerClientFairSemaphore {
         }
     }
 
-    fn source(&self, from: Option<RateLimitedClientAddress>) -> Arc<Semaphore> {
+    fn source(&self, from: Option<SourceAddress>) -> Arc<Semaphore> {
         let mut sources = self.sources.lock();
         if let Some(known) = sources.get(&from).and_then(Weak::upgrade) {
             return known;
@@ -97,18 +97,15 @@ impl PerClientFairSemaphore {
 /// Waits until the caller may run one step of long work, of up to a millisecond. Each thread runs
 /// one such step at a time. Before the step, the thread reads from its sockets and runs the small
 /// requests that have arrived.
-pub async fn turn(
-    queue: &'static LocalKey<Arc<PerClientFairSemaphore>>,
-    from: Option<RateLimitedClientAddress>,
-) {
+pub async fn turn(queue: &'static LocalKey<Arc<FairSemaphore>>, from: Option<SourceAddress>) {
     in_turns(queue, from, async {}).await;
 }
 
 /// Runs a long task in steps. Before each poll of the future, the task waits for its [`turn`] on
 /// this thread.
 pub async fn in_turns<W: Future>(
-    queue: &'static LocalKey<Arc<PerClientFairSemaphore>>,
-    from: Option<RateLimitedClientAddress>,
+    queue: &'static LocalKey<Arc<FairSemaphore>>,
+    from: Option<SourceAddress>,
     work: W,
 ) -> W::Output {
     let (queue, steps) = (queue.with(Arc::clone), STEPS.with(Arc::clone));
@@ -169,9 +166,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_single_request_does_not_wait_for_all_of_another_address() {
-        let [many, alone] = ["192.0.2.1:1", "192.0.2.2:1"].map(RateLimitedClientAddress::parse);
+        let [many, alone] = ["192.0.2.1:1", "192.0.2.2:1"].map(SourceAddress::parse);
         let (queue, order) = (
-            Arc::new(PerClientFairSemaphore::of(1)),
+            Arc::new(FairSemaphore::of(1)),
             Arc::new(Mutex::new(Vec::new())),
         );
         let first = queue.turn(many).await;

@@ -130,10 +130,10 @@ fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
             continue;
         }
         let Some(sub) = place.sub else {
-            attributes.push(described(row, &place, place.attribute));
+            attributes.push(describe_attribute(row, &place, place.attribute));
             continue;
         };
-        let part = described(row, &place, sub);
+        let part = describe_attribute(row, &place, sub);
         let whole = attributes
             .iter_mut()
             .find(|it| it["name"] == place.attribute);
@@ -159,7 +159,7 @@ fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
     attributes
 }
 
-fn described(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name: &str) -> Json {
+fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name: &str) -> Json {
     let several = row.values_max > 1;
     if place.is_typed(row) {
         let value = simple(VALUE, "string", "readWrite");

@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, Schema, SchemaAttribute};
 
-use super::filter::ScimFilterCondition;
+use super::filter::Condition;
 
 /// SCIM schema of the enterprise user extension (RFC 7643, 4.3).
 pub(super) const ENTERPRISE: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
@@ -175,17 +175,17 @@ impl fmt::Display for ScimAttributePath<'_> {
 
 /// Attribute path in a SCIM request, such as `emails[type eq "work"].value`.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct RequestedScimAttributePath {
+pub(super) struct AttributePath {
     /// URN of the SCIM schema in the path. `None` if the path has no URN, which means the core schema.
     pub(super) schema: Option<String>,
     /// SCIM attribute name. Empty if the path is only a schema URN, which means all attributes of the schema.
     pub(super) attribute: String,
     /// Condition in the brackets of a SCIM path, which selects entries of a list.
-    pub(super) which: Option<Box<ScimFilterCondition>>,
+    pub(super) which: Option<Box<Condition>>,
     pub(super) sub: Option<String>,
 }
 
-impl RequestedScimAttributePath {
+impl AttributePath {
     /// Parses a SCIM attribute path without a condition, such as `name.givenName`.
     pub(super) fn plain(text: &str) -> Self {
         let is_start = |schema: &&str| {
@@ -261,7 +261,7 @@ impl<'s> SelectedScimAttribute<'s> {
     pub(super) fn of(
         schema: &'s Schema,
         of: ScimResourceType,
-        path: &RequestedScimAttributePath,
+        path: &AttributePath,
     ) -> Option<Self> {
         let core = path.is_of(of.core(), of.core());
         let name = path.attribute.to_ascii_lowercase();
@@ -336,18 +336,15 @@ mod tests {
                 let path = ScimAttributePath::of(row, of).to_string();
                 assert!(places.insert((of.name(), path.clone())), "{path} twice");
                 for text in [path.clone(), path.to_uppercase()] {
-                    let found = match SelectedScimAttribute::of(
-                        schema,
-                        of,
-                        &RequestedScimAttributePath::plain(&text),
-                    ) {
-                        Some(
-                            SelectedScimAttribute::Row(row)
-                            | SelectedScimAttribute::Active(row)
-                            | SelectedScimAttribute::ExternalId(row),
-                        ) => row,
-                        other => panic!("{text}: {other:?}"),
-                    };
+                    let found =
+                        match SelectedScimAttribute::of(schema, of, &AttributePath::plain(&text)) {
+                            Some(
+                                SelectedScimAttribute::Row(row)
+                                | SelectedScimAttribute::Active(row)
+                                | SelectedScimAttribute::ExternalId(row),
+                            ) => row,
+                            other => panic!("{text}: {other:?}"),
+                        };
                     assert_eq!(found, row, "{text}");
                 }
             }

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use axum::body::Body;
 use futures_util::{StreamExt as _, stream};
 use quorid_directory::{GroupMembership, ObjectId};
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 use serde::Serialize;
 
 use super::resource::{ScimResource, type_of};
@@ -18,7 +18,7 @@ const WHOLE_BYTES_MAX: usize = 256 << 10;
 
 /// The JSON of a response, with gaps for lists of members.
 pub(super) struct ScimBodyWriter {
-    reading: AccessCheckedDirectoryReader,
+    reading: Reader,
     /// URL of the SCIM service.
     base: String,
     parts: VecDeque<ScimBodyPart>,
@@ -44,7 +44,7 @@ struct ScimGroupMember {
 }
 
 impl ScimBodyWriter {
-    pub(super) fn new(reading: &AccessCheckedDirectoryReader, base: &str) -> Self {
+    pub(super) fn new(reading: &Reader, base: &str) -> Self {
         Self {
             reading: reading.clone(),
             base: base.to_owned(),
@@ -132,7 +132,7 @@ impl ScimBodyWriter {
             }
             None => return Ok(()),
         };
-        self.reading.turn().await;
+        self.reading.wait_for_turn().await;
         let step = self
             .reading
             .members_step(&group, after.as_ref(), STEP_MEMBERS)?;

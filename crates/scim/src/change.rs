@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use axum::response::Response;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorid_directory::{
-    AttributeValuesEdit, DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision,
+    AttributeEdit, DirectoryObject, GroupMemberEdits, ObjectId, ObjectSelector, Revision,
     WeakPasswordReason,
 };
 use quorid_service::{
-    AccessCheckedDirectoryReader, ClientViewOfObject, ObjectChangeRequest, ObjectCreationRequest,
-    ObjectDeletionRequest, ReadConsistency, RequestedPasswordChange,
+    ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ReadConsistency, Reader,
+    VisibleObject,
 };
 use serde_json::{Map, Value as Json};
 use tracing::warn;
@@ -18,7 +18,7 @@ use tracing::warn;
 use super::{
     ScimRequest,
     attribute_paths::ScimResourceType,
-    draft::{ScimDraftChanges, ScimPatchOperationKind, ScimResourceDraft},
+    draft::{PatchKind, ScimDraftChanges, ScimResourceDraft},
     entry::{part, text},
     errors::ScimError,
     filter,
@@ -38,14 +38,14 @@ const MEMBERS_PER_YIELD: usize = 250;
 const WARNINGS_MAX: usize = 8;
 
 /// Content of a SCIM PUT or PATCH request for a resource.
-pub(super) enum ScimPutOrPatchBody {
+pub(super) enum UpdateBody {
     /// Content of a SCIM PUT request: the new resource.
     Whole(Map<String, Json>),
     /// Content of a SCIM PATCH request: operations that are applied in their order.
     Operations(Vec<Json>),
 }
 
-impl ScimPutOrPatchBody {
+impl UpdateBody {
     /// Parses the body of a SCIM PATCH request.
     pub(super) fn operations(mut body: Map<String, Json>) -> Result<Self, ScimError> {
         let name = body.keys().find(|it| it.eq_ignore_ascii_case("operations"));
@@ -64,7 +64,7 @@ impl ScimPutOrPatchBody {
     pub(super) fn apply(&self, draft: &mut ScimResourceDraft<'_>) -> Result<(), ScimError> {
         match self {
             Self::Whole(resource) => {
-                draft.apply_resource(ScimPatchOperationKind::Replace, resource)?;
+                draft.apply_resource(PatchKind::Replace, resource)?;
                 draft.is_whole()
             }
             Self::Operations(operations) => {
@@ -83,9 +83,9 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
     let action = part(operation, "op").map(text).unwrap_or_default();
     // Entra ID capitalizes the names of PATCH operations, as in `Add`.
     let action = match action.to_ascii_lowercase().as_str() {
-        "add" => ScimPatchOperationKind::Add,
-        "replace" => ScimPatchOperationKind::Replace,
-        "remove" => ScimPatchOperationKind::Remove,
+        "add" => PatchKind::Add,
+        "replace" => PatchKind::Replace,
+        "remove" => PatchKind::Remove,
         _ => {
             let why = format!("unknown op {action:?}; use add, replace or remove");
             return Err(ScimError::invalid_syntax(why));
@@ -97,9 +97,7 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
         return draft.apply(action, &filter::path(&path)?, value, true);
     }
     match (action, value) {
-        (ScimPatchOperationKind::Remove, _) => {
-            Err(ScimError::no_target("op remove needs a path".to_owned()))
-        }
+        (PatchKind::Remove, _) => Err(ScimError::no_target("op remove needs a path".to_owned())),
         (_, Some(Json::Object(resource))) => draft.apply_resource(action, resource),
         (_, _) => Err(ScimError::invalid_value(
             "without a path, the value must be an object with attributes",
@@ -117,9 +115,9 @@ impl ScimRequest {
         let reading = self.reading(ReadConsistency::Linearizable).await?;
         let client = self.client(&reading)?;
         let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, None);
-        draft.apply_resource(ScimPatchOperationKind::Replace, &resource)?;
+        draft.apply_resource(PatchKind::Replace, &resource)?;
         let changes = draft.changes()?.without_unknown_references(&reading, of)?;
-        let new = ObjectCreationRequest {
+        let new = CreateRequest {
             members: selectors(
                 &reading,
                 &changes.members.add,
@@ -127,12 +125,12 @@ impl ScimRequest {
             )
             .await?,
             password: match changes.password {
-                RequestedPasswordChange::Set(password) => Some(password),
-                RequestedPasswordChange::Keep
-                | RequestedPasswordChange::Remove
-                | RequestedPasswordChange::SetVerifier(_) => None,
+                PasswordChange::Set(password) => Some(password),
+                PasswordChange::Keep | PasswordChange::Remove | PasswordChange::SetVerifier(_) => {
+                    None
+                }
             },
-            ..ObjectCreationRequest::new(of.kinds()[0], changes.edits)
+            ..CreateRequest::new(of.kinds()[0], changes.edits)
         };
         let made = self.frontend.service.create(&self.caller, new).await?;
         let reading = match of {
@@ -153,7 +151,7 @@ impl ScimRequest {
         &self,
         of: ScimResourceType,
         id: ObjectId,
-        change: &ScimPutOrPatchBody,
+        change: &UpdateBody,
     ) -> Result<Response, ScimError> {
         let mut tries = 1;
         loop {
@@ -166,13 +164,13 @@ impl ScimRequest {
             let mut changes = draft.changes()?.without_unknown_references(&reading, of)?;
             let left_out = std::mem::take(&mut changes.left_out);
             // A PATCH is atomic, except that no invalid value may keep a person in who has left, or out who is back.
-            let is_active = |it: &AttributeValuesEdit| {
+            let is_active = |it: &AttributeEdit| {
                 reading
                     .schema()
                     .by_number(it.attribute)
                     .is_some_and(|row| row.scim == "active")
             };
-            if let (ScimPutOrPatchBody::Operations(_), Some(why)) = (change, left_out.first())
+            if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
                 && !changes.edits.iter().any(is_active)
             {
                 return Err(ScimError::invalid_value(why.clone()));
@@ -200,7 +198,7 @@ impl ScimRequest {
                 Err(refusal) => return Err(refusal),
             };
             let is_long = of == ScimResourceType::Group
-                && matches!(change, ScimPutOrPatchBody::Operations(_))
+                && matches!(change, UpdateBody::Operations(_))
                 && !self.parameters.wanted(of).names_some()
                 && reading.members_page(&id, None, SHOWN_MEMBERS_MAX).await?.1;
             let response = match is_long {
@@ -214,14 +212,14 @@ impl ScimRequest {
     /// Changes a user or a group with its members. `None` if nothing differs from the stored object.
     async fn apply_changes(
         &self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         of: ScimResourceType,
         object: &DirectoryObject,
         changes: ScimDraftChanges,
-    ) -> Result<Option<(ClientViewOfObject, Revision)>, ScimError> {
+    ) -> Result<Option<(VisibleObject, Revision)>, ScimError> {
         let members = members(reading, object, &changes.members).await?;
         let keeps_attributes =
-            changes.edits.is_empty() && matches!(changes.password, RequestedPasswordChange::Keep);
+            changes.edits.is_empty() && matches!(changes.password, PasswordChange::Keep);
         if keeps_attributes && members.is_none() {
             return Ok(None);
         }
@@ -230,11 +228,11 @@ impl ScimRequest {
         let by_version = !keeps_attributes
             || changes.members.replace
             || self.headers.contains_key(header::IF_MATCH);
-        let change = ObjectChangeRequest {
+        let change = ChangeRequest {
             expected_version: by_version.then_some(object.version),
             members,
             password: changes.password,
-            ..ObjectChangeRequest::new(of.selector(object.id), changes.edits)
+            ..ChangeRequest::new(of.selector(object.id), changes.edits)
         };
         let service = &self.frontend.service;
         let changed = service.modify(&self.caller, change).await?;
@@ -251,7 +249,7 @@ impl ScimRequest {
         let object = find_resource(&reading, of, id)?;
         check(&self.headers, &object)?;
         let conditional = self.headers.contains_key(header::IF_MATCH);
-        let removal = ObjectDeletionRequest {
+        let removal = DeleteRequest {
             target: of.selector(id),
             expected_version: conditional.then_some(object.version),
             current_password: None,
@@ -289,7 +287,7 @@ fn with_warnings(
 
 /// Returns the user or group with this id. Fails with HTTP status 404 if it does not exist.
 pub(super) fn find_resource(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     of: ScimResourceType,
     id: ObjectId,
 ) -> Result<DirectoryObject, ScimError> {
@@ -305,12 +303,12 @@ fn check(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError>
         let text = it.to_str().unwrap_or_default();
         names_version(text, object.version)
     });
-    known.then_some(()).ok_or_else(ScimError::changed)
+    known.then_some(()).ok_or_else(ScimError::version_mismatch)
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
 async fn members(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     group: &DirectoryObject,
     asked: &ScimMemberChanges,
 ) -> Result<Option<GroupMemberEdits>, ScimError> {
@@ -329,7 +327,7 @@ async fn members(
 
 /// Returns the members of a group that are not in `listed`, and removes the other members from `listed`.
 async fn members_not_listed(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     group: &ObjectId,
     listed: &mut BTreeSet<ObjectId>,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
@@ -348,7 +346,7 @@ async fn members_not_listed(
         if after.is_none() {
             return Ok(not_listed);
         }
-        reading.turn().await;
+        reading.wait_for_turn().await;
     }
 }
 
@@ -362,14 +360,14 @@ enum UnknownScimMemberPolicy {
 /// Creates selectors for users and groups from their ids. An id does not show whether it belongs to a user or a group,
 /// so both are looked up.
 async fn selectors(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     ids: &BTreeSet<ObjectId>,
     missing: UnknownScimMemberPolicy,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let mut selectors = Vec::with_capacity(ids.len());
     for (index, id) in ids.iter().enumerate() {
         if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
-            reading.turn().await;
+            reading.wait_for_turn().await;
         }
         let named = ScimResourceType::ALL.map(|of| of.selector(*id));
         let mut found = None;

@@ -11,12 +11,11 @@ use serde_json::Value as Json;
 
 use super::{
     attribute_paths::{
-        RequestedScimAttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute,
-        VALUE,
+        AttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute, VALUE,
     },
     entry::text,
     errors::ScimError,
-    filter::{ScimComparisonOperator, ScimFilterCondition},
+    filter::{CompareOp, Condition},
 };
 
 /// Data for converting a SCIM filter to a filter of the directory.
@@ -29,10 +28,7 @@ pub(super) struct ScimFilterConverter<'a> {
 
 impl ScimFilterConverter<'_> {
     /// Creates a filter for SCIM resources of one type that meet the condition.
-    pub(super) fn of_type(
-        &self,
-        condition: Option<&ScimFilterCondition>,
-    ) -> Result<SearchFilter, ScimError> {
+    pub(super) fn of_type(&self, condition: Option<&Condition>) -> Result<SearchFilter, ScimError> {
         let condition = condition.map(|it| self.condition(it)).transpose()?;
         let kinds = SearchFilter::Kinds(self.of.kinds());
         Ok(SearchFilter::And(
@@ -40,16 +36,16 @@ impl ScimFilterConverter<'_> {
         ))
     }
 
-    fn condition(&self, condition: &ScimFilterCondition) -> Result<SearchFilter, ScimError> {
-        let all = |conditions: &[ScimFilterCondition]| -> Result<Vec<SearchFilter>, ScimError> {
+    fn condition(&self, condition: &Condition) -> Result<SearchFilter, ScimError> {
+        let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
             conditions.iter().map(|it| self.condition(it)).collect()
         };
         match condition {
-            ScimFilterCondition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
-            ScimFilterCondition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
-            ScimFilterCondition::Not(condition) => Ok(not(self.condition(condition)?)),
-            ScimFilterCondition::Present(path) => self.at(path, None),
-            ScimFilterCondition::Compared { path, by, value } => self.at(path, Some((*by, value))),
+            Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
+            Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
+            Condition::Not(condition) => Ok(not(self.condition(condition)?)),
+            Condition::Present(path) => self.at(path, None),
+            Condition::Compared { path, by, value } => self.at(path, Some((*by, value))),
         }
     }
 
@@ -57,8 +53,8 @@ impl ScimFilterConverter<'_> {
     /// has a value.
     fn at(
         &self,
-        path: &RequestedScimAttributePath,
-        compared: Option<(ScimComparisonOperator, &Json)>,
+        path: &AttributePath,
+        compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
         let target = SelectedScimAttribute::of(self.schema, self.of, path);
         let target = target.ok_or_else(|| {
@@ -67,18 +63,16 @@ impl ScimFilterConverter<'_> {
         })?;
         // The SCIM filter `title eq null` matches users without a title.
         let compared = match compared {
-            Some((ScimComparisonOperator::Equal, Json::Null)) => {
+            Some((CompareOp::Equal, Json::Null)) => {
                 return Ok(not(self.at(path, None)?));
             }
-            Some((ScimComparisonOperator::NotEqual, Json::Null)) => None,
-            Some((ScimComparisonOperator::NotEqual, value)) => {
-                return Ok(not(
-                    self.at(path, Some((ScimComparisonOperator::Equal, value)))?
-                ));
+            Some((CompareOp::NotEqual, Json::Null)) => None,
+            Some((CompareOp::NotEqual, value)) => {
+                return Ok(not(self.at(path, Some((CompareOp::Equal, value)))?));
             }
             other => other,
         };
-        let unknown = || Err(self.cannot(path));
+        let unknown = || Err(self.unsupported(path));
         match target {
             SelectedScimAttribute::Row(row) | SelectedScimAttribute::AlternativeOf(row) => {
                 self.row(row, path, compared)
@@ -87,18 +81,18 @@ impl ScimFilterConverter<'_> {
                 None => Ok(SearchFilter::Or(rows.into_iter().map(present).collect())),
                 Some(_) => unknown(),
             },
-            SelectedScimAttribute::NotStored => Ok(nothing()),
+            SelectedScimAttribute::NotStored => Ok(match_none()),
             SelectedScimAttribute::Id => match compared {
                 None => Ok(everything()),
-                Some((ScimComparisonOperator::Equal, value)) => {
+                Some((CompareOp::Equal, value)) => {
                     let id = text(value).parse::<ObjectId>();
-                    Ok(id.map_or(nothing(), |id| SearchFilter::Ids([id].into())))
+                    Ok(id.map_or(match_none(), |id| SearchFilter::Ids([id].into())))
                 }
                 Some(_) => unknown(),
             },
             SelectedScimAttribute::Schemas => match compared {
                 None => Ok(everything()),
-                Some((ScimComparisonOperator::Equal, value)) => {
+                Some((CompareOp::Equal, value)) => {
                     let schema = text(value);
                     if schema.eq_ignore_ascii_case(self.of.core()) {
                         return Ok(everything());
@@ -118,11 +112,11 @@ impl ScimFilterConverter<'_> {
                     SearchFilter::equal(row.number, AttributeValue::Text("true".to_owned()));
                 match compared {
                     None => Ok(everything()),
-                    Some((ScimComparisonOperator::Equal, value)) => {
+                    Some((CompareOp::Equal, value)) => {
                         match text(value).to_ascii_lowercase().as_str() {
                             "true" => Ok(not(disabled)),
                             "false" => Ok(disabled),
-                            _ => Ok(nothing()),
+                            _ => Ok(match_none()),
                         }
                     }
                     Some(_) => unknown(),
@@ -131,21 +125,21 @@ impl ScimFilterConverter<'_> {
             SelectedScimAttribute::ExternalId(row) => {
                 let own = format!("{}:", self.client);
                 let Some((by, value)) = compared else {
-                    return Ok(like(row, &own, "", ""));
+                    return Ok(substring_filter(row, &own, "", ""));
                 };
                 let value = text(value);
                 Ok(match by {
-                    ScimComparisonOperator::Equal => {
+                    CompareOp::Equal => {
                         SearchFilter::equal(row.number, AttributeValue::Text(own + &value))
                     }
-                    ScimComparisonOperator::StartsWith => like(row, &(own + &value), "", ""),
-                    ScimComparisonOperator::Contains => like(row, &own, &value, ""),
-                    ScimComparisonOperator::EndsWith => like(row, &own, "", &value),
-                    ScimComparisonOperator::NotEqual
-                    | ScimComparisonOperator::Greater
-                    | ScimComparisonOperator::GreaterOrEqual
-                    | ScimComparisonOperator::Less
-                    | ScimComparisonOperator::LessOrEqual => return unknown(),
+                    CompareOp::StartsWith => substring_filter(row, &(own + &value), "", ""),
+                    CompareOp::Contains => substring_filter(row, &own, &value, ""),
+                    CompareOp::EndsWith => substring_filter(row, &own, "", &value),
+                    CompareOp::NotEqual
+                    | CompareOp::Greater
+                    | CompareOp::GreaterOrEqual
+                    | CompareOp::Less
+                    | CompareOp::LessOrEqual => return unknown(),
                 })
             }
             SelectedScimAttribute::Members | SelectedScimAttribute::Groups => {
@@ -155,7 +149,7 @@ impl ScimFilterConverter<'_> {
         }
     }
 
-    fn cannot(&self, path: &RequestedScimAttributePath) -> ScimError {
+    fn unsupported(&self, path: &AttributePath) -> ScimError {
         let name = match &path.sub {
             Some(sub) => format!("{}.{sub}", path.attribute),
             None => path.attribute.clone(),
@@ -166,8 +160,8 @@ impl ScimFilterConverter<'_> {
     fn row(
         &self,
         row: &SchemaAttribute,
-        path: &RequestedScimAttributePath,
-        compared: Option<(ScimComparisonOperator, &Json)>,
+        path: &AttributePath,
+        compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
         let typed = ScimAttributePath::of(row, self.of).is_typed(row);
         let own = match &path.which {
@@ -177,15 +171,15 @@ impl ScimFilterConverter<'_> {
         let compared = match compared {
             // The directory does not store the type of a SCIM list entry, such as `work` in `emails`: it follows from
             // the entry's position, which filters do not consider. So the condition matches every user with a value.
-            Some((ScimComparisonOperator::Equal, kind)) if typed && path.is_sub("type") => {
+            Some((CompareOp::Equal, kind)) if typed && path.is_sub("type") => {
                 let has = ["work", "other"].contains(&text(kind).as_str());
-                if has { present(row) } else { nothing() }
+                if has { present(row) } else { match_none() }
             }
             _ if typed && path.is_sub("primary") => present(row),
             None => present(row),
             Some((by, value)) => match path.sub.as_deref() {
                 Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_own_place(row, sub) => {
-                    return Err(self.cannot(path));
+                    return Err(self.unsupported(path));
                 }
                 _ => compare(row, by, value),
             },
@@ -200,33 +194,27 @@ impl ScimFilterConverter<'_> {
     fn within(
         &self,
         row: &SchemaAttribute,
-        condition: &ScimFilterCondition,
+        condition: &Condition,
     ) -> Result<SearchFilter, ScimError> {
-        let all = |conditions: &[ScimFilterCondition]| -> Result<Vec<SearchFilter>, ScimError> {
+        let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
             conditions.iter().map(|it| self.within(row, it)).collect()
         };
-        let as_part = |part: &RequestedScimAttributePath| RequestedScimAttributePath {
+        let as_part = |part: &AttributePath| AttributePath {
             sub: Some(part.attribute.clone()),
             which: None,
             schema: None,
             attribute: String::new(),
         };
         match condition {
-            ScimFilterCondition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
-            ScimFilterCondition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
-            ScimFilterCondition::Not(condition) => Ok(not(self.within(row, condition)?)),
-            ScimFilterCondition::Present(part) => self.row(row, &as_part(part), None),
-            ScimFilterCondition::Compared { path, by, value }
-                if *by == ScimComparisonOperator::NotEqual =>
-            {
-                let equal = self.row(
-                    row,
-                    &as_part(path),
-                    Some((ScimComparisonOperator::Equal, value)),
-                );
+            Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
+            Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
+            Condition::Not(condition) => Ok(not(self.within(row, condition)?)),
+            Condition::Present(part) => self.row(row, &as_part(part), None),
+            Condition::Compared { path, by, value } if *by == CompareOp::NotEqual => {
+                let equal = self.row(row, &as_part(path), Some((CompareOp::Equal, value)));
                 Ok(not(equal?))
             }
-            ScimFilterCondition::Compared { path, by, value } => {
+            Condition::Compared { path, by, value } => {
                 self.row(row, &as_part(path), Some((*by, value)))
             }
         }
@@ -236,27 +224,27 @@ impl ScimFilterConverter<'_> {
     /// `groups.value eq "…"` or `members[value eq "…"]`.
     fn membership(
         &self,
-        path: &RequestedScimAttributePath,
-        compared: Option<(ScimComparisonOperator, &Json)>,
+        path: &AttributePath,
+        compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
         let (compared, by_value) = match (&path.which, compared) {
             (Some(which), None) => match &**which {
-                ScimFilterCondition::Compared { path, by, value } => {
+                Condition::Compared { path, by, value } => {
                     let by_value = path.attribute.eq_ignore_ascii_case(VALUE);
                     (Some((*by, value)), by_value)
                 }
-                ScimFilterCondition::And(_)
-                | ScimFilterCondition::Or(_)
-                | ScimFilterCondition::Not(_)
-                | ScimFilterCondition::Present(_) => (None, false),
+                Condition::And(_)
+                | Condition::Or(_)
+                | Condition::Not(_)
+                | Condition::Present(_) => (None, false),
             },
             (_, compared) => (compared, path.sub.is_none() || path.is_sub(VALUE)),
         };
         match (compared, self.of) {
             (None, ScimResourceType::User) if path.which.is_none() => Ok(SearchFilter::InAnyGroup),
-            (Some((ScimComparisonOperator::Equal, value)), of) if by_value => {
+            (Some((CompareOp::Equal, value)), of) if by_value => {
                 let Ok(id) = text(value).parse::<ObjectId>() else {
-                    return Ok(nothing());
+                    return Ok(match_none());
                 };
                 Ok(match of {
                     ScimResourceType::User => SearchFilter::MemberOf {
@@ -269,27 +257,27 @@ impl ScimFilterConverter<'_> {
                     },
                 })
             }
-            _ => Err(self.cannot(path)),
+            _ => Err(self.unsupported(path)),
         }
     }
 
     fn meta(
         &self,
-        path: &RequestedScimAttributePath,
-        compared: Option<(ScimComparisonOperator, &Json)>,
+        path: &AttributePath,
+        compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
         let Some((by, value)) = compared else {
             return Ok(everything());
         };
         let value = text(value);
-        if path.is_sub("resourceType") && by == ScimComparisonOperator::Equal {
+        if path.is_sub("resourceType") && by == CompareOp::Equal {
             let is_own = value.eq_ignore_ascii_case(self.of.name());
-            return Ok(if is_own { everything() } else { nothing() });
+            return Ok(if is_own { everything() } else { match_none() });
         }
         let times: fn(RangeInclusive<Time>) -> SearchFilter = match path.sub.as_deref() {
             Some(sub) if sub.eq_ignore_ascii_case("created") => SearchFilter::Created,
             Some(sub) if sub.eq_ignore_ascii_case("lastModified") => SearchFilter::Changed,
-            _ => return Err(self.cannot(path)),
+            _ => return Err(self.unsupported(path)),
         };
         let time = time(&value).ok_or_else(|| {
             let why = format!("{value:?} is not a time; write it as 2026-12-31T18:00:00Z");
@@ -297,18 +285,18 @@ impl ScimFilterConverter<'_> {
         })?;
         let (first, last) = (Time(0), Time(u64::MAX));
         Ok(match by {
-            ScimComparisonOperator::Equal => times(time..=time),
-            ScimComparisonOperator::GreaterOrEqual => times(time..=last),
-            ScimComparisonOperator::Greater => times(Time(time.0.saturating_add(1))..=last),
-            ScimComparisonOperator::LessOrEqual => times(first..=time),
-            ScimComparisonOperator::Less => match time.0.checked_sub(1) {
+            CompareOp::Equal => times(time..=time),
+            CompareOp::GreaterOrEqual => times(time..=last),
+            CompareOp::Greater => times(Time(time.0.saturating_add(1))..=last),
+            CompareOp::LessOrEqual => times(first..=time),
+            CompareOp::Less => match time.0.checked_sub(1) {
                 Some(before) => times(first..=Time(before)),
-                None => nothing(),
+                None => match_none(),
             },
-            ScimComparisonOperator::NotEqual
-            | ScimComparisonOperator::Contains
-            | ScimComparisonOperator::StartsWith
-            | ScimComparisonOperator::EndsWith => return Err(self.cannot(path)),
+            CompareOp::NotEqual
+            | CompareOp::Contains
+            | CompareOp::StartsWith
+            | CompareOp::EndsWith => return Err(self.unsupported(path)),
         })
     }
 }
@@ -319,7 +307,7 @@ fn has_own_place(row: &SchemaAttribute, sub: &str) -> bool {
     own.is_some_and(|(_, own)| own.eq_ignore_ascii_case(sub)) || sub == "formatted"
 }
 
-fn compare(row: &SchemaAttribute, by: ScimComparisonOperator, value: &Json) -> SearchFilter {
+fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
     let given = text(value);
     let parsed = row
         .syntax
@@ -340,25 +328,25 @@ fn compare(row: &SchemaAttribute, by: ScimComparisonOperator, value: &Json) -> S
         };
     let without_it = |range: SearchFilter| match bound() {
         Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
-        None => nothing(),
+        None => match_none(),
     };
     match by {
-        ScimComparisonOperator::Equal => match &parsed {
+        CompareOp::Equal => match &parsed {
             Ok(value) => SearchFilter::equal(row.number, value.clone()),
-            Err(_) => nothing(),
+            Err(_) => match_none(),
         },
-        ScimComparisonOperator::NotEqual => not(compare(row, ScimComparisonOperator::Equal, value)),
-        ScimComparisonOperator::StartsWith => like(row, &given, "", ""),
-        ScimComparisonOperator::Contains => like(row, "", &given, ""),
-        ScimComparisonOperator::EndsWith => like(row, "", "", &given),
-        ScimComparisonOperator::GreaterOrEqual => between(bound(), None),
-        ScimComparisonOperator::LessOrEqual => between(None, bound()),
-        ScimComparisonOperator::Greater => without_it(between(bound(), None)),
-        ScimComparisonOperator::Less => without_it(between(None, bound())),
+        CompareOp::NotEqual => not(compare(row, CompareOp::Equal, value)),
+        CompareOp::StartsWith => substring_filter(row, &given, "", ""),
+        CompareOp::Contains => substring_filter(row, "", &given, ""),
+        CompareOp::EndsWith => substring_filter(row, "", "", &given),
+        CompareOp::GreaterOrEqual => between(bound(), None),
+        CompareOp::LessOrEqual => between(None, bound()),
+        CompareOp::Greater => without_it(between(bound(), None)),
+        CompareOp::Less => without_it(between(None, bound())),
     }
 }
 
-fn like(row: &SchemaAttribute, begins: &str, then: &str, ends: &str) -> SearchFilter {
+fn substring_filter(row: &SchemaAttribute, begins: &str, then: &str, ends: &str) -> SearchFilter {
     SearchFilter::Like {
         attribute: row.number,
         like: WildcardTextPattern::new(begins, &[then], ends),
@@ -379,7 +367,7 @@ fn everything() -> SearchFilter {
     SearchFilter::And(Vec::new())
 }
 
-fn nothing() -> SearchFilter {
+fn match_none() -> SearchFilter {
     SearchFilter::Or(Vec::new())
 }
 

@@ -4,28 +4,27 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    ClearTextPassword, DirectoryObject, FAMILY_NAME, GIVEN_NAME, InvalidAttributeValue, LOGIN_NAME,
-    REAL_NAME, Schema, SchemaAttribute,
+    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, ClearTextPassword,
+    DirectoryObject, EditAction, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, REAL_NAME, Schema,
+    SchemaAttribute, ValueError,
 };
-use quorid_service::{AccessCheckedDirectoryReader, RequestedPasswordChange};
+use quorid_service::{PasswordChange, Reader};
 use serde_json::{Map, Value as Json};
 use zeroize::Zeroizing;
 
 use super::{
     attribute_paths::{
-        RequestedScimAttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute,
-        VALUE,
+        AttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute, VALUE,
     },
-    entry::{ScimMultiValuedAttributeItem, is_kept, is_primary, names_type, text},
+    entry::{ListEntry, is_kept, is_primary, names_type, text},
     errors::ScimError,
-    filter::{self, ScimFilterCondition},
+    filter::{self, Condition},
     members::ScimMemberChanges,
 };
 
 /// Operation on an attribute of a SCIM resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ScimPatchOperationKind {
+pub(super) enum PatchKind {
     Add,
     Replace,
     Remove,
@@ -41,7 +40,7 @@ pub(super) struct ScimResourceDraft<'a> {
     before: Option<&'a DirectoryObject>,
     /// New values of the attributes that the SCIM request changes.
     values: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
-    password: RequestedPasswordChange,
+    password: PasswordChange,
     members: ScimMemberChanges,
     left_out: Vec<String>,
 }
@@ -49,8 +48,8 @@ pub(super) struct ScimResourceDraft<'a> {
 /// Differences between the draft of a SCIM resource and the stored object.
 #[derive(Debug)]
 pub(super) struct ScimDraftChanges {
-    pub(super) edits: Vec<AttributeValuesEdit>,
-    pub(super) password: RequestedPasswordChange,
+    pub(super) edits: Vec<AttributeEdit>,
+    pub(super) password: PasswordChange,
     pub(super) members: ScimMemberChanges,
     /// For each invalid value of a descriptive attribute, its path and what is wrong. No edit has these values.
     pub(super) left_out: Vec<String>,
@@ -60,7 +59,7 @@ impl ScimDraftChanges {
     /// Leaves out descriptive references to accounts that do not exist, such as a manager who is provisioned later.
     pub(super) fn without_unknown_references(
         mut self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         of: ScimResourceType,
     ) -> Result<Self, ScimError> {
         let rows = of.rows(reading.schema());
@@ -69,7 +68,7 @@ impl ScimDraftChanges {
         {
             let edit = self.edits.iter().find(|it| it.attribute == row.number);
             if let Some([value]) = edit.map(|it| it.action.values())
-                && reading.referenced(value)?.is_none()
+                && reading.resolve_reference(value)?.is_none()
             {
                 let place = ScimAttributePath::of(row, of);
                 self.left_out
@@ -94,7 +93,7 @@ impl<'a> ScimResourceDraft<'a> {
             client,
             before,
             values: BTreeMap::new(),
-            password: RequestedPasswordChange::Keep,
+            password: PasswordChange::Keep,
             members: ScimMemberChanges::default(),
             left_out: Vec::new(),
         }
@@ -104,13 +103,13 @@ impl<'a> ScimResourceDraft<'a> {
     /// values, because clients send only attributes that they know.
     pub(super) fn apply_resource(
         &mut self,
-        action: ScimPatchOperationKind,
+        action: PatchKind,
         resource: &Map<String, Json>,
     ) -> Result<(), ScimError> {
         for (name, value) in resource {
             let path = match name.contains('[') {
                 true => filter::path(name)?,
-                false => RequestedScimAttributePath::plain(name),
+                false => AttributePath::plain(name),
             };
             self.apply(action, &path, Some(value), false)?;
         }
@@ -135,8 +134,8 @@ impl<'a> ScimResourceDraft<'a> {
     /// explicitly: an unknown or read-only attribute is an error then, and is ignored otherwise.
     pub(super) fn apply(
         &mut self,
-        action: ScimPatchOperationKind,
-        path: &RequestedScimAttributePath,
+        action: PatchKind,
+        path: &AttributePath,
         value: Option<&Json>,
         named: bool,
     ) -> Result<(), ScimError> {
@@ -169,7 +168,7 @@ impl<'a> ScimResourceDraft<'a> {
             SelectedScimAttribute::Password => self.password(action, value),
             SelectedScimAttribute::Active(row) => {
                 let value = match (action, value) {
-                    (ScimPatchOperationKind::Remove, _) | (_, None) => Vec::new(),
+                    (PatchKind::Remove, _) | (_, None) => Vec::new(),
                     (_, Some(value)) => self.disabled(row, value)?,
                 };
                 self.values.insert(row.number, value);
@@ -178,16 +177,11 @@ impl<'a> ScimResourceDraft<'a> {
             SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
             SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
             SelectedScimAttribute::AlternativeOf(row) => match self.is_open(row) {
-                true => self.row(
-                    action,
-                    row,
-                    &RequestedScimAttributePath::plain(row.scim),
-                    value,
-                ),
+                true => self.row(action, row, &AttributePath::plain(row.scim), value),
                 false => Ok(()),
             },
             SelectedScimAttribute::Several(rows) => match (action, value) {
-                (ScimPatchOperationKind::Remove, _) | (_, None) => {
+                (PatchKind::Remove, _) | (_, None) => {
                     for row in rows.into_iter().filter(|row| !row.is_read_only()) {
                         self.clear(action, row)?;
                     }
@@ -218,10 +212,10 @@ impl<'a> ScimResourceDraft<'a> {
             let own = before.map_or(&[][..], |it| it.values(attribute));
             let action = match values.is_empty() {
                 _ if own == values => return None,
-                true => AttributeEditAction::Clear,
-                false => AttributeEditAction::Replace(values),
+                true => EditAction::Clear,
+                false => EditAction::Replace(values),
             };
-            Some(AttributeValuesEdit { attribute, action })
+            Some(AttributeEdit { attribute, action })
         });
         Ok(ScimDraftChanges {
             edits: edits.collect(),
@@ -261,14 +255,14 @@ impl<'a> ScimResourceDraft<'a> {
                 },
             );
         if let Some(name) = name {
-            let value = self.parsed(row, &name)?;
+            let value = self.parse_value(row, &name)?;
             self.values.insert(row.number, vec![value]);
         }
         Ok(())
     }
 
     /// Parses a value. `None` if it is an invalid value of a descriptive attribute, which is recorded as left out.
-    fn usable(
+    fn parse_lenient(
         &mut self,
         row: &SchemaAttribute,
         text: &str,
@@ -279,7 +273,7 @@ impl<'a> ScimResourceDraft<'a> {
                 self.left_out.push(format!("{place}: {error}"));
                 Ok(None)
             }
-            Ok(_) | Err(_) => self.parsed(row, text).map(Some),
+            Ok(_) | Err(_) => self.parse_value(row, text).map(Some),
         }
     }
 
@@ -291,37 +285,27 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    fn parse(
-        &self,
-        row: &SchemaAttribute,
-        text: &str,
-    ) -> Result<AttributeValue, InvalidAttributeValue> {
+    fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ValueError> {
         let stored = self.before.map_or(&[][..], |it| it.values(row.number));
         row.syntax
             .parse(text)
             .or_else(|error| error.unless_among(stored, text))
     }
 
-    fn parsed(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
+    fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
         self.parse(row, text).map_err(|error| {
             let place = ScimAttributePath::of(row, self.of);
             ScimError::invalid_value(format!("{place}: {error}"))
         })
     }
 
-    fn clear(
-        &mut self,
-        action: ScimPatchOperationKind,
-        row: &SchemaAttribute,
-    ) -> Result<(), ScimError> {
+    fn clear(&mut self, action: PatchKind, row: &SchemaAttribute) -> Result<(), ScimError> {
         if is_needed(row) {
             let place = ScimAttributePath::of(row, self.of);
             let why = format!("{place} is required: it can be replaced, but not removed");
             return Err(match action {
-                ScimPatchOperationKind::Remove => ScimError::mutability(why),
-                ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace => {
-                    ScimError::invalid_value(why)
-                }
+                PatchKind::Remove => ScimError::mutability(why),
+                PatchKind::Add | PatchKind::Replace => ScimError::invalid_value(why),
             });
         }
         self.values.insert(row.number, Vec::new());
@@ -335,24 +319,20 @@ impl<'a> ScimResourceDraft<'a> {
     ) -> Result<Vec<AttributeValue>, ScimError> {
         match text(active).to_ascii_lowercase().as_str() {
             "true" => Ok(Vec::new()),
-            "false" => Ok(vec![self.parsed(row, "true")?]),
+            "false" => Ok(vec![self.parse_value(row, "true")?]),
             _ => Err(ScimError::invalid_value("active must be true or false")),
         }
     }
 
-    fn password(
-        &mut self,
-        action: ScimPatchOperationKind,
-        value: Option<&Json>,
-    ) -> Result<(), ScimError> {
+    fn password(&mut self, action: PatchKind, value: Option<&Json>) -> Result<(), ScimError> {
         self.password = match (action, value) {
-            (ScimPatchOperationKind::Remove, _) => RequestedPasswordChange::Remove,
+            (PatchKind::Remove, _) => PasswordChange::Remove,
             (_, None) => return Ok(()),
             (_, Some(value)) => {
                 let text = Zeroizing::new(text(value));
                 let password = ClearTextPassword::parse(&text);
                 let invalid = |error| ScimError::invalid_value(format!("password: {error}"));
-                RequestedPasswordChange::Set(password.map_err(invalid)?)
+                PasswordChange::Set(password.map_err(invalid)?)
             }
         };
         Ok(())
@@ -361,7 +341,7 @@ impl<'a> ScimResourceDraft<'a> {
     /// Changes the external id that this SCIM client has set. The external ids of other clients stay.
     fn external_id(
         &mut self,
-        action: ScimPatchOperationKind,
+        action: PatchKind,
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
@@ -369,10 +349,8 @@ impl<'a> ScimResourceDraft<'a> {
         let mut ids = self.values_of(row);
         ids.retain(|id| !id.to_string().starts_with(&own));
         let id = value.map(text).filter(|id| !id.is_empty());
-        if let (ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace, Some(id)) =
-            (action, id)
-        {
-            ids.push(self.parsed(row, &(own + &id))?);
+        if let (PatchKind::Add | PatchKind::Replace, Some(id)) = (action, id) {
+            ids.push(self.parse_value(row, &(own + &id))?);
         }
         self.values.insert(row.number, ids);
         Ok(())
@@ -380,9 +358,9 @@ impl<'a> ScimResourceDraft<'a> {
 
     fn row(
         &mut self,
-        action: ScimPatchOperationKind,
+        action: PatchKind,
         row: &SchemaAttribute,
-        path: &RequestedScimAttributePath,
+        path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
         if row.values_max > 1 {
@@ -406,9 +384,9 @@ impl<'a> ScimResourceDraft<'a> {
         };
         let given = given.map(text).filter(|text| !text.trim().is_empty());
         match (action, given) {
-            (ScimPatchOperationKind::Remove, _) | (_, None) => self.clear(action, row),
+            (PatchKind::Remove, _) | (_, None) => self.clear(action, row),
             (_, Some(given)) => {
-                let value = self.usable(row, &given)?;
+                let value = self.parse_lenient(row, &given)?;
                 self.values
                     .extend(value.map(|value| (row.number, vec![value])));
                 Ok(())
@@ -418,9 +396,9 @@ impl<'a> ScimResourceDraft<'a> {
 
     fn list(
         &mut self,
-        action: ScimPatchOperationKind,
+        action: PatchKind,
         row: &SchemaAttribute,
-        path: &RequestedScimAttributePath,
+        path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
         let (mut own, left_out) = (self.values_of(row), self.left_out.len());
@@ -429,7 +407,7 @@ impl<'a> ScimResourceDraft<'a> {
         if let Some(which) = &path.which {
             self.entries(action, row, path, which, value, &mut own)?;
         } else {
-            let given = self.given(row, value)?;
+            let given = self.parse_list(row, value)?;
             // The limit on the number of attribute values is checked first, because each value is then compared with
             // all others.
             if given.len() > row.values_max || own.len() > row.values_max {
@@ -438,15 +416,13 @@ impl<'a> ScimResourceDraft<'a> {
                 return Err(ScimError::invalid_value(why));
             }
             match (action, value) {
-                (ScimPatchOperationKind::Remove, None) | (ScimPatchOperationKind::Replace, _) => {
-                    own.clear()
-                }
-                (ScimPatchOperationKind::Remove, Some(_)) => {
+                (PatchKind::Remove, None) | (PatchKind::Replace, _) => own.clear(),
+                (PatchKind::Remove, Some(_)) => {
                     own.retain(|value| !given.iter().any(|(it, _)| key(it) == key(value)));
                 }
-                (ScimPatchOperationKind::Add, _) => {}
+                (PatchKind::Add, _) => {}
             }
-            if action != ScimPatchOperationKind::Remove {
+            if action != PatchKind::Remove {
                 for (value, is_first) in given {
                     let there = own.iter().position(|it| key(it) == key(&value));
                     match (there, is_first) {
@@ -471,7 +447,7 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the value is marked as
     /// primary.
-    fn given(
+    fn parse_list(
         &mut self,
         row: &SchemaAttribute,
         value: Option<&Json>,
@@ -485,7 +461,7 @@ impl<'a> ScimResourceDraft<'a> {
         let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
         let given = kept.filter_map(|entry| {
             let text = text(entry);
-            let value = (!text.trim().is_empty()).then(|| self.usable(row, &text))?;
+            let value = (!text.trim().is_empty()).then(|| self.parse_lenient(row, &text))?;
             value
                 .transpose()
                 .map(|value| Ok((value?, is_primary(entry))))
@@ -496,20 +472,20 @@ impl<'a> ScimResourceDraft<'a> {
     /// Changes the list values that a SCIM path with a condition selects, as in `emails[type eq "work"].value`.
     fn entries(
         &mut self,
-        action: ScimPatchOperationKind,
+        action: PatchKind,
         row: &SchemaAttribute,
-        path: &RequestedScimAttributePath,
-        which: &ScimFilterCondition,
+        path: &AttributePath,
+        which: &Condition,
         value: Option<&Json>,
         own: &mut Vec<AttributeValue>,
     ) -> Result<(), ScimError> {
         let is_meant = |value: &AttributeValue, is_first| {
             let value = value.to_string();
-            let entry = ScimMultiValuedAttributeItem {
+            let entry = ListEntry {
                 value: &value,
                 is_first,
             };
-            entry.fits(which)
+            entry.matches(which)
         };
         let meant: Vec<_> = own
             .iter()
@@ -528,9 +504,9 @@ impl<'a> ScimResourceDraft<'a> {
             return Ok(());
         }
         let new = match action {
-            ScimPatchOperationKind::Remove => None,
-            ScimPatchOperationKind::Add | ScimPatchOperationKind::Replace => {
-                self.given(row, value)?.pop().map(|(new, _)| new)
+            PatchKind::Remove => None,
+            PatchKind::Add | PatchKind::Replace => {
+                self.parse_list(row, value)?.pop().map(|(new, _)| new)
             }
         };
         if let (Some(new), None) = (&new, meant.first()) {
@@ -581,8 +557,8 @@ fn is_needed(row: &SchemaAttribute) -> bool {
 }
 
 /// Creates the path of a SCIM sub-attribute, such as `name.givenName`.
-fn part_of(path: &RequestedScimAttributePath, name: &str) -> RequestedScimAttributePath {
-    let mut part = RequestedScimAttributePath::plain(name);
+fn part_of(path: &AttributePath, name: &str) -> AttributePath {
+    let mut part = AttributePath::plain(name);
     if part.schema.is_none() {
         part.schema.clone_from(&path.schema);
     }

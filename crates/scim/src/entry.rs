@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 
 use super::{
     attribute_paths::{ScimResourceType, VALUE},
-    filter::{ScimComparisonOperator, ScimFilterCondition},
+    filter::{CompareOp, Condition},
 };
 
 /// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer, so a person's first
@@ -47,12 +47,12 @@ pub(super) fn shown(row: &SchemaAttribute, value: &AttributeValue, base: &str) -
 /// Entry of a SCIM list such as `emails`. The directory stores only the values and their order. The server derives
 /// `type` and `primary` from the position in the list.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ScimMultiValuedAttributeItem<'v> {
+pub(super) struct ListEntry<'v> {
     pub(super) value: &'v str,
     pub(super) is_first: bool,
 }
 
-impl ScimMultiValuedAttributeItem<'_> {
+impl ListEntry<'_> {
     fn kind(&self) -> &'static str {
         match self.is_first {
             true => FIRST,
@@ -69,27 +69,27 @@ impl ScimMultiValuedAttributeItem<'_> {
     }
 
     /// Whether the list entry meets the condition of a SCIM path such as `emails[type eq "work"]`.
-    pub(super) fn fits(&self, condition: &ScimFilterCondition) -> bool {
+    pub(super) fn matches(&self, condition: &Condition) -> bool {
         match condition {
-            ScimFilterCondition::And(all) => all.iter().all(|it| self.fits(it)),
-            ScimFilterCondition::Or(any) => any.iter().any(|it| self.fits(it)),
-            ScimFilterCondition::Not(condition) => !self.fits(condition),
-            ScimFilterCondition::Present(path) => self.has(&path.attribute).is_some(),
-            ScimFilterCondition::Compared { path, by, value } => {
+            Condition::And(all) => all.iter().all(|it| self.matches(it)),
+            Condition::Or(any) => any.iter().any(|it| self.matches(it)),
+            Condition::Not(condition) => !self.matches(condition),
+            Condition::Present(path) => self.has(&path.attribute).is_some(),
+            Condition::Compared { path, by, value } => {
                 let Some(own) = self.has(&path.attribute) else {
-                    return *by == ScimComparisonOperator::NotEqual;
+                    return *by == CompareOp::NotEqual;
                 };
                 let (own, value) = (own.to_lowercase(), text(value).to_lowercase());
                 match by {
-                    ScimComparisonOperator::Equal => own == value,
-                    ScimComparisonOperator::NotEqual => own != value,
-                    ScimComparisonOperator::Contains => own.contains(&value),
-                    ScimComparisonOperator::StartsWith => own.starts_with(&value),
-                    ScimComparisonOperator::EndsWith => own.ends_with(&value),
-                    ScimComparisonOperator::Greater => own > value,
-                    ScimComparisonOperator::GreaterOrEqual => own >= value,
-                    ScimComparisonOperator::Less => own < value,
-                    ScimComparisonOperator::LessOrEqual => own <= value,
+                    CompareOp::Equal => own == value,
+                    CompareOp::NotEqual => own != value,
+                    CompareOp::Contains => own.contains(&value),
+                    CompareOp::StartsWith => own.starts_with(&value),
+                    CompareOp::EndsWith => own.ends_with(&value),
+                    CompareOp::Greater => own > value,
+                    CompareOp::GreaterOrEqual => own >= value,
+                    CompareOp::Less => own < value,
+                    CompareOp::LessOrEqual => own <= value,
                 }
             }
         }
@@ -127,11 +127,11 @@ pub(super) fn is_primary(entry: &Json) -> bool {
 }
 
 /// Whether a condition concerns the type of list entries, as in `emails[type eq "work"]`.
-pub(super) fn names_type(condition: &ScimFilterCondition) -> bool {
+pub(super) fn names_type(condition: &Condition) -> bool {
     match condition {
-        ScimFilterCondition::And(all) | ScimFilterCondition::Or(all) => all.iter().any(names_type),
-        ScimFilterCondition::Not(condition) => names_type(condition),
-        ScimFilterCondition::Present(path) | ScimFilterCondition::Compared { path, .. } => {
+        Condition::And(all) | Condition::Or(all) => all.iter().any(names_type),
+        Condition::Not(condition) => names_type(condition),
+        Condition::Present(path) | Condition::Compared { path, .. } => {
             path.attribute.eq_ignore_ascii_case("type")
         }
     }

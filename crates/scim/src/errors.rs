@@ -95,7 +95,7 @@ impl ScimError {
     }
 
     /// Creates the error for a SCIM resource that has another version than the client expects.
-    pub(super) fn changed() -> Self {
+    pub(super) fn version_mismatch() -> Self {
         let why = "the resource was changed in the meantime: read it again";
         Self::new(StatusCode::PRECONDITION_FAILED, why)
     }
@@ -108,16 +108,16 @@ impl ScimError {
         }
     }
 
-    fn later(status: StatusCode, wait: Duration, detail: String) -> Self {
+    fn retry_later(status: StatusCode, wait: Duration, detail: String) -> Self {
         Self {
             retry_after: Some(wait),
             ..Self::new(status, detail)
         }
     }
 
-    pub(super) fn crowded() -> Self {
+    pub(super) fn too_many_requests() -> Self {
         let why = "too many requests from your address are still being processed";
-        Self::later(StatusCode::TOO_MANY_REQUESTS, SOON, why.to_owned())
+        Self::retry_later(StatusCode::TOO_MANY_REQUESTS, SOON, why.to_owned())
     }
 
     pub(super) fn too_late(deadline: Duration) -> Self {
@@ -202,18 +202,18 @@ impl From<ServiceError> for ScimError {
                 Self::new(status, detail)
             }
             ServiceError::TooManyFailures { wait } => {
-                Self::later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
+                Self::retry_later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
             }
             ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
             ServiceError::Password(PasswordHashingError::Busy { .. })
             | ServiceError::TooManyWatchers { .. } => {
-                Self::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
             }
             ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => {
                 Self::new(StatusCode::GATEWAY_TIMEOUT, detail)
             }
             ServiceError::Unavailable(_) => {
-                Self::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
             }
             ServiceError::InsufficientStorage { .. } => {
                 Self::new(StatusCode::INSUFFICIENT_STORAGE, detail)
@@ -253,9 +253,11 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         Rejection::PasswordNeeded { .. }
         | Rejection::PasswordChanged { .. }
         | Rejection::TokenEnded { .. } => ScimError::new(StatusCode::UNAUTHORIZED, detail),
-        Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => ScimError::changed(),
+        Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => {
+            ScimError::version_mismatch()
+        }
         Rejection::MembersNotSettled { .. } | Rejection::StagingFailed { .. } => {
-            ScimError::later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+            ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
         }
         // The feature level of the directory is too low for the requested change. An operator can raise the level.
         Rejection::FeatureLevel { .. } => ScimError::new(StatusCode::NOT_IMPLEMENTED, detail),

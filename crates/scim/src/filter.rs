@@ -3,26 +3,26 @@
 use quorid_directory::SearchFilter;
 use serde_json::Value as Json;
 
-use super::{attribute_paths::RequestedScimAttributePath, errors::ScimError};
+use super::{attribute_paths::AttributePath, errors::ScimError};
 
 /// Condition in a SCIM filter, or in the brackets of a SCIM attribute path.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum ScimFilterCondition {
-    And(Vec<ScimFilterCondition>),
-    Or(Vec<ScimFilterCondition>),
-    Not(Box<ScimFilterCondition>),
+pub(super) enum Condition {
+    And(Vec<Condition>),
+    Or(Vec<Condition>),
+    Not(Box<Condition>),
     /// Condition that the attribute has a value (SCIM operator `pr`).
-    Present(RequestedScimAttributePath),
+    Present(AttributePath),
     Compared {
-        path: RequestedScimAttributePath,
-        by: ScimComparisonOperator,
+        path: AttributePath,
+        by: CompareOp,
         value: Json,
     },
 }
 
 /// Comparison operator of a SCIM filter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ScimComparisonOperator {
+pub(super) enum CompareOp {
     Equal,
     NotEqual,
     Contains,
@@ -34,7 +34,7 @@ pub(super) enum ScimComparisonOperator {
     LessOrEqual,
 }
 
-impl ScimComparisonOperator {
+impl CompareOp {
     const ALL: [(&'static str, Self); 9] = [
         ("eq", Self::Equal),
         ("ne", Self::NotEqual),
@@ -51,16 +51,16 @@ impl ScimComparisonOperator {
 const EXAMPLE: &str = "userName eq \"ana\"";
 
 /// Parses a SCIM filter.
-pub(super) fn filter(text: &str) -> Result<ScimFilterCondition, ScimError> {
+pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
     let mut reader = ScimFilterParser::new(text, ScimError::invalid_filter);
     reader.bounded()?;
-    let condition = reader.either(0)?;
+    let condition = reader.disjunction(0)?;
     reader.end("`and`, `or` or the end")?;
     Ok(condition)
 }
 
 /// Parses the path of a SCIM PATCH operation, which can contain a condition.
-pub(super) fn path(text: &str) -> Result<RequestedScimAttributePath, ScimError> {
+pub(super) fn path(text: &str) -> Result<AttributePath, ScimError> {
     let mut reader = ScimFilterParser::new(text, ScimError::invalid_path);
     reader.bounded()?;
     let path = reader.path(0)?;
@@ -98,23 +98,23 @@ impl<'t> ScimFilterParser<'t> {
         }
     }
 
-    fn either(&mut self, depth: usize) -> Result<ScimFilterCondition, ScimError> {
-        let mut all = vec![self.both(depth)?];
+    fn disjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
+        let mut all = vec![self.conjunction(depth)?];
         while self.word("or") {
-            all.push(self.both(depth)?);
+            all.push(self.conjunction(depth)?);
         }
-        Ok(one_or(all, ScimFilterCondition::Or))
+        Ok(one_or(all, Condition::Or))
     }
 
-    fn both(&mut self, depth: usize) -> Result<ScimFilterCondition, ScimError> {
+    fn conjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
         let mut all = vec![self.single(depth)?];
         while self.word("and") {
             all.push(self.single(depth)?);
         }
-        Ok(one_or(all, ScimFilterCondition::And))
+        Ok(one_or(all, Condition::And))
     }
 
-    fn single(&mut self, depth: usize) -> Result<ScimFilterCondition, ScimError> {
+    fn single(&mut self, depth: usize) -> Result<Condition, ScimError> {
         if depth > SearchFilter::DEPTH_MAX {
             let why = format!(
                 "the filter is nested more than {} deep",
@@ -123,19 +123,19 @@ impl<'t> ScimFilterParser<'t> {
             return Err((self.refuse)(why));
         }
         if self.word("not") {
-            return Ok(ScimFilterCondition::Not(Box::new(self.single(depth + 1)?)));
+            return Ok(Condition::Not(Box::new(self.single(depth + 1)?)));
         }
         if !self.sign('(') {
             return self.term(depth);
         }
-        let condition = self.either(depth + 1)?;
+        let condition = self.disjunction(depth + 1)?;
         match self.sign(')') {
             true => Ok(condition),
             false => Err(self.unexpected("`)`, `and` or `or`")),
         }
     }
 
-    fn term(&mut self, depth: usize) -> Result<ScimFilterCondition, ScimError> {
+    fn term(&mut self, depth: usize) -> Result<Condition, ScimError> {
         self.terms += 1;
         if self.terms > SearchFilter::TERMS_MAX {
             let why = format!(
@@ -146,37 +146,35 @@ impl<'t> ScimFilterParser<'t> {
         }
         let path = self.path(depth)?;
         if self.word("pr") {
-            return Ok(ScimFilterCondition::Present(path));
+            return Ok(Condition::Present(path));
         }
-        let by = ScimComparisonOperator::ALL
-            .iter()
-            .find(|(word, _)| self.word(word));
+        let by = CompareOp::ALL.iter().find(|(word, _)| self.word(word));
         let Some((_, by)) = by else {
             // A SCIM path with a condition in brackets, such as `emails[type eq "work"]`, needs no
             // comparison: it matches if such a value exists.
             return match path.which {
-                Some(_) => Ok(ScimFilterCondition::Present(path)),
+                Some(_) => Ok(Condition::Present(path)),
                 None => Err(self.unexpected("eq, ne, co, sw, ew, gt, ge, lt, le or pr")),
             };
         };
         let value = self.value()?;
-        Ok(ScimFilterCondition::Compared {
+        Ok(Condition::Compared {
             path,
             by: *by,
             value,
         })
     }
 
-    fn path(&mut self, depth: usize) -> Result<RequestedScimAttributePath, ScimError> {
+    fn path(&mut self, depth: usize) -> Result<AttributePath, ScimError> {
         self.spaces();
         let name = self.run(|c| c.is_ascii_alphanumeric() || "$_-:./".contains(c));
         if name.is_empty() {
             return Err(self.unexpected("the name of an attribute"));
         }
-        let mut path = RequestedScimAttributePath::plain(name);
+        let mut path = AttributePath::plain(name);
         if self.rest().starts_with('[') {
             self.at += 1;
-            path.which = Some(Box::new(self.either(depth + 1)?));
+            path.which = Some(Box::new(self.disjunction(depth + 1)?));
             if !self.sign(']') {
                 return Err(self.unexpected("`]`, `and` or `or`"));
             }
@@ -273,10 +271,7 @@ impl<'t> ScimFilterParser<'t> {
     }
 }
 
-fn one_or(
-    mut all: Vec<ScimFilterCondition>,
-    several: fn(Vec<ScimFilterCondition>) -> ScimFilterCondition,
-) -> ScimFilterCondition {
+fn one_or(mut all: Vec<Condition>, several: fn(Vec<Condition>) -> Condition) -> Condition {
     match all.len() {
         1 => all.remove(0),
         _ => several(all),
@@ -289,29 +284,26 @@ mod tests {
 
     use super::*;
 
-    fn equal(path: RequestedScimAttributePath, value: Json) -> ScimFilterCondition {
-        ScimFilterCondition::Compared {
+    fn equal(path: AttributePath, value: Json) -> Condition {
+        Condition::Compared {
             path,
-            by: ScimComparisonOperator::Equal,
+            by: CompareOp::Equal,
             value,
         }
     }
 
     #[test]
     fn filters_of_identity_providers_are_parsed() {
-        let kind = equal(RequestedScimAttributePath::plain("type"), json!("work"));
-        let mail = RequestedScimAttributePath {
+        let kind = equal(AttributePath::plain("type"), json!("work"));
+        let mail = AttributePath {
             which: Some(Box::new(kind)),
             sub: Some("value".to_owned()),
-            ..RequestedScimAttributePath::plain("emails")
+            ..AttributePath::plain("emails")
         };
         for (text, expected) in [
             (
                 r#"userName eq "a \"b\" (c)""#,
-                equal(
-                    RequestedScimAttributePath::plain("userName"),
-                    json!("a \"b\" (c)"),
-                ),
+                equal(AttributePath::plain("userName"), json!("a \"b\" (c)")),
             ),
             (
                 r#"emails[type eq "work"].value eq "ana@example.org""#,
@@ -319,18 +311,16 @@ mod tests {
             ),
             (
                 r#"id eq "1" AND members Eq "2""#,
-                ScimFilterCondition::And(vec![
-                    equal(RequestedScimAttributePath::plain("id"), json!("1")),
-                    equal(RequestedScimAttributePath::plain("members"), json!("2")),
+                Condition::And(vec![
+                    equal(AttributePath::plain("id"), json!("1")),
+                    equal(AttributePath::plain("members"), json!("2")),
                 ]),
             ),
             (
                 "not (title pr) or active eq False",
-                ScimFilterCondition::Or(vec![
-                    ScimFilterCondition::Not(Box::new(ScimFilterCondition::Present(
-                        RequestedScimAttributePath::plain("title"),
-                    ))),
-                    equal(RequestedScimAttributePath::plain("active"), json!(false)),
+                Condition::Or(vec![
+                    Condition::Not(Box::new(Condition::Present(AttributePath::plain("title")))),
+                    equal(AttributePath::plain("active"), json!(false)),
                 ]),
             ),
         ] {

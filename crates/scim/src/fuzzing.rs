@@ -10,9 +10,9 @@ use serde_json::Value as Json;
 
 use super::{
     attribute_paths::ScimResourceType,
-    change::ScimPutOrPatchBody,
+    change::UpdateBody,
     condition::ScimFilterConverter,
-    draft::{ScimPatchOperationKind, ScimResourceDraft},
+    draft::{PatchKind, ScimResourceDraft},
     filter::filter,
     query::{ScimSearchParameters, part_of},
 };
@@ -31,8 +31,8 @@ pub fn check(data: &[u8]) {
         searched(of, text);
     } else if let Ok(Json::Object(body)) = serde_json::from_str(text) {
         let change = match kind & 4 {
-            0 => ScimPutOrPatchBody::operations(body),
-            _ => Ok(ScimPutOrPatchBody::Whole(body)),
+            0 => UpdateBody::operations(body),
+            _ => Ok(UpdateBody::Whole(body)),
         };
         if let Ok(change) = change {
             changed(of, &change);
@@ -56,15 +56,13 @@ fn searched(of: ScimResourceType, text: &str) {
     }
 }
 
-fn changed(of: ScimResourceType, change: &ScimPutOrPatchBody) {
+fn changed(of: ScimResourceType, change: &UpdateBody) {
     let schema = Schema::builtin();
     let before = existing(of);
     for before in [None, Some(&before)] {
         let mut draft = ScimResourceDraft::new(schema, of, "okta", before);
-        if let ScimPutOrPatchBody::Whole(resource) = change
-            && draft
-                .apply_resource(ScimPatchOperationKind::Add, resource)
-                .is_err()
+        if let UpdateBody::Whole(resource) = change
+            && draft.apply_resource(PatchKind::Add, resource).is_err()
         {
             continue;
         }

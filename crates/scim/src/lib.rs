@@ -36,23 +36,21 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use percent_encoding::percent_decode_str;
 use quorid_directory::{DirectoryObject, ObjectId};
 use quorid_frontend::{
-    SharedFrontendServices,
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    Frontend,
+    envelope::{EnvelopeError, RequestEnvelope},
     metrics,
     route_table::{HttpRouteError, HttpRouteTable},
 };
-use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
-use quorid_service::{
-    AccessCheckedDirectoryReader, Fault, ReadConsistency, RequestingClient, ServiceError,
-};
+use quorid_service::{Caller, Fault, ReadConsistency, Reader, ServiceError};
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
 
 use self::{
     attribute_paths::ScimResourceType,
     body::ScimBodyWriter,
-    change::{ScimPutOrPatchBody, find_resource},
+    change::{UpdateBody, find_resource},
     errors::{ScimError, code},
     query::ScimSearchParameters,
     resource::{ScimResourceBuilder, names_etag},
@@ -71,7 +69,7 @@ const UNAUTHENTICATED_BYTES_MAX: usize = 64 * 1024;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// Creates the HTTP routes of the SCIM service.
-pub fn router(frontend: &Arc<SharedFrontendServices>) -> Router {
+pub fn router(frontend: &Arc<Frontend>) -> Router {
     Router::new()
         .route(PATH, any(answer))
         .route(&format!("{PATH}/{{*rest}}"), any(answer))
@@ -164,9 +162,9 @@ pub fn routes() -> Vec<(&'static str, String)> {
 
 /// SCIM request with information about its client.
 struct ScimRequest {
-    frontend: Arc<SharedFrontendServices>,
-    remote: RemotePartyInfoAndLimits,
-    caller: RequestingClient,
+    frontend: Arc<Frontend>,
+    remote: Remote,
+    caller: Caller,
     headers: HeaderMap,
     parameters: ScimSearchParameters,
     /// URL of the SCIM service as the client reaches it. The URLs of resources begin with this URL.
@@ -174,26 +172,23 @@ struct ScimRequest {
 }
 
 /// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics and a trace.
-async fn answer(State(frontend): State<Arc<SharedFrontendServices>>, request: Request) -> Response {
+async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
     let steps = steps(&request);
-    let remote = request
-        .extensions()
-        .get::<RemotePartyInfoAndLimits>()
-        .cloned();
+    let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
         frontend: &frontend,
-        method: metrics::RequestMethodMetricLabel::named(named(request.method(), &steps)),
+        method: metrics::MethodLabel::named(request_name(request.method(), &steps)),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
         deadline: ANSWERED_WITHIN,
     };
     let answer = async {
-        let served = served(&frontend, remote.as_ref(), &steps, request).await;
+        let served = dispatch(&frontend, remote.as_ref(), &steps, request).await;
         served.unwrap_or_else(ScimError::into_response)
     };
     let unanswered = |why| match why {
-        RequestRefusalOrTimeout::Refused => ScimError::crowded().into_response(),
-        RequestRefusalOrTimeout::TimedOut => ScimError::too_late(ANSWERED_WITHIN).into_response(),
+        EnvelopeError::Refused => ScimError::too_many_requests().into_response(),
+        EnvelopeError::TimedOut => ScimError::too_late(ANSWERED_WITHIN).into_response(),
     };
     let code = |response: &Response| code(response.status());
     let (response, permit) = envelope.run(answer, unanswered, code).await;
@@ -211,7 +206,7 @@ fn steps(request: &Request) -> Vec<String> {
 }
 
 /// Name of a SCIM request's type in metrics and traces.
-fn named(method: &Method, steps: &[String]) -> &'static str {
+fn request_name(method: &Method, steps: &[String]) -> &'static str {
     let last = steps.last().map(String::as_str);
     let is_resource = ScimResourceType::ALL.iter().any(|of| {
         let first = steps.first();
@@ -236,9 +231,9 @@ const HOST_BYTES_MAX: usize = 260;
 /// Last path segment of SCIM searches by POST.
 const SEARCH: &str = ".search";
 
-async fn served(
-    frontend: &Arc<SharedFrontendServices>,
-    remote: Option<&RemotePartyInfoAndLimits>,
+async fn dispatch(
+    frontend: &Arc<Frontend>,
+    remote: Option<&Remote>,
     steps: &[String],
     request: Request,
 ) -> Result<Response, ScimError> {
@@ -290,7 +285,7 @@ async fn served(
     match action {
         ScimResourceOperation::Search => asked.search(of, &asked.parameters).await,
         ScimResourceOperation::SearchPosted => {
-            let search = ScimSearchParameters::posted(&asked.body(body).await?);
+            let search = ScimSearchParameters::from_body(&asked.body(body).await?);
             asked.search(of, &search).await
         }
         ScimResourceOperation::Create => {
@@ -301,12 +296,12 @@ async fn served(
         ScimResourceOperation::Delete => asked.begin_change().await?.delete(of, object()?).await,
         ScimResourceOperation::Replace => {
             let id = object()?;
-            let change = ScimPutOrPatchBody::Whole(asked.body(body).await?);
+            let change = UpdateBody::Whole(asked.body(body).await?);
             asked.begin_change().await?.change(of, id, &change).await
         }
         ScimResourceOperation::Patch => {
             let id = object()?;
-            let change = ScimPutOrPatchBody::operations(asked.body(body).await?)?;
+            let change = UpdateBody::operations(asked.body(body).await?)?;
             asked.begin_change().await?.change(of, id, &change).await
         }
     }
@@ -326,7 +321,7 @@ fn no_route(why: HttpRouteError, steps: &[&str]) -> ScimError {
 /// Creates the SCIM responses that need no login: service provider configuration, resource types and schemas. With an
 /// id, the response has only the resource type or schema with that id.
 fn about(
-    frontend: &SharedFrontendServices,
+    frontend: &Frontend,
     what: ScimDiscoveryDocument,
     id: &str,
     base: &str,
@@ -351,16 +346,13 @@ impl ScimRequest {
         Ok(Self { caller, ..self })
     }
 
-    async fn reading(
-        &self,
-        consistency: ReadConsistency,
-    ) -> Result<AccessCheckedDirectoryReader, ScimError> {
+    async fn reading(&self, consistency: ReadConsistency) -> Result<Reader, ScimError> {
         let service = &self.frontend.service;
         Ok(service.reading(&self.caller, consistency).await?)
     }
 
     /// Name under which the external ids of this SCIM client are stored. Each client has its own external ids.
-    fn client(&self, reading: &AccessCheckedDirectoryReader) -> Result<String, ScimError> {
+    fn client(&self, reading: &Reader) -> Result<String, ScimError> {
         if let Some(operator) = &self.caller.operator {
             return Ok(operator.as_str().to_owned());
         }
@@ -410,7 +402,7 @@ impl ScimRequest {
         &self,
         status: StatusCode,
         of: ScimResourceType,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         object: &DirectoryObject,
     ) -> Result<Response, ScimError> {
         let made = async {

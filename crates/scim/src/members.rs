@@ -6,11 +6,11 @@ use quorid_directory::ObjectId;
 use serde_json::Value as Json;
 
 use super::{
-    attribute_paths::{RequestedScimAttributePath, VALUE},
-    draft::ScimPatchOperationKind,
+    attribute_paths::{AttributePath, VALUE},
+    draft::PatchKind,
     entry::text,
     errors::ScimError,
-    filter::{ScimComparisonOperator, ScimFilterCondition},
+    filter::{CompareOp, Condition},
 };
 
 /// Members that a SCIM request adds to a group and removes from it.
@@ -30,15 +30,15 @@ impl ScimMemberChanges {
     /// Applies one operation of a SCIM request to the lists of members to add and to remove.
     pub(super) fn change(
         &mut self,
-        action: ScimPatchOperationKind,
-        path: &RequestedScimAttributePath,
+        action: PatchKind,
+        path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
         // The SCIM sub-attribute `members.display` is derived from the member, so it is ignored in requests.
         if path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
-        if action == ScimPatchOperationKind::Replace && path.which.is_some() {
+        if action == PatchKind::Replace && path.which.is_some() {
             let why = "a single member cannot be replaced: remove it and add the new one";
             return Err(ScimError::invalid_path(why.to_owned()));
         }
@@ -60,7 +60,7 @@ impl ScimMemberChanges {
                     members.insert(id);
                 }
                 // An invalid id cannot belong to a group member, so there is nothing to remove.
-                Err(_) if action == ScimPatchOperationKind::Remove => {}
+                Err(_) if action == PatchKind::Remove => {}
                 Err(_) => {
                     let why = format!("members: {id:?} is not the id of a user or a group");
                     return Err(ScimError::invalid_value(why));
@@ -69,7 +69,7 @@ impl ScimMemberChanges {
         }
         let all = path.which.is_none() && value.is_none();
         match action {
-            ScimPatchOperationKind::Add => {
+            PatchKind::Add => {
                 for member in &members {
                     self.remove.remove(member);
                 }
@@ -77,13 +77,13 @@ impl ScimMemberChanges {
             }
             // Entra ID sends an operation `remove` with a list of values to remove single members. According to RFC
             // 7644, 3.5.2.2, the operation would remove all members.
-            ScimPatchOperationKind::Remove if !all => {
+            PatchKind::Remove if !all => {
                 for member in &members {
                     self.add.remove(member);
                 }
                 self.remove.append(&mut members);
             }
-            ScimPatchOperationKind::Remove | ScimPatchOperationKind::Replace => {
+            PatchKind::Remove | PatchKind::Replace => {
                 *self = Self {
                     replace: true,
                     add: members,
@@ -96,20 +96,20 @@ impl ScimMemberChanges {
 }
 
 /// Returns the ids in a condition such as `value eq "…" or value eq "…"`. `None` for conditions of another form.
-fn ids(condition: &ScimFilterCondition) -> Option<Vec<String>> {
+fn ids(condition: &Condition) -> Option<Vec<String>> {
     match condition {
-        ScimFilterCondition::Or(any) => {
+        Condition::Or(any) => {
             let all: Option<Vec<_>> = any.iter().map(ids).collect();
             all.map(|all| all.concat())
         }
-        ScimFilterCondition::Compared {
+        Condition::Compared {
             path,
-            by: ScimComparisonOperator::Equal,
+            by: CompareOp::Equal,
             value,
         } if path.attribute.eq_ignore_ascii_case(VALUE) => Some(vec![text(value)]),
-        ScimFilterCondition::Compared { .. }
-        | ScimFilterCondition::And(_)
-        | ScimFilterCondition::Not(_)
-        | ScimFilterCondition::Present(_) => None,
+        Condition::Compared { .. }
+        | Condition::And(_)
+        | Condition::Not(_)
+        | Condition::Present(_) => None,
     }
 }

@@ -25,7 +25,7 @@ impl ScimSearchParameters {
     }
 
     /// Reads the parameters in the body of a SCIM search by POST.
-    pub(super) fn posted(search: &Map<String, Json>) -> Self {
+    pub(super) fn from_body(search: &Map<String, Json>) -> Self {
         let parameters = search.iter().map(|(name, value)| {
             let value = match value {
                 Json::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),

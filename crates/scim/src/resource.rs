@@ -1,13 +1,13 @@
 //! Conversion of accounts and groups to SCIM resources.
 
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, Revision};
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 
 use super::{
     attribute_paths::{ScimAttributePath, ScimResourceType, VALUE},
-    entry::{ScimMultiValuedAttributeItem, shown},
+    entry::{ListEntry, shown},
     wanted::ScimAttributeSelection,
 };
 
@@ -29,7 +29,7 @@ pub(super) struct ScimResource {
 
 /// Data for converting accounts and groups to SCIM resources.
 pub(super) struct ScimResourceBuilder<'a> {
-    pub(super) reading: &'a AccessCheckedDirectoryReader,
+    pub(super) reading: &'a Reader,
     pub(super) of: ScimResourceType,
     /// URL of the SCIM service, with which the URLs of all resources begin.
     pub(super) base: &'a str,
@@ -42,7 +42,7 @@ pub(super) struct ScimResourceBuilder<'a> {
 impl ScimResourceBuilder<'_> {
     pub(super) fn resource(&self, object: &DirectoryObject) -> Result<ScimResource, ServiceError> {
         let mut attributes = Map::new();
-        self.own(object, &mut attributes);
+        self.add_stored_attributes(object, &mut attributes);
         let groups = match self.of {
             ScimResourceType::User => self.groups(object)?,
             ScimResourceType::Group => Vec::new(),
@@ -78,7 +78,7 @@ impl ScimResourceBuilder<'_> {
     }
 
     /// Adds the stored attributes of an account or group to its SCIM resource.
-    fn own(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
+    fn add_stored_attributes(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
         for row in self.of.rows(self.reading.schema()) {
             let values = object.values(row.number);
             let place = ScimAttributePath::of(row, self.of);
@@ -98,7 +98,7 @@ impl ScimResourceBuilder<'_> {
                 _ if values.is_empty() => None,
                 _ if place.is_typed(row) => {
                     let entries = values.iter().enumerate().filter_map(|(index, value)| {
-                        let entry = ScimMultiValuedAttributeItem {
+                        let entry = ListEntry {
                             value: value.as_text()?,
                             is_first: index == 0,
                         };

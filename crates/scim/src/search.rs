@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    attribute_paths::{RequestedScimAttributePath, SelectedScimAttribute},
+    attribute_paths::{AttributePath, SelectedScimAttribute},
     body::ScimBodyWriter,
     condition::ScimFilterConverter,
     errors::ScimError,
@@ -162,7 +162,7 @@ fn sorted_by<'s>(
     let Some(by) = parameters.get("sortBy").filter(|by| !by.is_empty()) else {
         return Ok(None);
     };
-    let path = RequestedScimAttributePath::plain(by);
+    let path = AttributePath::plain(by);
     let sorted = match SelectedScimAttribute::of(shows.reading.schema(), shows.of, &path) {
         Some(
             SelectedScimAttribute::Row(row)

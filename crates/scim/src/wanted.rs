@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use super::attribute_paths::{RequestedScimAttributePath, ScimResourceType};
+use super::attribute_paths::{AttributePath, ScimResourceType};
 
 /// SCIM attributes that every response has, whatever the client selects.
 const ALWAYS: [&str; 2] = ["id", "schemas"];
@@ -22,7 +22,7 @@ impl ScimAttributeSelection {
         let read = |list: &str| {
             let names = list.split(',').map(str::trim).filter(|it| !it.is_empty());
             names
-                .map(|name| steps(of, RequestedScimAttributePath::plain(name)))
+                .map(|name| steps(of, AttributePath::plain(name)))
                 .collect()
         };
         Self {
@@ -52,8 +52,8 @@ impl ScimAttributeSelection {
             .filter_map(|name| attributes.remove_entry(*name))
             .collect();
         match self.only.is_empty() {
-            true => leave(attributes, &slices(&self.without), false),
-            false => leave(attributes, &slices(&self.only), true),
+            true => filter_attributes(attributes, &slices(&self.without), false),
+            false => filter_attributes(attributes, &slices(&self.only), true),
         }
         attributes.extend(always);
     }
@@ -61,7 +61,7 @@ impl ScimAttributeSelection {
 
 /// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension is a JSON object
 /// under the name of its schema.
-fn steps(of: ScimResourceType, path: RequestedScimAttributePath) -> Vec<String> {
+fn steps(of: ScimResourceType, path: AttributePath) -> Vec<String> {
     let schema = path.schema.filter(|it| !it.eq_ignore_ascii_case(of.core()));
     let attribute = Some(path.attribute).filter(|it| !it.is_empty());
     let mut steps: Vec<_> = schema
@@ -81,7 +81,7 @@ fn slices(all: &[Vec<String>]) -> Vec<&[String]> {
 
 /// Filters the attributes of a SCIM resource: keeps only the attributes in `named` if `keep` is true, and otherwise
 /// removes them.
-fn leave(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
+fn filter_attributes(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
     attributes.retain(|name, value| {
         let mut deeper = Vec::new();
         for steps in named {
@@ -97,11 +97,11 @@ fn leave(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
             return !keep;
         }
         match value {
-            Json::Object(parts) => leave(parts, &deeper, keep),
+            Json::Object(parts) => filter_attributes(parts, &deeper, keep),
             Json::Array(entries) => {
                 for entry in entries {
                     if let Json::Object(parts) = entry {
-                        leave(parts, &deeper, keep);
+                        filter_attributes(parts, &deeper, keep);
                     }
                 }
             }

@@ -5,13 +5,12 @@ mod secrets;
 use std::{path::Path, sync::Arc};
 
 use quorid_directory::FeatureLevel;
-use quorid_node::{ServerStartError, ServerStartRefusalReason};
-use quorid_state::{DirectoryStateStore, PartlyDecodedLogCommand};
+use quorid_node::{ServerStartError, StartRefusal};
+use quorid_state::{DirectoryStore, PartlyDecodedLogCommand};
 pub use quorid_storage::RaftLogPosition;
 use quorid_storage::{
-    AppliedPositionAndMembership, DataDirectoryError, Fault, IntoStorageFault as _,
-    RaftLogAndStateConsistency, RaftLogEntryPayload, RaftLogFilesSummary, RaftLogSummary,
-    ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
+    DataDirError, Disk, Fault, IntoStorageFault as _, LogCoverage, LogPayload, RaftLogFilesSummary,
+    RaftLogSummary, ReadOnlyDataDirectory, ServerIdentity, StatePosition, StateStoreOptions,
     remedy,
 };
 use serde::Serialize;
@@ -22,7 +21,7 @@ use serde::Serialize;
 pub struct DataDirectoryCheckReport {
     /// Cluster id and server id in the data directory; none if the server has not been added to a
     /// cluster yet.
-    pub identity: Option<ServerIdentityFileContent>,
+    pub identity: Option<ServerIdentity>,
     /// Summary of the Raft log in the data directory; none if the log is unreadable.
     pub log: Option<RaftLogFilesSummary>,
     /// Summary of the directory's state; none if the state is unreadable.
@@ -77,7 +76,7 @@ impl DataDirectoryProblem {
 
 /// Verifies a data directory without changing it. Returns an error if the data directory is in use,
 /// has another format version or cannot be opened.
-pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError> {
+pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let directory = Arc::new(ReadOnlyDataDirectory::open(path)?);
     directory.evict();
     // The server's identity file was already read when the data directory was opened, so `identity()` cannot fail.
@@ -86,7 +85,7 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError
     // The first problem has the advice. This one may say that the directory is the only copy of some changes.
     let refusal = identity
         .iter()
-        .find_map(|it| ServerStartRefusalReason::check_identity(it).err());
+        .find_map(|it| StartRefusal::check_identity(it).err());
     let mut problems = Vec::from_iter(refusal.map(DataDirectoryProblem::at_start));
     let log = directory.log().map_err(|error| {
         let what = format!("reading the log: {error}");
@@ -121,9 +120,9 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirectoryError
 
 fn read_state(
     directory: &Arc<ReadOnlyDataDirectory>,
-) -> Result<(OnDiskStateSummary, AppliedPositionAndMembership), Fault> {
-    let disk: Arc<dyn ServerStorageBackend> = Arc::<ReadOnlyDataDirectory>::clone(directory);
-    let state = DirectoryStateStore::open(disk, StateStoreOptions::default())?;
+) -> Result<(OnDiskStateSummary, StatePosition), Fault> {
+    let disk: Arc<dyn Disk> = Arc::<ReadOnlyDataDirectory>::clone(directory);
+    let state = DirectoryStore::open(disk, StateStoreOptions::default())?;
     let view = state.read()?;
     let digest = view.digest_text()?;
     view.check()?;
@@ -143,9 +142,9 @@ fn read_state(
 
 /// Checks that identity, log, state and this program fit together, as a start does.
 fn check_start(
-    identity: Option<&ServerIdentityFileContent>,
+    identity: Option<&ServerIdentity>,
     log: &RaftLogFilesSummary,
-    state: &AppliedPositionAndMembership,
+    state: &StatePosition,
     level: FeatureLevel,
 ) -> Result<(), DataDirectoryProblem> {
     let RaftLogFilesSummary {
@@ -159,9 +158,7 @@ fn check_start(
         if last.or(state.applied).is_none() {
             return Ok(());
         }
-        return Err(DataDirectoryProblem::at_start(
-            ServerStartRefusalReason::IdentityGone,
-        ));
+        return Err(DataDirectoryProblem::at_start(StartRefusal::IdentityGone));
     };
     let supports = FeatureLevel::SUPPORTED;
     if state.applied.is_some() && level > supports {
@@ -176,9 +173,8 @@ fn check_start(
         committed,
         vote,
     };
-    ServerStartRefusalReason::check_log(identity, &summary, state)
-        .map_err(DataDirectoryProblem::at_start)?;
-    if state.log_coverage(last, purged) == RaftLogAndStateConsistency::StateBehind {
+    StartRefusal::check_log(identity, &summary, state).map_err(DataDirectoryProblem::at_start)?;
+    if state.log_coverage(last, purged) == LogCoverage::StateBehind {
         let [purged, applied] = [purged, state.applied].map(|at| at.map_or(0, |at| at.index));
         let what =
             format!("the log begins after entry {purged}, and the state ends at entry {applied}");
@@ -197,7 +193,7 @@ fn check_commands(
         .log_after(checkpoint)
         .or_fault("reading the log")?;
     for (at, payload) in tail.entries {
-        if let RaftLogEntryPayload::Command(command) = payload {
+        if let LogPayload::Command(command) = payload {
             PartlyDecodedLogCommand::check(&command, FeatureLevel::SUPPORTED)
                 .or_fault(format_args!("entry {} of the log", at.index))?;
         }

@@ -14,16 +14,15 @@ use quorid_directory::FeatureLevel;
 use quorid_frontend::ClusterWideSettings;
 use quorid_ldap::LdapListenerSettings;
 use quorid_net::{
-    named_server::{ServerNameAndAddresses, check_address, check_name},
+    named_server::{NamedServer, check_address, check_name},
     ports::ReverseProxyPortSettings,
     tls::ServerTlsFilePaths,
 };
-pub use quorid_node::RaftHeartbeatAndElectionTiming;
+pub use quorid_node::Timing;
 use quorid_outbound::mail::MailSettings;
-use quorid_passwords::PasswordHashAndLengthSettings;
+use quorid_passwords::PasswordSettings;
 use quorid_runtime::{
-    access::AnonymousAccessMode, audit::AuditLogDestination, source::IpNetwork,
-    traces::TraceExportSettings,
+    access::AccessMode, audit::AuditLogDestination, source::IpNetwork, traces::TraceExportSettings,
 };
 use quorid_web::SsoSettings;
 use serde::Deserialize;
@@ -85,12 +84,12 @@ pub struct ScheduledBackupSettings {
     reason = "each setting is explained once, at its flag in `ServerSettings`"
 )]
 pub struct ValidatedServerConfig {
-    pub own: ServerNameAndAddresses,
+    pub own: NamedServer,
     pub data_dir: PathBuf,
     pub client_listen: String,
     pub peer_listen: String,
     /// Servers that form the new cluster; empty if this server joins an existing one.
-    pub initial_servers: Vec<ServerNameAndAddresses>,
+    pub initial_servers: Vec<NamedServer>,
     pub join: bool,
     pub form_alone: bool,
     /// Highest feature level that this server supports. It is not configurable; simulations lower
@@ -98,14 +97,14 @@ pub struct ValidatedServerConfig {
     pub supports: FeatureLevel,
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
-    pub access: AnonymousAccessMode,
+    pub access: AccessMode,
     /// True if accounts without a role may change their own login names in a closed directory.
     pub self_rename: bool,
     /// True if the server offers the web console.
     pub console: bool,
     /// Address at which browsers reach the web console, as `host:port`.
     pub console_address: String,
-    pub timing: RaftHeartbeatAndElectionTiming,
+    pub timing: Timing,
     pub checkpoint_interval_ms: u64,
     pub checkpoint_bytes: u64,
     pub log_keep_entries: u64,
@@ -120,7 +119,7 @@ pub struct ValidatedServerConfig {
     pub server_threads: usize,
     pub cache_bytes: u64,
     pub log_cache_bytes: u64,
-    pub password: PasswordHashAndLengthSettings,
+    pub password: PasswordSettings,
     /// Settings for scheduled backups; none if backups are not scheduled.
     pub backup: Option<ScheduledBackupSettings>,
     /// Settings of the LDAP interface; none if LDAP is disabled.
@@ -200,7 +199,7 @@ impl ValidatedServerConfig {
         )?;
 
         let preset = settings.timing.unwrap_or_default().timing();
-        let timing = RaftHeartbeatAndElectionTiming {
+        let timing = Timing {
             heartbeat_ms: settings.heartbeat_ms.unwrap_or(preset.heartbeat_ms),
             election_min_ms: settings.election_min_ms.unwrap_or(preset.election_min_ms),
             election_max_ms: settings.election_max_ms.unwrap_or(preset.election_max_ms),
@@ -252,7 +251,7 @@ impl ValidatedServerConfig {
             audit_log: settings.audit_log,
             log_format: settings.log_format.unwrap_or_default(),
             verbose: settings.verbose.unwrap_or(false),
-            own: ServerNameAndAddresses {
+            own: NamedServer {
                 name,
                 peer_address,
                 client_address,

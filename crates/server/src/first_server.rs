@@ -4,27 +4,27 @@
 use std::path::Path;
 
 use quorid_node::new_cluster_id;
-use quorid_runtime::seams::SystemRandomByteSource;
+use quorid_runtime::seams::ThreadRandom;
 use quorid_storage::{
-    DIRECTORY_FORMATS, DataDirectory, DataDirectoryError, ReadOnlyDataDirectory,
-    ServerIdentityFileContent, ServerStorageBackend as _, remedy,
+    DIRECTORY_FORMATS, DataDirError, DataDirectory, Disk as _, ReadOnlyDataDirectory,
+    ServerIdentity, remedy,
 };
 
 /// Prepares an empty data directory for the only server of a new cluster. Returns the cluster id.
 ///
 /// The server forms the cluster at its first start. If the server is later started without this
 /// directory, it refuses to form another cluster.
-pub fn begin_cluster(directory: &Path, name: &str) -> Result<String, DataDirectoryError> {
+pub fn begin_cluster(directory: &Path, name: &str) -> Result<String, DataDirError> {
     let disk = DataDirectory::open(directory)?;
-    let identity = ServerIdentityFileContent {
+    let identity = ServerIdentity {
         format_version: DIRECTORY_FORMATS.newest,
-        cluster_id: new_cluster_id(&SystemRandomByteSource),
+        cluster_id: new_cluster_id(&ThreadRandom),
         server_id: 1,
         name: name.to_owned(),
-        ..ServerIdentityFileContent::default()
+        ..ServerIdentity::default()
     };
     let saved = disk.save_identity(&identity);
-    saved.map_err(|error| DataDirectoryError::Io {
+    saved.map_err(|error| DataDirError::Io {
         path: directory.display().to_string(),
         action: "write the identity",
         remedy: remedy(&error, true),
@@ -37,6 +37,6 @@ pub fn begin_cluster(directory: &Path, name: &str) -> Result<String, DataDirecto
 pub fn is_in_use(directory: &Path) -> bool {
     matches!(
         ReadOnlyDataDirectory::open(directory),
-        Err(DataDirectoryError::Locked { .. })
+        Err(DataDirError::Locked { .. })
     )
 }

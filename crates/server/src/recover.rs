@@ -8,14 +8,14 @@ use std::{
 };
 
 use quorid_directory::{FeatureLevel, Time};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::{apply_entries, begin_new_cluster, sole_member};
-use quorid_runtime::seams::SystemRandomByteSource;
-use quorid_state::DirectoryStateStore;
+use quorid_runtime::seams::ThreadRandom;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
-    LogTail, RaftLogAndStateConsistency, RaftLogPosition, RaftLogStorageOptions,
-    ReadOnlyDataDirectory, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
+    DataDirError, DataDirectory, DataDirectoryReplacement, Disk, Fault, IntoStorageFault as _,
+    LogCoverage, LogOptions, LogTail, RaftLogPosition, ReadOnlyDataDirectory, ServerIdentity,
+    StateStoreOptions,
 };
 
 const READING: &str = "reading the log";
@@ -28,7 +28,7 @@ pub struct SurvivingServerSummary {
     /// Id of the surviving server.
     pub server_id: u64,
     /// Name and addresses of the surviving server.
-    pub server: ServerNameAndAddresses,
+    pub server: NamedServer,
     /// Names of the other members.
     pub others: Vec<String>,
     /// Position of the last entry that a recovery keeps.
@@ -47,7 +47,7 @@ pub struct SurvivingServerSummary {
 #[derive(Debug)]
 pub struct ClusterRecoverySummary {
     /// Cluster id and server id of the new cluster's first server.
-    pub identity: ServerIdentityFileContent,
+    pub identity: ServerIdentity,
     /// Last revision of the old cluster that the new cluster has.
     pub last: u64,
     /// Revision at which the new cluster starts.
@@ -69,7 +69,7 @@ pub struct ClusterRecoverySummary {
 pub enum ClusterRecoveryError {
     /// The data directory of the surviving server cannot be opened.
     #[error(transparent)]
-    Directory(#[from] DataDirectoryError),
+    Directory(#[from] DataDirError),
     /// The server never was a member of a cluster.
     #[error("data directory {0} has no state: its server never was a member of a cluster")]
     Nobody(String),
@@ -120,7 +120,7 @@ pub fn look(
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
     let directory = Arc::new(ReadOnlyDataDirectory::open_damaged(path)?);
     let disk = Arc::<ReadOnlyDataDirectory>::clone(&directory);
-    let state = DirectoryStateStore::open(disk, StateStoreOptions::default())?;
+    let state = DirectoryStore::open(disk, StateStoreOptions::default())?;
     let tail = directory
         .log_after(state.durable().applied)
         .or_fault(READING)?;
@@ -139,15 +139,15 @@ pub fn recover(
     let replacement = DataDirectoryReplacement::begin(path)?;
     replacement.copy_state().or_fault("copying the state")?;
     let content = replacement.open()?;
-    let disk: Arc<dyn ServerStorageBackend> = Arc::<DataDirectory>::clone(&content);
-    let state = DirectoryStateStore::open(Arc::clone(&disk), StateStoreOptions::default())?;
+    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&content);
+    let state = DirectoryStore::open(Arc::clone(&disk), StateStoreOptions::default())?;
     let tail = replacement
         .log_after(state.durable().applied)
         .or_fault(READING)?;
     let own = survey(path, replacement.identity(), &state, &tail, accept_loss)?.server;
     apply_entries(&state, &tail.entries)?;
     let log = disk
-        .open_log(&RaftLogStorageOptions::default())
+        .open_log(&LogOptions::default())
         .or_fault("opening the log")?;
     if let Some(vote) = tail.summary.vote {
         // The new cluster begins with a later term.
@@ -166,7 +166,7 @@ pub fn recover(
     let (accounts, groups) = view.count_accounts_and_groups()?;
     let last_change = view.last_time()?;
     drop(view);
-    let identity = begin_new_cluster(&*disk, &*log, &state, own, &SystemRandomByteSource)?;
+    let identity = begin_new_cluster(&*disk, &*log, &state, own, &ThreadRandom)?;
     let revision = state.read()?.revision()?.0;
     drop((log, state, disk, content));
     let replaced = replacement
@@ -187,8 +187,8 @@ pub fn recover(
 /// Decides whether the content of a data directory can be recovered, and describes it.
 fn survey(
     path: &Path,
-    identity: io::Result<Option<ServerIdentityFileContent>>,
-    state: &DirectoryStateStore,
+    identity: io::Result<Option<ServerIdentity>>,
+    state: &DirectoryStore,
     tail: &LogTail,
     accept_loss: bool,
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
@@ -224,7 +224,7 @@ fn survey(
     let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
     let (log, checkpoint) = (tail.summary, state.durable());
     let coverage = checkpoint.log_coverage(log.last, log.purged);
-    if coverage == RaftLogAndStateConsistency::StateBehind {
+    if coverage == LogCoverage::StateBehind {
         let purged = index(log.purged);
         let why = format!(
             "entries are missing: the log begins after entry {purged}, and the state ends earlier"
@@ -255,7 +255,7 @@ fn survey(
         last: tail.last(),
         committed: log.committed.max(checkpoint.applied).min(tail.last()),
         loss,
-        is_log_behind: coverage == RaftLogAndStateConsistency::LogBehind,
+        is_log_behind: coverage == LogCoverage::LogBehind,
         is_end_proven: tail.is_end_proven,
     })
 }

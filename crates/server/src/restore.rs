@@ -12,19 +12,18 @@ use std::{
 };
 
 use quorid_directory::{FeatureLevel, Time};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::{begin_new_cluster, secrets};
-use quorid_runtime::seams::SystemRandomByteSource;
-use quorid_state::DirectoryStateStore;
+use quorid_runtime::seams::ThreadRandom;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DataDirectory, DataDirectoryError, DataDirectoryReplacement, Fault, IntoStorageFault as _,
-    RaftLogStorageOptions, ServerIdentityFileContent, ServerStorageBackend, StateStoreOptions,
-    secret_candidates,
+    DataDirError, DataDirectory, DataDirectoryReplacement, Disk, Fault, IntoStorageFault as _,
+    LogOptions, ServerIdentity, StateStoreOptions, secret_candidates,
 };
 use rustix::fs::fstatvfs;
 
 use crate::backup::{BackupDecryptionKeys, BackupFileError, BackupReader, check};
-pub use format_one::AccountWithNonCanonicalLoginName;
+pub use format_one::NonCanonicalAccount;
 
 /// Size of the cache for pages of the state during a restore, in bytes. A smaller cache makes the
 /// restore slower.
@@ -36,14 +35,14 @@ pub struct BackupRestoreSummary {
     /// Summary of the directory that was restored.
     pub content: RestoredDirectorySummary,
     /// Cluster id and server id of the new cluster's first server.
-    pub identity: ServerIdentityFileContent,
+    pub identity: ServerIdentity,
     /// Revision at which the new cluster starts.
     pub revision: u64,
     /// Folder to which the previous content of the data directory was moved, if there was any.
     pub replaced: Option<PathBuf>,
     /// Restored accounts that cannot be found by login name, because the current version normalizes
     /// these names differently.
-    pub unreachable: Vec<AccountWithNonCanonicalLoginName>,
+    pub unreachable: Vec<NonCanonicalAccount>,
     /// Whether single sign-on is set up in the restored directory.
     pub has_sso: bool,
     /// Whether single sign-on needs a cluster secret that neither the backup nor the data directory had.
@@ -104,7 +103,7 @@ pub enum BackupRestoreError {
     },
     /// The data directory for the restored state cannot be opened.
     #[error(transparent)]
-    Directory(#[from] DataDirectoryError),
+    Directory(#[from] DataDirError),
     /// The disk has too little free space for the restored state.
     #[error("{needed} bytes are to be restored, and the disk of {path} has room for {free}")]
     Room {
@@ -147,7 +146,7 @@ pub fn restore(
     from: &Path,
     keys: &BackupDecryptionKeys,
     directory: &Path,
-    server: ServerNameAndAddresses,
+    server: NamedServer,
     end_sessions: Option<Time>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     server
@@ -163,7 +162,7 @@ fn restore_backup(
     file: &Path,
     keys: &BackupDecryptionKeys,
     directory: &Path,
-    server: ServerNameAndAddresses,
+    server: NamedServer,
     end_sessions: Option<Time>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     let path = file.display().to_string();
@@ -211,21 +210,21 @@ fn restore_backup(
 fn make(
     directory: &Path,
     replacement: DataDirectoryReplacement,
-    server: ServerNameAndAddresses,
-    fill: impl FnOnce(&DirectoryStateStore) -> Result<RestoredDirectorySummary, BackupRestoreError>,
+    server: NamedServer,
+    fill: impl FnOnce(&DirectoryStore) -> Result<RestoredDirectorySummary, BackupRestoreError>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     let made = replacement.open()?;
-    let disk: Arc<dyn ServerStorageBackend> = Arc::<DataDirectory>::clone(&made);
+    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&made);
     let options = StateStoreOptions {
         cache_bytes: CACHE_BYTES,
         ..StateStoreOptions::default()
     };
-    let state = DirectoryStateStore::open(Arc::clone(&disk), options)?;
+    let state = DirectoryStore::open(Arc::clone(&disk), options)?;
     let content = fill(&state)?;
     let log = disk
-        .open_log(&RaftLogStorageOptions::default())
+        .open_log(&LogOptions::default())
         .or_fault("making the log")?;
-    let identity = begin_new_cluster(&*disk, &*log, &state, server, &SystemRandomByteSource)?;
+    let identity = begin_new_cluster(&*disk, &*log, &state, server, &ThreadRandom)?;
     let revision = state.read()?.revision()?.0;
     let (secret, level) = (*state.current_secret().borrow(), state.level()?);
     drop((log, state, disk, made));

@@ -9,9 +9,9 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use http::{StatusCode, header};
-use quorid_frontend::SharedFrontendServices;
+use quorid_frontend::Frontend;
 use quorid_grpc::errors;
-use quorid_net::ports::{RemotePartyInfoAndLimits, ShutdownPhase, until_taken};
+use quorid_net::ports::{Remote, ShutdownPhase, until_taken};
 use quorid_service::{ServerStatus, ServiceError};
 use quorid_web::Web;
 use tonic::Status;
@@ -21,7 +21,7 @@ const PATHS: &str =
     "there is nothing at this path; try: /healthz, /readyz, /leader, /metrics, /scim/v2/Users\n";
 
 /// Creates the routes of the client port. The path of a request decides which interface answers.
-pub(crate) fn router(frontend: &Arc<SharedFrontendServices>, web: &Arc<Web>) -> Router {
+pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter();
     let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
     quorid_grpc::router(frontend)
@@ -44,9 +44,9 @@ pub fn all() -> impl Iterator<Item = (&'static str, String)> {
 /// HTTP router of the client port, which opens before the server is ready. Until then, requests get a response that
 /// says why the server is not ready.
 #[derive(Debug, Clone, Default)]
-pub struct LateInitializedHttpRouter(Arc<OnceLock<Router>>);
+pub struct LateRouter(Arc<OnceLock<Router>>);
 
-impl LateInitializedHttpRouter {
+impl LateRouter {
     /// Passes all further HTTP requests on the client port to `router`. Panics if called twice.
     pub fn open(&self, router: Router) {
         assert!(self.0.set(router).is_ok(), "a server starts once");
@@ -138,10 +138,7 @@ fn serves(status: &ServerStatus) -> String {
 }
 
 async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
-    let under_way = request
-        .extensions()
-        .get::<RemotePartyInfoAndLimits>()
-        .map(RemotePartyInfoAndLimits::begin);
+    let under_way = request.extensions().get::<Remote>().map(Remote::begin);
     if let Some(None) = under_way {
         let text = "too many requests from your address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();

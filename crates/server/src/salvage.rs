@@ -4,15 +4,13 @@
 use std::{path::Path, sync::Arc};
 
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, ObjectId, ObjectKind, Revision, Schema,
-    StoredPasswordHash,
+    ObjectId, ObjectKind, ObjectView as _, Revision, Schema, StateView as _, StoredHash,
 };
 use quorid_node::apply_entries;
-use quorid_service::ClientViewOfChange;
-use quorid_state::{DirectoryReadView, DirectoryStateStore, settle_committed_changes};
+use quorid_service::VisibleChange;
+use quorid_state::{DirectoryStore, ReadView, settle_committed_changes};
 use quorid_storage::{
-    DataDirectoryError, Fault, IntoStorageFault as _, ReadOnlyDataDirectory,
-    ServerStorageBackend as _, StateStoreOptions,
+    DataDirError, Disk as _, Fault, IntoStorageFault as _, ReadOnlyDataDirectory, StateStoreOptions,
 };
 
 /// The directory of accounts and groups, as read from the files of one stopped server.
@@ -21,8 +19,8 @@ pub struct DirectoryCopy {
     pub cluster_id: Option<String>,
     /// Revision up to which the server knows its changes to be committed. Later ones may never have been acknowledged.
     pub committed: Revision,
-    view: DirectoryReadView,
-    _state: DirectoryStateStore,
+    view: ReadView,
+    _state: DirectoryStore,
 }
 
 /// Reason why a copy of the directory cannot be read.
@@ -30,7 +28,7 @@ pub struct DirectoryCopy {
 pub enum DirectoryCopyError {
     /// The data directory cannot be opened.
     #[error(transparent)]
-    Directory(#[from] DataDirectoryError),
+    Directory(#[from] DataDirError),
     /// The log or the state is damaged.
     #[error(transparent)]
     Fault(#[from] Fault),
@@ -47,7 +45,7 @@ impl DirectoryCopy {
         });
         let identity = directory.identity().or_fault("reading the identity")?;
         let disk = Arc::<ReadOnlyDataDirectory>::clone(&directory);
-        let state = DirectoryStateStore::open(disk, StateStoreOptions::default())?;
+        let state = DirectoryStore::open(disk, StateStoreOptions::default())?;
         let mut committed = state.durable().applied;
         if has_log {
             const READING: &str = "reading the log";
@@ -86,12 +84,10 @@ impl DirectoryCopy {
     }
 
     /// The first change after a revision.
-    pub fn change_after(&self, after: Revision) -> Result<Option<ClientViewOfChange>, Fault> {
+    pub fn change_after(&self, after: Revision) -> Result<Option<VisibleChange>, Fault> {
         let mut first = None;
         self.view.changes(after, |revision, record| {
-            first = Some(ClientViewOfChange::unrestricted(
-                &self.view, revision, record,
-            )?);
+            first = Some(VisibleChange::unrestricted(&self.view, revision, record)?);
             Ok(false)
         })?;
         Ok(first)
@@ -104,7 +100,7 @@ impl DirectoryCopy {
     }
 
     /// The password hash of an account.
-    pub fn password_hash(&self, account: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
+    pub fn password_hash(&self, account: &ObjectId) -> Result<Option<StoredHash>, Fault> {
         self.view.verifier(account)
     }
 }

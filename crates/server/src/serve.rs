@@ -16,14 +16,9 @@ use std::{
 
 use anyhow::Context as _;
 use quorid_net::tls::ServerTls;
-use quorid_node::{ObservedLeaderAndMembers, ServerStartError, is_panic};
-use quorid_runtime::seams::{
-    InjectedServerDependencies, SystemClock, SystemRandomByteSource, SystemThreadExecutor,
-    TcpNetwork,
-};
-use quorid_storage::{
-    DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, Fault, ServerStorageBackend,
-};
+use quorid_node::{ObservedCluster, ServerStartError, is_panic};
+use quorid_runtime::seams::{Seams, SystemClock, SystemThreadExecutor, TcpNetwork, ThreadRandom};
+use quorid_storage::{DataDirError, DataDirectory, Disk, FULL_DISK_ADVICE, Fault};
 use rustix::{
     fs::Mode,
     process::{Resource, getrlimit, setrlimit},
@@ -31,7 +26,7 @@ use rustix::{
 use tokio::{signal::unix::SignalKind, sync::watch, time::timeout};
 use tracing::{error, info, warn};
 
-pub use self::server::RunningQuoridServer;
+pub use self::server::RunningServer;
 use self::{
     certificates::CertificateReloader,
     signals::{ShutdownSignalListener, listen},
@@ -60,12 +55,12 @@ struct DiskFullError {
 /// more.
 #[derive(Debug, thiserror::Error)]
 #[error("the certificate of this server was revoked")]
-struct OwnCertificateRevokedError {
+struct RevokedError {
     /// Instructions for creating a new certificate for this server.
     remedy: String,
 }
 
-impl OwnCertificateRevokedError {
+impl RevokedError {
     fn hint(&self) -> String {
         format!("{}; then start the server again", self.remedy)
     }
@@ -74,11 +69,7 @@ impl OwnCertificateRevokedError {
 impl DiskFullError {
     /// Adds the explanation `DiskFullError` to an error if the disk is full. Errors from the storage
     /// libraries do not always contain the cause, and never the path.
-    fn explained(
-        error: anyhow::Error,
-        disk: &dyn ServerStorageBackend,
-        directory: &Path,
-    ) -> anyhow::Error {
+    fn explained(error: anyhow::Error, disk: &dyn Disk, directory: &Path) -> anyhow::Error {
         match disk.free_bytes() {
             Ok(free_bytes) if free_bytes < FULL_BELOW_BYTES => error.context(Self {
                 directory: directory.to_owned(),
@@ -168,10 +159,10 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
     if error.is::<DiskFullError>() {
         return Some(FULL_DISK_ADVICE.to_owned());
     }
-    if let Some(revoked) = error.downcast_ref::<OwnCertificateRevokedError>() {
+    if let Some(revoked) = error.downcast_ref::<RevokedError>() {
         return Some(revoked.hint());
     }
-    if let Some(error) = error.downcast_ref::<DataDirectoryError>() {
+    if let Some(error) = error.downcast_ref::<DataDirError>() {
         return Some(error.hint().to_owned());
     }
     error.downcast_ref::<ServerStartError>()?.hint()
@@ -214,12 +205,12 @@ async fn serve(
     let threads = SystemThreadExecutor::start(config.server_threads - 1)
         .context("cannot start the threads of the server")?;
     let data_dir = config.data_dir.clone();
-    let disk: Arc<dyn ServerStorageBackend> = Arc::new(DataDirectory::open(&data_dir)?);
-    let outside = InjectedServerDependencies {
+    let disk: Arc<dyn Disk> = Arc::new(DataDirectory::open(&data_dir)?);
+    let outside = Seams {
         disk: Arc::clone(&disk),
         network: Arc::new(TcpNetwork),
         clock: Arc::new(SystemClock),
-        entropy: Arc::new(SystemRandomByteSource),
+        entropy: Arc::new(ThreadRandom),
         threads: Arc::new(threads),
         public_authorities: rustls_native_certs::load_native_certs().certs,
     };
@@ -232,12 +223,12 @@ async fn serve(
     };
     tokio::spawn(certificates.clone().follow(hangup));
     tokio::spawn(service_manager::keep_alive());
-    let own_revoked = || OwnCertificateRevokedError {
+    let own_revoked = || RevokedError {
         remedy: tls.remedy(&certificates.own),
     };
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(own_revoked().into()),
-        started = RunningQuoridServer::start(config, &tls, outside, service_manager::listening) => {
+        started = RunningServer::start(config, &tls, outside, service_manager::listening) => {
             started.map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?
         }
         signal = signals.next() => {
@@ -280,7 +271,7 @@ async fn serve(
 /// requests.
 async fn tell_ready(
     config: ValidatedServerConfig,
-    mut cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>,
+    mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {
     let Ok(state) = cluster
         .wait_for(|state| state.leader_member().is_some())

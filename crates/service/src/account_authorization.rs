@@ -30,17 +30,16 @@
 //! other attempts.
 
 use quorid_directory::{
-    AttributeValuesEdit, AuthorizationAction, ClearTextPassword, DirectoryObject,
-    DirectoryStateReader as _, ObjectChangeKind, ObjectOrDirectoryChangeSummary, ObjectSelector,
-    Operation, Principal, Rejection, RequestId, Revision, StoredPasswordHash, roles_of,
+    Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind,
+    ObjectSelector, Operation, Principal, Rejection, RequestId, Revision, StateView as _,
+    StoredHash, roles_of,
 };
 use quorid_passwords::PasswordHashPriority;
 use quorid_runtime::access::AccessDenied;
 
 use super::{
-    ClientViewOfObject, DirectoryService, LoginCredentials, RequestedPasswordChange,
-    RequestingClient, ResultWithRevision, ServiceError, audit::claimed, guard::LoginAttempt,
-    login_names::is_name_of,
+    AtRevision, Caller, DirectoryService, LoginCredentials, PasswordChange, ServiceError,
+    VisibleObject, audit::claim_line, guard::LoginAttempt, login_names::is_name_of,
 };
 
 /// Request to change or delete an account, reduced to the parts that the authorization needs.
@@ -48,19 +47,19 @@ pub(super) struct AccountChangeToAuthorize<'a> {
     pub(super) account: &'a ObjectSelector,
     pub(super) current_password: Option<&'a ClearTextPassword>,
     /// Requested changes of the account's attributes. None if the request deletes the account.
-    pub(super) edits: Option<&'a [AttributeValuesEdit]>,
-    pub(super) change: &'a RequestedPasswordChange,
+    pub(super) edits: Option<&'a [AttributeEdit]>,
+    pub(super) change: &'a PasswordChange,
     pub(super) request: Option<RequestId>,
 }
 
 /// Client that may change an account, with the principal for the replicated command.
-pub(super) struct ClientAuthorizedForAccountChange {
+pub(super) struct Authorization {
     pub(super) principal: Principal,
     /// Whether the client is logged in as the account that it wants to change.
     pub(super) is_itself: bool,
 }
 
-impl ClientAuthorizedForAccountChange {
+impl Authorization {
     fn other(principal: Principal) -> Self {
         Self {
             principal,
@@ -70,12 +69,12 @@ impl ClientAuthorizedForAccountChange {
 }
 
 /// State of the account that a request wants to change or delete.
-enum TargetAccountLookupOutcome {
+enum Target {
     /// The account exists. The fields are the account and its current password hash, if it has one.
-    Exists(DirectoryObject, Option<StoredPasswordHash>),
+    Exists(DirectoryObject, Option<StoredHash>),
     /// The request to change the account was already executed. The fields are the account as in the
     /// first answer, and the password hash to check, if a check is needed.
-    AlreadyExecuted(DirectoryObject, Option<StoredPasswordHash>),
+    AlreadyExecuted(DirectoryObject, Option<StoredHash>),
     /// The account did not exist at this revision, or the object is not an account.
     Missing(Rejection, Revision),
 }
@@ -86,11 +85,11 @@ impl DirectoryService {
     /// more, because the request may contain the new password.
     pub(super) async fn propose_account_change(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         principal: Principal,
         operation: impl Fn() -> Operation + Send,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let change = operation();
         self.check_growth(caller, claim.request, &change).await?;
         let first = self.propose(caller, principal, claim.request, change).await;
@@ -107,22 +106,20 @@ impl DirectoryService {
     /// Authorizes a client to change or delete an account.
     pub(super) async fn authorize_account_change(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
-    ) -> Result<ClientAuthorizedForAccountChange, ServiceError> {
+    ) -> Result<Authorization, ServiceError> {
         let proven = self.find_change_principal(caller, claim).await;
-        self.audit_refusal(caller, || claimed(claim), proven)
+        self.audit_refusal(caller, || claim_line(claim), proven)
     }
 
     async fn find_change_principal(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
-    ) -> Result<ClientAuthorizedForAccountChange, ServiceError> {
+    ) -> Result<Authorization, ServiceError> {
         if let Some(name) = &caller.operator {
-            return Ok(ClientAuthorizedForAccountChange::other(
-                Principal::Operator(name.clone()),
-            ));
+            return Ok(Authorization::other(Principal::Operator(name.clone())));
         }
         let strangers_write = self.access.anonymous_can_write();
         if !strangers_write && claim.current_password.is_none() && caller.login.is_none() {
@@ -130,20 +127,18 @@ impl DirectoryService {
         }
         self.read_barrier(caller).await?;
         let (account, verifier, known) = match self.load_change_target(claim)? {
-            TargetAccountLookupOutcome::Exists(account, verifier) => (account, verifier, false),
-            TargetAccountLookupOutcome::AlreadyExecuted(account, verifier) => {
-                (account, verifier, true)
-            }
-            TargetAccountLookupOutcome::Missing(why, revision) => {
+            Target::Exists(account, verifier) => (account, verifier, false),
+            Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
+            Target::Missing(why, revision) => {
                 let missing = self.missing(caller, claim, why, revision).await;
-                return missing.map(ClientAuthorizedForAccountChange::other);
+                return missing.map(Authorization::other);
             }
         };
         if let Some(principal) = self
             .authorize_by_role(caller, claim, &account, known)
             .await?
         {
-            return Ok(ClientAuthorizedForAccountChange {
+            return Ok(Authorization {
                 is_itself: principal.account() == Some(account.id),
                 principal,
             });
@@ -166,15 +161,13 @@ impl DirectoryService {
             if !known {
                 self.check_password_is_enough(caller, &principal)?;
             }
-            return Ok(ClientAuthorizedForAccountChange {
+            return Ok(Authorization {
                 principal,
                 is_itself: true,
             });
         }
         if strangers_write {
-            return Ok(ClientAuthorizedForAccountChange::other(
-                Principal::Unauthenticated,
-            ));
+            return Ok(Authorization::other(Principal::Unauthenticated));
         }
         self.authenticate_reader(caller, claim, Some(&account))
             .await?;
@@ -189,7 +182,7 @@ impl DirectoryService {
     /// but lacks the needed right gets an error that names the right.
     async fn authorize_by_role(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
         known: bool,
@@ -212,8 +205,8 @@ impl DirectoryService {
         }
         let view = self.node.read()?;
         let action = match claim.edits {
-            Some(edits) => AuthorizationAction::Change(account, edits, claim.change.into()),
-            None => AuthorizationAction::Delete(account),
+            Some(edits) => Action::Change(account, edits, claim.change.into()),
+            None => Action::Delete(account),
         };
         match self.check_right(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
@@ -229,7 +222,7 @@ impl DirectoryService {
     /// Returns the password of a client's login. None if the login is for another account or uses a token.
     fn own_password<'c>(
         &self,
-        caller: &'c RequestingClient,
+        caller: &'c Caller,
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
         let Some(LoginCredentials::Password {
@@ -245,50 +238,48 @@ impl DirectoryService {
     fn load_change_target(
         &self,
         claim: &AccountChangeToAuthorize<'_>,
-    ) -> Result<TargetAccountLookupOutcome, ServiceError> {
+    ) -> Result<Target, ServiceError> {
         let view = self.node.read()?;
         if let Some(request) = &claim.request
             && let Some(outcome) = view.outcome(request)?
-            && let Ok(ObjectOrDirectoryChangeSummary::Object(change)) = outcome.result
+            && let Ok(Effect::Object(change)) = outcome.result
             && change.change_kind != ObjectChangeKind::Created
         {
             let account = view.first_answer(&change)?;
             let removed = change.change_kind == ObjectChangeKind::Deleted
-                || matches!(claim.change, RequestedPasswordChange::Remove);
+                || matches!(claim.change, PasswordChange::Remove);
             let verifier = match removed {
                 true => None,
                 false => view.verifier(&account.id)?,
             };
-            return Ok(TargetAccountLookupOutcome::AlreadyExecuted(
-                account, verifier,
-            ));
+            return Ok(Target::AlreadyExecuted(account, verifier));
         }
         Ok(match view.find(claim.account)? {
             Ok(account) => {
                 let verifier = view.verifier(&account.id)?;
-                TargetAccountLookupOutcome::Exists(account, verifier)
+                Target::Exists(account, verifier)
             }
-            Err(why) => TargetAccountLookupOutcome::Missing(why, view.revision()?),
+            Err(why) => Target::Missing(why, view.revision()?),
         })
     }
 
     /// Checks that the client knows the password of the account that it wants to change.
     async fn check(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
-        verifier: Option<StoredPasswordHash>,
+        verifier: Option<StoredHash>,
         known: bool,
     ) -> Result<(), ServiceError> {
         let own = self.own_password(caller, account)?;
         let current = claim.current_password.or(own);
         let new = match claim.change {
-            RequestedPasswordChange::Set(password) if known => Some(password),
-            RequestedPasswordChange::Set(_)
-            | RequestedPasswordChange::SetVerifier(_)
-            | RequestedPasswordChange::Keep
-            | RequestedPasswordChange::Remove => None,
+            PasswordChange::Set(password) if known => Some(password),
+            PasswordChange::Set(_)
+            | PasswordChange::SetVerifier(_)
+            | PasswordChange::Keep
+            | PasswordChange::Remove => None,
         };
         if current.is_none() {
             // An error that asks for the password would reveal that the account exists.
@@ -299,7 +290,7 @@ impl DirectoryService {
             return Err(AccessDenied::PasswordNeeded.into());
         }
         let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
-        let fits = self.fits(LoginAttempt {
+        let fits = self.verify_password(LoginAttempt {
             caller,
             named: claim.account,
             account: Some(account),
@@ -319,7 +310,7 @@ impl DirectoryService {
     /// before the command is applied.
     async fn missing(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         why: Rejection,
         revision: Revision,
@@ -350,7 +341,7 @@ impl DirectoryService {
     /// reveal whether an account exists.
     async fn authenticate_reader(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: Option<&DirectoryObject>,
     ) -> Result<Principal, ServiceError> {
@@ -358,7 +349,7 @@ impl DirectoryService {
             return self.authenticate(caller).await;
         }
         if let Some(password) = claim.current_password {
-            self.fits(LoginAttempt {
+            self.verify_password(LoginAttempt {
                 caller,
                 named: claim.account,
                 account,

@@ -9,19 +9,18 @@ mod logins;
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AttributeValuesEdit, AuthorizationAction, ChangeAuthor, Command, DirectoryObject,
-    DirectoryObjectReader as _, GROUP_NAME, GroupMemberEdits, LOGIN_NAME, ObjectKind,
-    ObjectOrDirectoryChangeSummary, ObjectSelector, Operation, PasswordHashChange, Principal,
-    Rejection, Schema, TokenPurpose, TokenSelector,
+    Action, AttributeEdit, ChangeAuthor, Command, DirectoryObject, Effect, GROUP_NAME,
+    GroupMemberEdits, HashChange, LOGIN_NAME, ObjectKind, ObjectSelector, ObjectView as _,
+    Operation, Principal, Rejection, Schema, TokenPurpose, TokenSelector,
 };
-use quorid_node::{ClusterMembershipChangeError, ServerUnavailable};
+use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
     access::AccessDenied,
     audit::{AuditLine, AuditLineQueue, AuditedRequestOutcome},
 };
 
 use super::{
-    AcceptedCommand, DirectoryService, LoginCredentials, RequestingClient, ServiceError,
+    AcceptedCommand, Caller, DirectoryService, LoginCredentials, ServiceError,
     account_authorization::AccountChangeToAuthorize,
 };
 
@@ -112,7 +111,7 @@ impl DirectoryService {
     /// audit line that describes the request.
     pub(super) fn audit_refusal<T>(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         line: impl FnOnce() -> AuditLine,
         answer: Result<T, ServiceError>,
     ) -> Result<T, ServiceError> {
@@ -169,7 +168,7 @@ impl DirectoryService {
     /// of a server. Returns none if the audit log is disabled.
     pub(super) fn cluster_line(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
         action: &'static str,
         server: &str,
@@ -201,7 +200,7 @@ impl DirectoryService {
         principal: &Principal,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> AuditLine {
-        made_by(claimed(claim), self.line_by(principal, ""))
+        made_by(claim_line(claim), self.line_by(principal, ""))
     }
 
     fn line_by(&self, principal: &Principal, action: &'static str) -> AuditLine {
@@ -232,7 +231,7 @@ impl DirectoryService {
 /// Adds the revision and the changed object of an accepted command to its audit line.
 pub(super) fn tell_proposed(accepted: &AcceptedCommand, line: &mut AuditLine) {
     line.revision = accepted.revision.0;
-    if let ObjectOrDirectoryChangeSummary::Object(change) = &accepted.effect {
+    if let Effect::Object(change) = &accepted.effect {
         (line.kind, line.id) = (change.kind.to_string(), change.id.to_string());
     }
     if let (Some(object), "") = (&accepted.object, line.display_name.as_str()) {
@@ -241,33 +240,31 @@ pub(super) fn tell_proposed(accepted: &AcceptedCommand, line: &mut AuditLine) {
 }
 
 /// Creates the audit line for an action that the client may not execute.
-pub(super) fn refused(action: AuthorizationAction<'_>, what: &str) -> AuditLine {
+pub(super) fn refused(action: Action<'_>, what: &str) -> AuditLine {
     let (action, mut line) = match action {
-        AuthorizationAction::Create(kind, edits) => ("create", created(kind, edits)),
-        AuthorizationAction::Change(object, _, _) => ("change", about(object)),
-        AuthorizationAction::Delete(object) => ("delete", about(object)),
-        AuthorizationAction::Restore(object) => ("restore", about(object)),
-        AuthorizationAction::ChangeMembers(group) => ("change_members", about(group)),
-        AuthorizationAction::CreateToken(account, purpose) => {
-            (created_token(purpose), about(account))
-        }
-        AuthorizationAction::RevokeTokens(account) => ("revoke_tokens", about(account)),
-        AuthorizationAction::ChangeFactors(account) => ("reset_factors", about(account)),
-        AuthorizationAction::ReadHistory(id) => {
+        Action::Create(kind, edits) => ("create", created(kind, edits)),
+        Action::Change(object, _, _) => ("change", object_line(object)),
+        Action::Delete(object) => ("delete", object_line(object)),
+        Action::Restore(object) => ("restore", object_line(object)),
+        Action::ChangeMembers(group) => ("change_members", object_line(group)),
+        Action::CreateToken(account, purpose) => (created_token(purpose), object_line(account)),
+        Action::RevokeTokens(account) => ("revoke_tokens", object_line(account)),
+        Action::ChangeFactors(account) => ("reset_factors", object_line(account)),
+        Action::ReadHistory(id) => {
             let line = AuditLine {
                 id: id.map_or_else(String::new, |id| id.to_string()),
                 ..AuditLine::default()
             };
             ("read_changes", line)
         }
-        AuthorizationAction::Operate => ("operate", AuditLine::default()),
+        Action::Operate => ("operate", AuditLine::default()),
     };
     (line.action, line.reason) = (action, what.to_owned());
     line
 }
 
 /// Creates the audit line for a refused request to change or delete an account.
-pub(super) fn claimed(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
+pub(super) fn claim_line(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
     AuditLine {
         action: match claim.edits {
             Some(_) => "change",
@@ -280,7 +277,7 @@ pub(super) fn claimed(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
 /// Creates the audit line for a replicated operation. The line has no attribute values, because the
 /// change history of the directory has them.
 fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> AuditLine {
-    let attributes = |edits: &[AttributeValuesEdit]| {
+    let attributes = |edits: &[AttributeEdit]| {
         // A request may contain the same attribute several times, so a set removes the duplicates.
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
         named_first(edited.iter().map(|it| schema.name(*it).name))
@@ -321,10 +318,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 (line.added, line.removed) = (named_first(add.iter()), named_first(remove.iter()));
             }
             line.password = match verifier {
-                PasswordHashChange::Keep => "",
-                PasswordHashChange::Set(_) => "set",
-                PasswordHashChange::Rehash(_) => "hashed anew",
-                PasswordHashChange::Remove => "removed",
+                HashChange::Keep => "",
+                HashChange::Set(_) => "set",
+                HashChange::Rehash(_) => "hashed anew",
+                HashChange::Remove => "removed",
             };
             let action = match operation.as_members_only() {
                 Some(_) => "change_members",
@@ -460,7 +457,7 @@ fn named_first(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<Str
 }
 
 /// Describes a newly created object for the audit log.
-fn created(kind: ObjectKind, edits: &[AttributeValuesEdit]) -> AuditLine {
+fn created(kind: ObjectKind, edits: &[AttributeEdit]) -> AuditLine {
     let name = match kind {
         ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
         ObjectKind::Group => GROUP_NAME,
@@ -491,7 +488,7 @@ fn selector_line(named: &ObjectSelector) -> AuditLine {
     }
 }
 
-fn about(object: &DirectoryObject) -> AuditLine {
+fn object_line(object: &DirectoryObject) -> AuditLine {
     AuditLine {
         kind: object.kind.to_string(),
         id: object.id.to_string(),
@@ -507,7 +504,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         }
         ServiceError::Rejected { .. } if is_by_rights(error) => AuditedRequestOutcome::Refused,
         ServiceError::Unavailable(_)
-        | ServiceError::Membership(ClusterMembershipChangeError::Unavailable(_))
+        | ServiceError::Membership(MembershipError::Unavailable(_))
         | ServiceError::Fault(_) => AuditedRequestOutcome::Unknown,
         ServiceError::Rejected { .. }
         | ServiceError::Password(_)
@@ -536,7 +533,7 @@ fn is_elsewhere(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Unavailable(ServerUnavailable::NotLeader { .. })
-            | ServiceError::Membership(ClusterMembershipChangeError::Unavailable(
+            | ServiceError::Membership(MembershipError::Unavailable(
                 ServerUnavailable::NotLeader { .. }
             ))
     )

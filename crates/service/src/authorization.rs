@@ -1,13 +1,11 @@
 //! Determines the principal of a requesting client, and checks its rights. No other module does this.
 
-use quorid_directory::{
-    AuthorizationAction, DirectoryObjectReader as _, ObjectId, Principal, Role, authorize, roles_of,
-};
+use quorid_directory::{Action, ObjectId, ObjectView as _, Principal, Role, authorize, roles_of};
 use quorid_runtime::access::AccessDenied;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 
 use super::{
-    DirectoryService, RequestingClient, ServiceError,
+    Caller, DirectoryService, ServiceError,
     audit::refused,
     bare_password::{self, usable_roles},
     visibility::Visibility,
@@ -16,10 +14,7 @@ use super::{
 impl DirectoryService {
     /// Makes sure that this server knows the current rights of the client's account, if the client
     /// has one.
-    pub(super) async fn update_rights(
-        &self,
-        caller: &RequestingClient,
-    ) -> Result<(), ServiceError> {
+    pub(super) async fn update_rights(&self, caller: &Caller) -> Result<(), ServiceError> {
         match caller.has_login() {
             true => self.read_barrier(caller).await,
             false => Ok(()),
@@ -29,20 +24,19 @@ impl DirectoryService {
     /// Checks that the client is an operator, using the newest state of the directory.
     pub(super) async fn operator(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
         self.update_rights(caller).await?;
-        self.authorize(caller, AuthorizationAction::Operate, what)
-            .await
+        self.authorize(caller, Action::Operate, what).await
     }
 
     /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
     /// stale. `what` describes the action in errors, as in `creating an account`.
     pub(super) async fn authorize(
         &self,
-        caller: &RequestingClient,
-        action: AuthorizationAction<'_>,
+        caller: &Caller,
+        action: Action<'_>,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
         self.authorize_or_anonymous(caller, action, what, false)
@@ -53,8 +47,8 @@ impl DirectoryService {
     /// account without the right is treated like one of them.
     pub(super) async fn authorize_or_anonymous(
         &self,
-        caller: &RequestingClient,
-        action: AuthorizationAction<'_>,
+        caller: &Caller,
+        action: Action<'_>,
         what: &'static str,
         is_open: bool,
     ) -> Result<Principal, ServiceError> {
@@ -79,10 +73,10 @@ impl DirectoryService {
     /// decisive.
     pub(super) fn check_right(
         &self,
-        caller: &RequestingClient,
-        view: &DirectoryReadView,
+        caller: &Caller,
+        view: &ReadView,
         principal: &Principal,
-        action: AuthorizationAction<'_>,
+        action: Action<'_>,
     ) -> Result<(), ServiceError> {
         let revision = view.revision()?;
         authorize(view, self.clock.now(), principal, action)?
@@ -95,7 +89,7 @@ impl DirectoryService {
     /// never may.
     pub(super) fn renames_itself(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         id: &ObjectId,
     ) -> Result<bool, ServiceError> {
         let roles = roles_of(view, id)?;
@@ -111,10 +105,10 @@ impl DirectoryService {
     }
 
     /// Returns the attributes and groups that the principal may see.
-    pub(super) fn sight(
+    pub(super) fn visibility(
         &self,
-        caller: &RequestingClient,
-        view: &DirectoryReadView,
+        caller: &Caller,
+        view: &ReadView,
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
         Ok(match self.sees_all(principal) {

@@ -8,21 +8,20 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AttributeSyntax, AttributeValuesEdit, AttributeWriteAccessLevel, AuthorizationAction, Command,
-    DirectoryObjectReader as _, ObjectId, Operation, PasswordChangeToAuthorize, Principal, Role,
-    Schema, has_second_factor, roles_of,
+    Action, AttributeEdit, AttributeSyntax, Command, ObjectId, ObjectView as _, Operation,
+    PasswordAction, Principal, Role, Schema, WriteAccess, has_second_factor, roles_of,
 };
-use quorid_node::RunningRaftNode;
+use quorid_node::RaftNode;
 use quorid_runtime::access::AccessDenied;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{RequestingClient, ServiceError};
+use super::{Caller, ServiceError};
 
 /// The roles that the client's login may use.
 pub(super) fn usable_roles(
-    caller: &RequestingClient,
-    view: &DirectoryReadView,
+    caller: &Caller,
+    view: &ReadView,
     principal: &Principal,
 ) -> Result<BTreeSet<Role>, Fault> {
     let roles = principal.account().map(|id| roles_of(view, &id));
@@ -35,10 +34,10 @@ pub(super) fn usable_roles(
 
 /// Refuses an action if the client has a bare password that is not enough for it.
 pub(super) fn check_action(
-    caller: &RequestingClient,
-    view: &DirectoryReadView,
+    caller: &Caller,
+    view: &ReadView,
     principal: &Principal,
-    action: AuthorizationAction<'_>,
+    action: Action<'_>,
 ) -> Result<(), ServiceError> {
     if owner(caller, view, principal)?.is_some_and(|own| !allows(view.schema(), own, action)) {
         return Err(AccessDenied::BarePassword.into());
@@ -49,8 +48,8 @@ pub(super) fn check_action(
 /// Like [`check_action`], for a command. Some commands are proposed without an earlier check of rights.
 #[allow(clippy::wildcard_enum_match_arm, reason = "new operations are refused")]
 pub(super) fn check_command(
-    caller: &RequestingClient,
-    node: &RunningRaftNode,
+    caller: &Caller,
+    node: &RaftNode,
     command: &Command,
 ) -> Result<(), ServiceError> {
     // Opening a view commits the current batch, which would slow down the writes of all other clients.
@@ -72,7 +71,7 @@ pub(super) fn check_command(
             verifier,
             ..
         } => view.find(target)?.is_ok_and(|target| {
-            let action = AuthorizationAction::Change(&target, edits, verifier.into());
+            let action = Action::Change(&target, edits, verifier.into());
             allows(view.schema(), own, action)
         }),
         _ => false,
@@ -85,8 +84,8 @@ pub(super) fn check_command(
 
 /// The person whose bare password the client has given; `None` for every other login.
 fn owner(
-    caller: &RequestingClient,
-    view: &DirectoryReadView,
+    caller: &Caller,
+    view: &ReadView,
     principal: &Principal,
 ) -> Result<Option<ObjectId>, Fault> {
     if let Principal::Account { id, .. } = principal
@@ -97,11 +96,11 @@ fn owner(
     Ok(None)
 }
 
-fn allows(schema: &Schema, own: ObjectId, action: AuthorizationAction<'_>) -> bool {
+fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
     // Hosts admit people by their SSH keys, and some apps by their login names.
-    let is_harmless = |edit: &AttributeValuesEdit| {
+    let is_harmless = |edit: &AttributeEdit| {
         schema.by_number(edit.attribute).is_some_and(|row| {
-            row.changed_by == AttributeWriteAccessLevel::Owner
+            row.changed_by == WriteAccess::Owner
                 && !matches!(
                     row.syntax,
                     AttributeSyntax::SshKey | AttributeSyntax::LoginName
@@ -110,19 +109,17 @@ fn allows(schema: &Schema, own: ObjectId, action: AuthorizationAction<'_>) -> bo
     };
     match action {
         // A new password opens no more than the old one, and `passwd` on a host must be able to set it.
-        AuthorizationAction::Change(target, edits, password) => {
-            target.id == own
-                && password != PasswordChangeToAuthorize::Remove
-                && edits.iter().all(is_harmless)
+        Action::Change(target, edits, password) => {
+            target.id == own && password != PasswordAction::Remove && edits.iter().all(is_harmless)
         }
-        AuthorizationAction::RevokeTokens(target) => target.id == own,
-        AuthorizationAction::ReadHistory(of) => of == Some(own),
-        AuthorizationAction::Create(..)
-        | AuthorizationAction::Delete(_)
-        | AuthorizationAction::Restore(_)
-        | AuthorizationAction::ChangeMembers(_)
-        | AuthorizationAction::CreateToken(..)
-        | AuthorizationAction::ChangeFactors(_)
-        | AuthorizationAction::Operate => false,
+        Action::RevokeTokens(target) => target.id == own,
+        Action::ReadHistory(of) => of == Some(own),
+        Action::Create(..)
+        | Action::Delete(_)
+        | Action::Restore(_)
+        | Action::ChangeMembers(_)
+        | Action::CreateToken(..)
+        | Action::ChangeFactors(_)
+        | Action::Operate => false,
     }
 }

@@ -8,17 +8,15 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AccountToken, DirectoryObject, DirectoryObjectReader as _, LoginName, ObjectId, ObjectSelector,
-    Operation, PresentedToken, Principal, TokenId, TokenPurpose,
+    AccountToken, DirectoryObject, LoginName, ObjectId, ObjectSelector, ObjectView as _, Operation,
+    PresentedToken, Principal, TokenId, TokenPurpose,
 };
 use quorid_runtime::access::AccessDenied;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
-use super::{
-    DirectoryService, LoginCredentials, RequestingClient, ServiceError, login_names::is_name_of,
-};
+use super::{Caller, DirectoryService, LoginCredentials, ServiceError, login_names::is_name_of};
 
 /// Interval at which the use of the same access token is recorded again.
 const NOTED_FOR: Duration = Duration::from_secs(300);
@@ -49,7 +47,7 @@ impl DirectoryService {
     /// the token was recorded recently.
     pub(super) async fn recognize_token(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         login_name: Option<&LoginName>,
         given: &PresentedToken,
         purpose: TokenPurpose,
@@ -65,7 +63,7 @@ impl DirectoryService {
     /// recently. If it was not, the use is recorded now.
     pub(super) fn token_used(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         token: &AccountToken,
         account: &DirectoryObject,
     ) -> Result<(Principal, bool), ServiceError> {
@@ -73,7 +71,7 @@ impl DirectoryService {
             id: token.id,
             account: account.id,
         };
-        let noted = !self.noted_tokens.is_due(token.id, Instant::now());
+        let noted = !self.token_uses.is_due(token.id, Instant::now());
         if !noted {
             self.login_noted(self.known_login_line(caller, &principal)?, true);
             self.record_token_use(caller, token);
@@ -84,7 +82,7 @@ impl DirectoryService {
     /// Returns the access token and its account if the token is valid for this purpose.
     pub(super) fn good_token(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         login_name: Option<&LoginName>,
         given: &PresentedToken,
         purpose: TokenPurpose,
@@ -116,7 +114,7 @@ impl DirectoryService {
     /// error for the client.
     pub(super) async fn refuse_token(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         given: &PresentedToken,
     ) -> ServiceError {
         match self.count_wrong_token(caller, given).await {
@@ -131,7 +129,7 @@ impl DirectoryService {
     /// Counts a wrong secret for a token's id and for the client's address, unless one of them must already wait.
     pub(super) async fn count_wrong_token(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         given: &PresentedToken,
     ) -> Result<(), ServiceError> {
         let limits = self.limits()?;
@@ -143,7 +141,7 @@ impl DirectoryService {
     /// Records in the replicated state that an access token was used today, unless the state
     /// already says so. If the cluster cannot execute the command now, the next use of the token is
     /// recorded instead.
-    fn record_token_use(&self, caller: &RequestingClient, token: &AccountToken) {
+    fn record_token_use(&self, caller: &Caller, token: &AccountToken) {
         if token.should_store_use(self.clock.now()) {
             self.propose_use(caller, token.id);
         }
@@ -151,7 +149,7 @@ impl DirectoryService {
 
     /// Proposes a command that records the use of an access token, without waiting for the outcome.
     /// If the token does not exist, the command changes nothing.
-    pub(super) fn propose_use(&self, caller: &RequestingClient, token: TokenId) {
+    pub(super) fn propose_use(&self, caller: &Caller, token: TokenId) {
         let operation = Operation::NoteTokenUse { token };
         let command = self.command(&caller.address, Principal::Unauthenticated, None, operation);
         let node = self.node.clone();
@@ -161,7 +159,7 @@ impl DirectoryService {
 
 /// Returns the id of the account that a login names, without verifying the login.
 pub(super) fn claimed_account(
-    view: &DirectoryReadView,
+    view: &ReadView,
     login: &LoginCredentials,
 ) -> Result<Option<ObjectId>, ServiceError> {
     Ok(match login {

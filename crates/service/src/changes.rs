@@ -14,20 +14,20 @@ use std::{
 };
 
 use quorid_directory::{
-    AuthorizationAction, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObjectReader as _,
-    HistoryRecord, LOGIN_NAME, ObjectChangeRecord, ObjectId, ObjectSelector, Operation, PlantedBug,
-    Principal, Rejection, RequestId, Revision, Role, Schema, is_planted, last_record_of_deleted,
+    Action, ChangeAuthor, ChangeRecord, DirectoryHistoryReader as _, HistoryRecord, LOGIN_NAME,
+    ObjectId, ObjectSelector, ObjectView as _, Operation, PlantedBug, Principal, Rejection,
+    RequestId, Revision, Role, Schema, is_planted, last_record_of_deleted,
 };
 use quorid_runtime::{
     access::AccessDenied,
-    source::RateLimitedClientAddress,
+    source::SourceAddress,
     turns::{SEARCHES, turn},
 };
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
     bare_password::usable_roles, by_token,
 };
 /// Position at which the next page of an object's change history starts.
@@ -51,7 +51,7 @@ const WHAT: &str = "reading changes";
 
 /// Change of the directory, reduced to the parts that the client may see.
 #[derive(Debug)]
-pub struct ClientViewOfChange {
+pub struct VisibleChange {
     /// Revision at which the change was made.
     pub revision: Revision,
     /// Content of the change, without the parts that the client may not see.
@@ -68,19 +68,19 @@ pub struct ClientViewOfChange {
     pub schema: Schema,
 }
 
-impl ClientViewOfChange {
+impl VisibleChange {
     /// A change with all its parts, for somebody who can read the server's disk.
     pub fn unrestricted(
-        view: &DirectoryReadView,
+        view: &ReadView,
         revision: Revision,
         record: HistoryRecord,
     ) -> Result<Self, Fault> {
-        let sight = ChangeHistoryVisibility {
+        let visibility = ChangeHistoryVisibility {
             addresses: true,
             own: None,
             member_names: usize::MAX,
         };
-        shown(view, sight, revision, record)
+        client_view(view, visibility, revision, record)
     }
 }
 
@@ -97,7 +97,7 @@ pub struct ChangePageLimits {
 #[derive(Debug)]
 pub struct DirectoryChangesPage {
     /// Changes on this page of results, sorted by revision.
-    pub changes: Vec<ClientViewOfChange>,
+    pub changes: Vec<VisibleChange>,
     /// Revision up to which this page of results and the earlier pages contain every change.
     pub revision: Revision,
     /// Whether more changes follow after this page of results.
@@ -108,7 +108,7 @@ pub struct DirectoryChangesPage {
 #[derive(Debug)]
 pub struct ObjectChangesPage {
     /// Changes on this page of results, the newest first.
-    pub changes: Vec<ClientViewOfChange>,
+    pub changes: Vec<VisibleChange>,
     /// Position in the object's history at which the next page starts. None on the last page.
     pub next: Option<ObjectHistoryCursor>,
     /// Whether the object had older changes that were deleted from the history.
@@ -142,7 +142,7 @@ struct ChangeHistoryVisibility {
 pub struct ChangeSubscription {
     principal: Principal,
     /// The subscriber, without its credentials.
-    caller: RequestingClient,
+    caller: Caller,
     last: Revision,
     /// Whether the client has not received a message of the subscription yet. The first message is
     /// sent immediately and contains the starting revision.
@@ -163,14 +163,14 @@ impl DirectoryService {
     /// Returns up to `limit` changes of the directory after a revision, sorted by revision.
     pub async fn changes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         since: Revision,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<DirectoryChangesPage>, ServiceError> {
+    ) -> Result<AtRevision<DirectoryChangesPage>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         self.node.wait_applied(since).await?;
-        let action = AuthorizationAction::ReadHistory(None);
+        let action = Action::ReadHistory(None);
         let principal = self.authorize(caller, action, WHAT).await?;
         let view = self.node.read()?;
         let since = match since {
@@ -178,23 +178,23 @@ impl DirectoryService {
             since => since,
         };
         let page = self.page(&view, &principal, caller, since, limit);
-        ResultWithRevision::read_from(&view, page.await?)
+        AtRevision::read_from(&view, page.await?)
     }
 
     /// Returns the latest changes of the directory that this server has applied, the newest first.
     pub async fn latest_changes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         limits: ChangePageLimits,
-    ) -> Result<ResultWithRevision<Vec<ClientViewOfChange>>, ServiceError> {
+    ) -> Result<AtRevision<Vec<VisibleChange>>, ServiceError> {
         self.wait_until_fresh(caller, ReadConsistency::Stale)
             .await?;
-        let action = AuthorizationAction::ReadHistory(None);
+        let action = Action::ReadHistory(None);
         let principal = self.authorize(caller, action, WHAT).await?;
         let view = self.node.read()?;
-        let sight = ChangeHistoryVisibility {
+        let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
-            ..self.change_sight(caller, &view, &principal)?
+            ..self.change_visibility(caller, &view, &principal)?
         };
         let (mut changes, mut until) = (Vec::new(), view.revision()?);
         while changes.len() < limits.changes
@@ -203,23 +203,23 @@ impl DirectoryService {
             until = Revision(revision.0 - 1);
             if let Some(record) = view.recorded(revision)? {
                 yield_if_large(&record, caller.source()).await;
-                changes.push(shown(&view, sight, revision, record)?);
+                changes.push(client_view(&view, visibility, revision, record)?);
             }
         }
-        ResultWithRevision::read_from(&view, changes)
+        AtRevision::read_from(&view, changes)
     }
 
     /// Returns the change that was made at this revision.
     pub async fn change(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         revision: Revision,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ClientViewOfChange>, ServiceError> {
+    ) -> Result<AtRevision<VisibleChange>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let (record, principal) = self.readable(caller, revision).await?;
         let view = self.node.read()?;
-        let sight = self.change_sight(caller, &view, &principal)?;
+        let visibility = self.change_visibility(caller, &view, &principal)?;
         let floor = view.changes_floor()?;
         let record = match record {
             Some(record) => record,
@@ -229,14 +229,14 @@ impl DirectoryService {
             }
             None => return Err(ServiceError::NoChange { revision }),
         };
-        ResultWithRevision::read_from(&view, shown(&view, sight, revision, record)?)
+        AtRevision::read_from(&view, client_view(&view, visibility, revision, record)?)
     }
 
     /// Returns the change that was made at this revision, if there is one, after checking that the
     /// client may read the change.
     async fn readable(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         revision: Revision,
     ) -> Result<(Option<HistoryRecord>, Principal), ServiceError> {
         let view = self.node.read()?;
@@ -252,7 +252,7 @@ impl DirectoryService {
             Some(_) | None => None,
         };
         drop(view);
-        let action = AuthorizationAction::ReadHistory(own);
+        let action = Action::ReadHistory(own);
         let principal = self.authorize(caller, action, WHAT).await?;
         Ok((record, principal))
     }
@@ -261,10 +261,10 @@ impl DirectoryService {
     /// to read the old change and to make the new one. Returns the new change.
     pub async fn revert(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         revision: Revision,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<ClientViewOfChange>, ServiceError> {
+    ) -> Result<AtRevision<VisibleChange>, ServiceError> {
         self.update_rights(caller).await?;
         let (record, principal) = self.readable(caller, revision).await?;
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
@@ -283,21 +283,21 @@ impl DirectoryService {
             let floor = view.changes_floor()?;
             return Err(ServiceError::ChangesGone { since: made, floor });
         };
-        let sight = self.change_sight(caller, &view, &principal)?;
-        Ok(proposed.answer(shown(&view, sight, made, record)?))
+        let visibility = self.change_visibility(caller, &view, &principal)?;
+        Ok(proposed.answer(client_view(&view, visibility, made, record)?))
     }
 
     /// Returns the revisions of those changes that the client could undo now. Of many large changes of members, only the
     /// first ones are tried, because each try costs as much as the change.
     pub async fn revertible(
         &self,
-        caller: &RequestingClient,
-        changes: &[ClientViewOfChange],
+        caller: &Caller,
+        changes: &[VisibleChange],
     ) -> Result<BTreeSet<Revision>, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let (view, mut revertible) = (self.node.read()?, BTreeSet::new());
         let mut members_left = TRIED_MEMBERS_MAX;
-        for ClientViewOfChange {
+        for VisibleChange {
             revision, record, ..
         } in changes
         {
@@ -328,9 +328,9 @@ impl DirectoryService {
     /// Whether undoing a change would give the client's own account another login name, which it may not choose.
     fn is_forbidden_renaming(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         principal: &Principal,
-        record: &ObjectChangeRecord,
+        record: &ChangeRecord,
     ) -> Result<bool, ServiceError> {
         let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
         Ok(is_itself
@@ -342,31 +342,31 @@ impl DirectoryService {
     /// end of the previous page.
     pub async fn history(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         named: &ObjectSelector,
         from: Option<ObjectHistoryCursor>,
         limits: ChangePageLimits,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ObjectChangesPage>, ServiceError> {
+    ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
-        let id = self.known(named)?;
-        let action = AuthorizationAction::ReadHistory(id.as_ref().ok().copied());
+        let id = self.resolve_id(named)?;
+        let action = Action::ReadHistory(id.as_ref().ok().copied());
         let principal = self.authorize(caller, action, WHAT).await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
         let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
         let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
-        let sight = ChangeHistoryVisibility {
+        let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
-            ..self.change_sight(caller, &view, &principal)?
+            ..self.change_visibility(caller, &view, &principal)?
         };
         let mut changes = Vec::new();
         for (revision, record) in stretch.changes {
             let record = HistoryRecord::Object(record);
             yield_if_large(&record, caller.source()).await;
-            changes.push(shown(&view, sight, revision, record)?);
+            changes.push(client_view(&view, visibility, revision, record)?);
         }
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             value: ObjectChangesPage {
                 changes,
                 next: stretch.next,
@@ -379,17 +379,17 @@ impl DirectoryService {
     /// Starts a subscription to changes of the directory for a client.
     pub async fn watch_changes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         since: ChangeSubscriptionStart,
     ) -> Result<ChangeSubscription, ServiceError> {
         if let ChangeSubscriptionStart::Revision(since) = since {
             self.node.wait_applied(since).await?;
         }
-        let action = AuthorizationAction::ReadHistory(None);
+        let action = Action::ReadHistory(None);
         let principal = self.authorize(caller, action, WHAT).await?;
         // A subscription is counted after the client was authorized, so that refused clients use up
         // no slots.
-        let counted = self.watching()?;
+        let counted = self.count_watcher()?;
         let view = self.node.read()?;
         let floor = view.changes_floor()?;
         let last = match since {
@@ -403,7 +403,7 @@ impl DirectoryService {
         check_since(&view, last, floor)?;
         Ok(ChangeSubscription {
             principal,
-            caller: RequestingClient {
+            caller: Caller {
                 login: None,
                 ..caller.clone()
             },
@@ -437,7 +437,7 @@ impl DirectoryService {
             &watch.caller,
             &view,
             &watch.principal,
-            AuthorizationAction::ReadHistory(None),
+            Action::ReadHistory(None),
         )?;
         let page = self
             .page(
@@ -459,7 +459,7 @@ impl DirectoryService {
         self.watchers.load(Ordering::Relaxed)
     }
 
-    fn watching(&self) -> Result<SubscriptionCountGuard, ServiceError> {
+    fn count_watcher(&self) -> Result<SubscriptionCountGuard, ServiceError> {
         let before = self.watchers.fetch_add(1, Ordering::Relaxed);
         let counted = SubscriptionCountGuard(Arc::clone(&self.watchers));
         match before < WATCHERS_MAX {
@@ -472,15 +472,15 @@ impl DirectoryService {
     /// message.
     async fn page(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         principal: &Principal,
-        caller: &RequestingClient,
+        caller: &Caller,
         since: Revision,
         limit: usize,
     ) -> Result<DirectoryChangesPage, ServiceError> {
         let floor = view.changes_floor()?;
         check_since(view, since, floor)?;
-        let sight = self.change_sight(caller, view, principal)?;
+        let visibility = self.change_visibility(caller, view, principal)?;
         let (mut records, mut bytes, mut more) = (Vec::new(), 0, false);
         view.changes(since, |revision, record| {
             if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
@@ -500,7 +500,7 @@ impl DirectoryService {
         let mut changes = Vec::new();
         for (revision, record) in records {
             yield_if_large(&record, caller.source()).await;
-            changes.push(shown(view, sight, revision, record)?);
+            changes.push(client_view(view, visibility, revision, record)?);
         }
         Ok(DirectoryChangesPage {
             changes,
@@ -511,7 +511,10 @@ impl DirectoryService {
 
     /// Finds the id of an object by its name or id. Also finds deleted objects whose history is
     /// kept.
-    fn known(&self, named: &ObjectSelector) -> Result<Result<ObjectId, Rejection>, ServiceError> {
+    fn resolve_id(
+        &self,
+        named: &ObjectSelector,
+    ) -> Result<Result<ObjectId, Rejection>, ServiceError> {
         let view = self.node.read()?;
         let missing = match view.find(named)? {
             Ok(object) => return Ok(Ok(object.id)),
@@ -528,10 +531,10 @@ impl DirectoryService {
         Ok(was_there.then_some(*id).ok_or(missing))
     }
 
-    fn change_sight(
+    fn change_visibility(
         &self,
-        caller: &RequestingClient,
-        view: &DirectoryReadView,
+        caller: &Caller,
+        view: &ReadView,
         principal: &Principal,
     ) -> Result<ChangeHistoryVisibility, ServiceError> {
         if matches!(principal, Principal::Operator(_)) {
@@ -555,11 +558,7 @@ impl DirectoryService {
 /// Returns an error if changes after the revision `since` are missing. This happens if they were
 /// deleted from the history, or if `since` is a revision of another directory, from whose backup
 /// this directory was restored.
-fn check_since(
-    view: &DirectoryReadView,
-    since: Revision,
-    floor: Revision,
-) -> Result<(), ServiceError> {
+fn check_since(view: &ReadView, since: Revision, floor: Revision) -> Result<(), ServiceError> {
     let gone = match view.first_after_skipped(since)? {
         Some(before) => Some(before),
         None => (since < floor).then_some(floor),
@@ -571,12 +570,12 @@ fn check_since(
 }
 
 /// Whether the change belongs to the history of the object with this id.
-fn concerns(record: &ObjectChangeRecord, id: &ObjectId) -> bool {
+fn concerns(record: &ChangeRecord, id: &ObjectId) -> bool {
     record.changed(id) || record.mentions().any(|it| it == *id)
 }
 
 /// Lets other requests run if a change has many members, because reading their names takes milliseconds.
-async fn yield_if_large(record: &HistoryRecord, from: Option<RateLimitedClientAddress>) {
+async fn yield_if_large(record: &HistoryRecord, from: Option<SourceAddress>) {
     if record
         .object()
         .is_some_and(|it| it.members.len() > MEMBERS_AT_ONCE_MAX)
@@ -585,13 +584,13 @@ async fn yield_if_large(record: &HistoryRecord, from: Option<RateLimitedClientAd
     }
 }
 
-fn shown(
-    view: &DirectoryReadView,
-    sight: ChangeHistoryVisibility,
+fn client_view(
+    view: &ReadView,
+    visibility: ChangeHistoryVisibility,
     revision: Revision,
     mut record: HistoryRecord,
-) -> Result<ClientViewOfChange, Fault> {
-    if let (Some(own), HistoryRecord::Object(record)) = (sight.own, &mut record) {
+) -> Result<VisibleChange, Fault> {
+    if let (Some(own), HistoryRecord::Object(record)) = (visibility.own, &mut record) {
         // A change of a group is also in the history of each account that the change added or
         // removed. That account may see nothing else of the change.
         record.members.retain(|change| change.member == own);
@@ -606,7 +605,7 @@ fn shown(
     let of_object = record.object();
     let members = of_object.iter().flat_map(|record| &record.members);
     let members = members
-        .take(sight.member_names)
+        .take(visibility.member_names)
         .map(|change| name(&change.member));
     let members = members.collect::<Result<_, _>>()?;
     let actor = match &record.stamp().actor {
@@ -614,8 +613,8 @@ fn shown(
         ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => String::new(),
     };
     let of = of_object.map(|record| record.id);
-    let address = sight.addresses && sight.own.is_none_or(|own| Some(own) == of);
-    Ok(ClientViewOfChange {
+    let address = visibility.addresses && visibility.own.is_none_or(|own| Some(own) == of);
+    Ok(VisibleChange {
         revision,
         record,
         address,

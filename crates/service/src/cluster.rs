@@ -4,23 +4,21 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    AuthorizationAction, CertificateHolderName, CertificateRevocationByHolder, DirectorySetting,
-    FeatureLevel, Operation, Principal, RequestId, Revision, SettingChange, Time,
+    Action, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation, Principal,
+    RequestId, Revision, SettingChange, Time,
 };
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::{
-    ClusterMembershipChangeError, ObservedLeaderAndMembers, ServerStatus, ServerStatusCallback,
-    ServerStatusForPeers, StateBackupReader,
+    MembershipError, ObservedCluster, ServerStatus, ServerStatusCallback, ServerStatusForPeers,
+    StateBackupReader,
 };
 use quorid_runtime::audit::AuditLine;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::sync::watch;
 use tracing::info;
 
-use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-};
+use super::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
 
 /// Maximum time by which the time of a certificate revocation may be ahead of this server's clock,
 /// in ms.
@@ -28,10 +26,10 @@ const AHEAD_MAX_MS: u64 = 3_600_000;
 
 /// Certificate revocations: for each owner, certificates that were issued until the given time are
 /// refused.
-pub type RevocationTimesByHolder = BTreeMap<CertificateHolderName, Time>;
+pub type RevocationTimesByHolder = BTreeMap<HolderName, Time>;
 
 /// Channel with the leader and the members of the Raft cluster, updated at each change.
-pub type LeaderAndMembersReceiver = watch::Receiver<Arc<ObservedLeaderAndMembers>>;
+pub type ClusterWatch = watch::Receiver<Arc<ObservedCluster>>;
 
 /// Status of a server, with optional checksums of the server's state.
 #[derive(Debug)]
@@ -72,7 +70,7 @@ impl DirectoryService {
     /// Returns a channel with the leader and the members of the Raft cluster, which is updated at
     /// each change.
     #[must_use]
-    pub fn cluster(&self) -> LeaderAndMembersReceiver {
+    pub fn cluster(&self) -> ClusterWatch {
         self.node.cluster()
     }
 
@@ -104,7 +102,7 @@ impl DirectoryService {
     /// `digest`, also returns checksums of the server's state.
     pub async fn report(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         digest: bool,
         min_revision: Revision,
     ) -> Result<ServerStatusWithChecksums, ServiceError> {
@@ -112,8 +110,7 @@ impl DirectoryService {
             // The client is authorized by this server's own state, because clients also request
             // digests from followers.
             let what = "computing the digest of the directory";
-            self.authorize(caller, AuthorizationAction::Operate, what)
-                .await?;
+            self.authorize(caller, Action::Operate, what).await?;
         }
         self.node.wait_applied(min_revision).await?;
         let digest = if digest {
@@ -139,16 +136,14 @@ impl DirectoryService {
     /// `min_revision`. The client must encrypt a backup that contains the cluster secret.
     pub async fn backup(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         min_revision: Revision,
         with_secret: bool,
     ) -> Result<StateBackupReader, ServiceError> {
         // The client is authorized by this server's own state, because any server can make a
         // backup.
         let what = "making a backup of the directory";
-        let principal = self
-            .authorize(caller, AuthorizationAction::Operate, what)
-            .await?;
+        let principal = self.authorize(caller, Action::Operate, what).await?;
         self.node.wait_applied(min_revision).await?;
         let begin = async { Ok(self.node.backup(self.clock.now(), with_secret).await?) };
         let line = self.cluster_line(caller, &principal, "backup", "");
@@ -165,10 +160,10 @@ impl DirectoryService {
     /// Returns the cluster with the new server.
     pub async fn add_server(
         &self,
-        caller: &RequestingClient,
-        server: ServerNameAndAddresses,
+        caller: &Caller,
+        server: NamedServer,
         stays_learner: bool,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let name = server.name.clone();
         let add = self.node.add_server(server, stays_learner);
         self.change_members(caller, "add_server", &name, add).await
@@ -177,9 +172,9 @@ impl DirectoryService {
     /// Removes a server from the Raft cluster permanently. Its server id is never used again.
     pub async fn remove_server(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         name: &str,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let remove = self.node.remove_server(name);
         self.change_members(caller, "remove_server", name, remove)
             .await
@@ -189,13 +184,13 @@ impl DirectoryService {
     /// lost one was.
     pub async fn replace_server(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         replacement: ServerReplacementRequest,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let lost = replacement.lost.clone();
         let replace = async {
             let old = self.node.member(&lost)?.server;
-            let new = ServerNameAndAddresses {
+            let new = NamedServer {
                 name: replacement.name.unwrap_or(old.name),
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
                 client_address: replacement.client_address.unwrap_or(old.client_address),
@@ -209,14 +204,14 @@ impl DirectoryService {
     /// Changes the addresses of a server in the cluster. Missing addresses stay as they are.
     pub async fn move_server(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         name: &str,
         client_address: Option<String>,
         peer_address: Option<String>,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let change = async {
             let old = self.node.member(name)?.server;
-            let moved = ServerNameAndAddresses {
+            let moved = NamedServer {
                 name: old.name,
                 client_address: client_address.unwrap_or(old.client_address),
                 peer_address: peer_address.unwrap_or(old.peer_address),
@@ -231,9 +226,9 @@ impl DirectoryService {
     /// the most complete log becomes the leader.
     pub async fn transfer_leadership(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         to: Option<&str>,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let transfer = self.node.transfer_leadership(to);
         let name = to.unwrap_or_default();
         self.change_members(caller, "transfer_leadership", name, transfer)
@@ -243,8 +238,8 @@ impl DirectoryService {
     /// Returns the replicated settings of the directory with their values.
     pub async fn settings(
         &self,
-        caller: &RequestingClient,
-    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+        caller: &Caller,
+    ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let (view, _) = self
             .authorize_reader(caller, ReadConsistency::Linearizable)
             .await?;
@@ -254,10 +249,10 @@ impl DirectoryService {
     /// Changes replicated settings of the directory. Returns all settings.
     pub async fn change_settings(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         changes: Vec<SettingChange>,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+    ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing settings of the directory";
         let principal = self.operator(caller, what).await?;
         let by = principal.actor();
@@ -278,8 +273,8 @@ impl DirectoryService {
     /// Returns all revocations of certificates.
     pub async fn revocations(
         &self,
-        caller: &RequestingClient,
-    ) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
+        caller: &Caller,
+    ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "listing revoked certificates";
         self.operator(caller, what).await?;
         self.read_barrier(caller).await?;
@@ -290,11 +285,11 @@ impl DirectoryService {
     /// revocations.
     pub async fn revoke(
         &self,
-        caller: &RequestingClient,
-        holder: CertificateHolderName,
+        caller: &Caller,
+        holder: HolderName,
         issued_until: Option<Time>,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
+    ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "revoking certificates";
         let principal = self.operator(caller, what).await?;
         let by = principal.actor();
@@ -302,7 +297,7 @@ impl DirectoryService {
         // A revocation time far in the future would also revoke every certificate that is issued
         // until then.
         let most = Time(now.0 + AHEAD_MAX_MS);
-        let revocation = CertificateRevocationByHolder {
+        let revocation = HolderRevocation {
             holder,
             issued_until: issued_until.unwrap_or(now).min(most),
         };
@@ -320,10 +315,10 @@ impl DirectoryService {
     /// raises it to the highest level that all servers support. Returns the new level.
     pub async fn raise_level(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         to: Option<FeatureLevel>,
-    ) -> Result<ResultWithRevision<FeatureLevel>, ServiceError> {
-        let principal = self.operate(caller).await?;
+    ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
+        let principal = self.authorize_cluster_change(caller).await?;
         let line = self.cluster_line(caller, &principal, "raise_level", "");
         let command = |to| {
             self.command(
@@ -337,11 +332,11 @@ impl DirectoryService {
             let (value, outcome) = self.node.raise_level(to, command).await?;
             let revision = outcome.revision;
             match outcome.result {
-                Ok(_) => Ok(ResultWithRevision { value, revision }),
+                Ok(_) => Ok(AtRevision { value, revision }),
                 Err(rejection) => Err(ServiceError::rejected(rejection, revision)),
             }
         };
-        let tell = |raised: &ResultWithRevision<FeatureLevel>, line: &mut AuditLine| {
+        let tell = |raised: &AtRevision<FeatureLevel>, line: &mut AuditLine| {
             line.revision = raised.revision.0;
             line.display_name = format!("level {}", raised.value.0);
         };
@@ -352,12 +347,12 @@ impl DirectoryService {
     /// operator.
     async fn change_members(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         action: &'static str,
         server: &str,
-        change: impl Future<Output = Result<(), ClusterMembershipChangeError>>,
-    ) -> Result<Arc<ObservedLeaderAndMembers>, ServiceError> {
-        let principal = self.operate(caller).await?;
+        change: impl Future<Output = Result<(), MembershipError>>,
+    ) -> Result<Arc<ObservedCluster>, ServiceError> {
+        let principal = self.authorize_cluster_change(caller).await?;
         let line = self.cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
         let change = Box::pin(async { Ok(change.await?) });
@@ -365,24 +360,22 @@ impl DirectoryService {
         Ok(self.now())
     }
 
-    pub(super) async fn operate(
+    pub(super) async fn authorize_cluster_change(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
     ) -> Result<Principal, ServiceError> {
         let principal = self.operator(caller, "changing the cluster").await?;
         self.node.check_leader()?;
         Ok(principal)
     }
 
-    fn now(&self) -> Arc<ObservedLeaderAndMembers> {
+    fn now(&self) -> Arc<ObservedCluster> {
         Arc::clone(&self.node.cluster().borrow())
     }
 }
 
-fn revoked_in(
-    view: &DirectoryReadView,
-) -> Result<ResultWithRevision<RevocationTimesByHolder>, ServiceError> {
-    ResultWithRevision::read_from(view, view.revoked()?)
+fn revoked_in(view: &ReadView) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
+    AtRevision::read_from(view, view.revoked()?)
 }
 
 /// A setting of the directory, as it applies at the directory's feature level.
@@ -396,9 +389,7 @@ pub struct SettingValue {
     pub default: u64,
 }
 
-fn settings_in(
-    view: &DirectoryReadView,
-) -> Result<ResultWithRevision<Vec<SettingValue>>, ServiceError> {
+fn settings_in(view: &ReadView) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
     let level = view.level()?;
     let values = DirectorySetting::ALL.map(|setting| {
         Ok(SettingValue {
@@ -407,5 +398,5 @@ fn settings_in(
             default: setting.default_at(level),
         })
     });
-    ResultWithRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
+    AtRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
 }

@@ -2,24 +2,23 @@
 //! permanently.
 
 use quorid_directory::{
-    AuthorizationAction, ChangeMetadata, DirectoryObjectReader as _, LoginName,
-    LoginNameReservation, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector,
-    Operation, Principal, RequestId, Revision, Time,
+    Action, ChangeMetadata, Effect, LoginName, LoginNameReservation, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, RequestId, Revision, Time,
 };
 use tracing::info;
 
 use super::{
-    ClientViewOfObject, DirectoryService, ListPage, PAGE_BYTES_MAX, ReadConsistency,
-    RequestingClient, ResultWithRevision, ServiceError,
+    AtRevision, Caller, DirectoryService, ListPage, PAGE_BYTES_MAX, ReadConsistency, ServiceError,
+    VisibleObject,
 };
 
 const READING: &str = "reading what was deleted";
 
 /// Deleted account or group, reduced to the parts that the client may see.
 #[derive(Debug)]
-pub struct ClientViewOfDeletedObject {
+pub struct VisibleTombstone {
     /// Last version of the deleted object.
-    pub shown: ClientViewOfObject,
+    pub shown: VisibleObject,
     /// Time and author of the object's deletion.
     pub deleted: ChangeMetadata,
     /// Login name of the account that deleted the object, if it exists.
@@ -46,20 +45,19 @@ impl DirectoryService {
     /// Returns up to `limit` deleted objects whose id is greater than `after`.
     pub async fn deleted(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         after: Option<ObjectId>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ListPage<ClientViewOfDeletedObject, ObjectId>>, ServiceError>
-    {
+    ) -> Result<AtRevision<ListPage<VisibleTombstone, ObjectId>>, ServiceError> {
         let principal = self.who_reads_deleted(caller, consistency).await?;
         let view = self.node.read()?;
-        let sight = self.sight(caller, &view, &principal)?;
+        let visibility = self.visibility(caller, &view, &principal)?;
         let (tombstones, more) = view.deleted(after.as_ref(), limit, PAGE_BYTES_MAX)?;
         let mut objects = Vec::with_capacity(tombstones.len());
         for tombstone in tombstones {
-            let shown = sight.show(tombstone.object);
-            objects.push(ClientViewOfDeletedObject {
+            let shown = visibility.show(tombstone.object);
+            objects.push(VisibleTombstone {
                 actor: shown.actor_name(&view, &tombstone.deleted)?,
                 shown,
                 deleted: tombstone.deleted,
@@ -68,24 +66,24 @@ impl DirectoryService {
             });
         }
         let page = ListPage::new(objects, more, |last| last.shown.object.id);
-        ResultWithRevision::read_from(&view, page)
+        AtRevision::read_from(&view, page)
     }
 
     /// Restores a deleted account or group and returns it.
     pub async fn restore(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         target: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.check_before_proposal(caller, request).await?;
         self.update_rights(caller).await?;
         let found = self.node.read()?.find_deleted(&target)?;
         let action = match &found {
-            Ok(tombstone) => AuthorizationAction::Restore(&tombstone.object),
+            Ok(tombstone) => Action::Restore(&tombstone.object),
             // The error that a deleted object does not exist is shown only to clients that would
             // have the right to restore it.
-            Err(_) => AuthorizationAction::ReadHistory(None),
+            Err(_) => Action::ReadHistory(None),
         };
         let is_open = self.access.anonymous_can_write();
         let what = "restoring what was deleted";
@@ -102,17 +100,17 @@ impl DirectoryService {
     /// Removes a deleted account or group permanently. Returns the kind of the object.
     pub async fn purge(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         target: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<Option<ObjectKind>>, ServiceError> {
+    ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
         let what = "erasing what was deleted";
         let principal = self.operator(caller, what).await?;
         let by = principal.actor();
         let operation = Operation::Purge { target };
         let proposed = self.propose_any(caller, principal, request, operation);
         let purged = proposed.await?;
-        let ObjectOrDirectoryChangeSummary::Object(change) = purged.effect else {
+        let Effect::Object(change) = purged.effect else {
             return Ok(purged.answer(None));
         };
         let (id, revision) = (change.id, purged.revision.0);
@@ -124,12 +122,11 @@ impl DirectoryService {
     /// owners.
     pub async fn reserved_names(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         after: Option<LoginNameReservation>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError>
-    {
+    ) -> Result<AtRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError> {
         self.who_reads_deleted(caller, consistency).await?;
         let view = self.node.read()?;
         let (reserved, more) = view.reserved(after.as_ref(), limit)?;
@@ -143,16 +140,16 @@ impl DirectoryService {
             });
         }
         let page = ListPage::new(names, more, |last| last.reserved.clone());
-        ResultWithRevision::read_from(&view, page)
+        AtRevision::read_from(&view, page)
     }
 
     /// Ends the reservation of a login name before its time.
     pub async fn free_name(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         name: LoginName,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<()>, ServiceError> {
+    ) -> Result<AtRevision<()>, ServiceError> {
         let principal = self.operator(caller, "freeing a reserved name").await?;
         let by = principal.actor();
         let operation = Operation::FreeName { name: name.clone() };
@@ -165,11 +162,11 @@ impl DirectoryService {
 
     async fn who_reads_deleted(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<Principal, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
-        let action = AuthorizationAction::ReadHistory(None);
+        let action = Action::ReadHistory(None);
         self.authorize(caller, action, READING).await
     }
 }

@@ -4,11 +4,11 @@
 //! entries of the Raft log, whether its disk has space or not.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, DirectoryStateReader as _, Operation,
-    PlantedBug, RequestId, is_planted,
+    AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, StateView as _,
+    is_planted,
 };
 
-use super::{DirectoryService, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, ServiceError};
 
 /// Maximum size of the new attribute values in one change while disks are almost full, in bytes.
 /// This is enough for a name, a status or an address.
@@ -26,15 +26,11 @@ fn needs_disk_space(operation: &Operation) -> bool {
     adds_members || edits.iter().map(added_bytes).sum::<usize>() > EDIT_BYTES_MAX
 }
 
-fn added_bytes(edit: &AttributeValuesEdit) -> usize {
+fn added_bytes(edit: &AttributeEdit) -> usize {
     let bytes = |value: &AttributeValue| value.as_text().map_or(size_of::<u64>(), str::len);
     match &edit.action {
-        AttributeEditAction::Add(values) | AttributeEditAction::Replace(values) => {
-            values.iter().map(bytes).sum()
-        }
-        AttributeEditAction::Remove(_)
-        | AttributeEditAction::Clear
-        | AttributeEditAction::Assign => 0,
+        EditAction::Add(values) | EditAction::Replace(values) => values.iter().map(bytes).sum(),
+        EditAction::Remove(_) | EditAction::Clear | EditAction::Assign => 0,
     }
 }
 
@@ -44,7 +40,7 @@ impl DirectoryService {
     /// attempt, which is then returned.
     pub(super) async fn check_growth(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         request: Option<RequestId>,
         operation: &Operation,
     ) -> Result<(), ServiceError> {
@@ -70,8 +66,8 @@ impl DirectoryService {
 #[cfg(test)]
 mod tests {
     use quorid_directory::{
-        AttributeValuesEdit, GroupMemberEdits, LOGIN_NAME, LoginName, ObjectSelector,
-        PasswordHashChange, REAL_NAME,
+        AttributeEdit, GroupMemberEdits, HashChange, LOGIN_NAME, LoginName, ObjectSelector,
+        REAL_NAME,
     };
 
     use super::*;
@@ -81,13 +77,13 @@ mod tests {
             target: ana(),
             expected_version: None,
             edits: vec![
-                AttributeValuesEdit::set(LOGIN_NAME, AttributeValue::Text("x".repeat(bytes / 2))),
-                AttributeValuesEdit::set(
+                AttributeEdit::set(LOGIN_NAME, AttributeValue::Text("x".repeat(bytes / 2))),
+                AttributeEdit::set(
                     REAL_NAME,
                     AttributeValue::Text("x".repeat(bytes - bytes / 2)),
                 ),
             ],
-            verifier: PasswordHashChange::Remove,
+            verifier: HashChange::Remove,
             members: None,
         }
     }
@@ -101,7 +97,7 @@ mod tests {
             target: ana(),
             expected_version: None,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(GroupMemberEdits { add, remove }),
         }
     }

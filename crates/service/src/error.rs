@@ -3,9 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorid_directory::{Rejection, Revision};
-use quorid_node::{
-    BackupError, ClusterMembershipChangeError, ServerUnavailable, VotersShortOfDiskSpace,
-};
+use quorid_node::{BackupError, MembershipError, ServerUnavailable, VotersShortOfDiskSpace};
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
 use quorid_storage::Fault;
@@ -42,7 +40,7 @@ pub enum ServiceError {
     Unavailable(#[from] ServerUnavailable),
     /// The requested change of the cluster's members is not possible.
     #[error(transparent)]
-    Membership(#[from] ClusterMembershipChangeError),
+    Membership(#[from] MembershipError),
     /// The requested changes have been deleted from the change history.
     #[error(
         "changes up to revision {floor} are not kept any more, and those after {since} were asked for; \

@@ -9,9 +9,9 @@ mod login;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, LoginMethod, LoginRequirement, MAIL, ObjectId, ObjectKind,
-    ObjectSelector, Operation, Principal, Rejection, RequestId, Role, Time, TokenId, TokenPurpose,
+    AccountToken, Action, DirectorySetting, LoginMethod, LoginRequirement, MAIL, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
+    StateView as _, Time, TokenId, TokenPurpose,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
@@ -26,8 +26,8 @@ pub use self::{
     },
 };
 use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError, SsoApp,
-    WebConsoleUser, bare_password::usable_roles,
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, SessionUser, SsoApp,
+    bare_password::usable_roles,
 };
 
 /// Reason why a login with a second factor, or the enrolment of one, failed.
@@ -105,10 +105,10 @@ impl DirectoryService {
     /// Lists the second factors of an account, for its owner and for clients with a role.
     pub async fn second_factors(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         named: &ObjectSelector,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<AccountSecondFactors>, ServiceError> {
+    ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let reader = match caller.operator {
             Some(_) => None,
@@ -140,7 +140,7 @@ impl DirectoryService {
             devices,
             is_required: LoginRequirement::SecondFactor.applies_to(&view, &account.id)?,
         };
-        Ok(ResultWithRevision { value, revision })
+        Ok(AtRevision { value, revision })
     }
 
     /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the
@@ -155,7 +155,7 @@ impl DirectoryService {
     /// Removes one of the second factors of the person who is logged in.
     pub async fn remove_own_factor(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         factor: TokenId,
     ) -> Result<(), ServiceError> {
         let principal = self.authenticate(caller).await?;
@@ -171,10 +171,10 @@ impl DirectoryService {
     /// Removes all second factors and remembered devices of an account, and ends its sessions.
     pub async fn reset_factors(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         named: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<SecondFactorReset>, ServiceError> {
+    ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting second factors";
         self.update_rights(caller).await?;
         let found = self.node.read()?.find(&named)?;
@@ -183,8 +183,8 @@ impl DirectoryService {
             Err(_) if caller.has_login() => self.authenticate(caller).await?,
             found => {
                 let action = match found {
-                    Ok(account) => AuthorizationAction::ChangeFactors(account),
-                    Err(_) => AuthorizationAction::Create(ObjectKind::Service, &[]),
+                    Ok(account) => Action::ChangeFactors(account),
+                    Err(_) => Action::Create(ObjectKind::Service, &[]),
                 };
                 self.authorize(caller, action, WHAT).await?
             }
@@ -196,7 +196,7 @@ impl DirectoryService {
         };
         self.check_before_proposal(caller, request).await?;
         let proposed = self.propose(caller, principal, request, operation);
-        let ResultWithRevision { value, revision } = proposed.await?;
+        let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
         // A dry run returns the revision of the state that it read, and changes the account at the next one.
         let had_factors = match caller.dry_run {
@@ -213,14 +213,14 @@ impl DirectoryService {
             mail_address: account.text(MAIL).to_owned(),
             had_factors,
         };
-        Ok(ResultWithRevision { value, revision })
+        Ok(AtRevision { value, revision })
     }
 
     /// Returns a requirement of the app or the person that the person's login does not meet.
     pub fn unmet_login_requirement(
         &self,
         app: &SsoApp,
-        user: &WebConsoleUser,
+        user: &SessionUser,
     ) -> Result<Option<LoginRequirement>, ServiceError> {
         let view = self.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
@@ -243,7 +243,7 @@ impl DirectoryService {
     /// Refuses the correct password of a person who needs a second factor, unless the interface asks for one.
     pub(super) fn check_password_is_enough(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
         let Principal::Account { id, .. } = principal else {

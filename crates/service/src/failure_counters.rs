@@ -20,7 +20,7 @@ use quorid_directory::{
     PresentedToken, Revision, TokenId,
 };
 use quorid_passwords::PasswordHashPriority;
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_runtime::source::SourceAddress;
 use quorid_storage::Fault;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
@@ -61,9 +61,9 @@ impl WrongPasswordLimits {
 /// Target of a login: an account, or a login name without an account. Wrong passwords for both are counted in the same
 /// way, so the delays do not reveal whether the account exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct LoginAccountOrNameKey([u8; 16]);
+pub(super) struct LoginTarget([u8; 16]);
 
-impl LoginAccountOrNameKey {
+impl LoginTarget {
     pub(super) fn of_account(account: &DirectoryObject) -> Self {
         Self(*account.id.as_bytes())
     }
@@ -106,7 +106,7 @@ impl LoginAccountOrNameKey {
 pub(super) struct WrongPasswordDigest(pub(super) u64);
 
 impl WrongPasswordDigest {
-    pub(super) fn of(target: LoginAccountOrNameKey, password: &ClearTextPassword) -> Self {
+    pub(super) fn of(target: LoginTarget, password: &ClearTextPassword) -> Self {
         let digest = Sha256::new_with_prefix(b"quorid wrong password")
             .chain_update(target.0)
             .chain_update(password.expose())
@@ -125,22 +125,22 @@ impl WrongPasswordDigest {
 
 /// Account or login name of a login attempt, and the address of the client.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LoginAccountKeyAndClientAddress {
-    pub(super) target: LoginAccountOrNameKey,
-    pub(super) source: Option<RateLimitedClientAddress>,
+pub(super) struct AttemptOrigin {
+    pub(super) target: LoginTarget,
+    pub(super) source: Option<SourceAddress>,
     /// Whether many people share the client address. Then the address has no counter for wrong passwords.
     pub(super) shared: bool,
 }
 
 /// Key of a counter for wrong passwords.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum WrongPasswordCounterKey {
-    Target(LoginAccountOrNameKey),
-    Familiar(LoginAccountOrNameKey, RateLimitedClientAddress),
-    Source(RateLimitedClientAddress),
+pub(super) enum CounterKey {
+    Target(LoginTarget),
+    Familiar(LoginTarget, SourceAddress),
+    Source(SourceAddress),
 }
 
-impl WrongPasswordCounterKey {
+impl CounterKey {
     fn free(self) -> u32 {
         match self {
             Self::Target(_) | Self::Familiar(..) => FREE_FOR_ACCOUNT,
@@ -171,32 +171,32 @@ pub(super) struct UpdatedWrongPasswordCount {
 
 #[derive(Debug, Default)]
 pub(super) struct WrongPasswordCounterTable {
-    counts: HashMap<WrongPasswordCounterKey, WrongPasswordCounterEntry>,
+    counts: HashMap<CounterKey, WrongPasswordCounterEntry>,
     /// Time of the last successful login for each pair of account and client address.
-    familiar: HashMap<(LoginAccountOrNameKey, RateLimitedClientAddress), Instant>,
+    familiar: HashMap<(LoginTarget, SourceAddress), Instant>,
     /// Random key for hashing the digests of wrong passwords in memory.
     key: RandomState,
 }
 
 impl WrongPasswordCounterTable {
     /// Returns the key of the counter that counts wrong passwords of this login attempt.
-    pub(super) fn by(&self, origin: LoginAccountKeyAndClientAddress) -> WrongPasswordCounterKey {
+    pub(super) fn counter_key(&self, origin: AttemptOrigin) -> CounterKey {
         let source = origin.source;
         let familiar = source.filter(|it| self.familiar.contains_key(&(origin.target, *it)));
         match familiar {
-            Some(source) => WrongPasswordCounterKey::Familiar(origin.target, source),
-            None => WrongPasswordCounterKey::Target(origin.target),
+            Some(source) => CounterKey::Familiar(origin.target, source),
+            None => CounterKey::Target(origin.target),
         }
     }
 
     /// Returns the priority with which the password of a login attempt may be checked now, or the time to wait first.
     pub(super) fn check_delay(
         &self,
-        origin: LoginAccountKeyAndClientAddress,
+        origin: AttemptOrigin,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> Result<PasswordHashPriority, Duration> {
-        let own = self.by(origin);
+        let own = self.counter_key(origin);
         let all = [Some(own), by_source(origin, own)];
         let counts = all.into_iter().flatten();
         let counts = counts.filter_map(|by| Some((by, self.count(by, limits, now)?)));
@@ -210,29 +210,29 @@ impl WrongPasswordCounterTable {
             return Err(until - now);
         }
         Ok(match own {
-            WrongPasswordCounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
-            WrongPasswordCounterKey::Familiar(..)
-            | WrongPasswordCounterKey::Target(_)
-            | WrongPasswordCounterKey::Source(_) => PasswordHashPriority::Unknown {
-                from: origin.source.filter(|_| !origin.shared),
-                failures,
-            },
+            CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
+            CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
+                PasswordHashPriority::Unknown {
+                    from: origin.source.filter(|_| !origin.shared),
+                    failures,
+                }
+            }
         })
     }
 
     /// Whether recent wrong passwords were counted for the account.
     pub(super) fn has_failures(
         &self,
-        origin: LoginAccountKeyAndClientAddress,
+        origin: AttemptOrigin,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> bool {
-        self.count(self.by(origin), limits, now).is_some()
+        self.count(self.counter_key(origin), limits, now).is_some()
     }
 
     /// Records the revision at which the account was locked on all servers.
-    pub(super) fn record_lock(&mut self, origin: LoginAccountKeyAndClientAddress, at: Revision) {
-        let own = self.by(origin);
+    pub(super) fn record_lock(&mut self, origin: AttemptOrigin, at: Revision) {
+        let own = self.counter_key(origin);
         if let Some(count) = self.counts.get_mut(&own) {
             count.locked = Some(at);
         }
@@ -240,12 +240,8 @@ impl WrongPasswordCounterTable {
 
     /// Resets an account's counter of wrong passwords if somebody has unlocked the account.
     /// `version` is a version of the account in which it is not locked.
-    pub(super) fn reset_if_unlocked(
-        &mut self,
-        origin: LoginAccountKeyAndClientAddress,
-        version: Revision,
-    ) {
-        let own = self.by(origin);
+    pub(super) fn reset_if_unlocked(&mut self, origin: AttemptOrigin, version: Revision) {
+        let own = self.counter_key(origin);
         let locked = self.counts.get(&own).and_then(|count| count.locked);
         if locked.is_some_and(|at| at < version) {
             self.counts.remove(&own);
@@ -253,21 +249,17 @@ impl WrongPasswordCounterTable {
     }
 
     /// Records that a client logged in with the correct password.
-    pub(super) fn record_success(&mut self, origin: LoginAccountKeyAndClientAddress, now: Instant) {
+    pub(super) fn record_success(&mut self, origin: AttemptOrigin, now: Instant) {
         // Only the counter for this pair of account and client address is reset. If a login also reset the account's
         // counter for all other addresses, attackers would get new attempts each time.
-        if let own @ WrongPasswordCounterKey::Familiar(..) = self.by(origin) {
+        if let own @ CounterKey::Familiar(..) = self.counter_key(origin) {
             self.counts.remove(&own);
         }
         self.record_known_address(origin, now);
     }
 
     /// Records that a client has logged in to the account from this address.
-    pub(super) fn record_known_address(
-        &mut self,
-        origin: LoginAccountKeyAndClientAddress,
-        now: Instant,
-    ) {
+    pub(super) fn record_known_address(&mut self, origin: AttemptOrigin, now: Instant) {
         if let Some(source) = origin.source {
             make_room(&mut self.familiar, |last| *last);
             self.familiar.insert((origin.target, source), now);
@@ -277,12 +269,12 @@ impl WrongPasswordCounterTable {
     /// Counts a wrong password, unless it is the same as the last wrong one.
     pub(super) fn record_failure(
         &mut self,
-        origin: LoginAccountKeyAndClientAddress,
+        origin: AttemptOrigin,
         password: WrongPasswordDigest,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> UpdatedWrongPasswordCount {
-        let own = self.by(origin);
+        let own = self.counter_key(origin);
         let password = self.key.hash_one(password);
         if let Some(count) = self.count(own, limits, now)
             && count.password == password
@@ -304,7 +296,7 @@ impl WrongPasswordCounterTable {
 
     fn add(
         &mut self,
-        by: WrongPasswordCounterKey,
+        by: CounterKey,
         password: u64,
         limits: WrongPasswordLimits,
         now: Instant,
@@ -328,7 +320,7 @@ impl WrongPasswordCounterTable {
 
     fn count(
         &self,
-        by: WrongPasswordCounterKey,
+        by: CounterKey,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> Option<&WrongPasswordCounterEntry> {
@@ -340,27 +332,16 @@ impl WrongPasswordCounterTable {
 /// Returns the key of the counter for the client address. `None` if the account has logged in from this address before,
 /// so that other people at the address cannot delay the account's owner. Also `None` for addresses that many people
 /// share.
-fn by_source(
-    origin: LoginAccountKeyAndClientAddress,
-    own: WrongPasswordCounterKey,
-) -> Option<WrongPasswordCounterKey> {
+fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
     match own {
-        WrongPasswordCounterKey::Target(_) if !origin.shared => {
-            origin.source.map(WrongPasswordCounterKey::Source)
-        }
-        WrongPasswordCounterKey::Target(_)
-        | WrongPasswordCounterKey::Familiar(..)
-        | WrongPasswordCounterKey::Source(_) => None,
+        CounterKey::Target(_) if !origin.shared => origin.source.map(CounterKey::Source),
+        CounterKey::Target(_) | CounterKey::Familiar(..) | CounterKey::Source(_) => None,
     }
 }
 
 /// Returns the login delay after this number of wrong passwords.
-fn delay_after(
-    by: WrongPasswordCounterKey,
-    failures: u32,
-    limits: WrongPasswordLimits,
-) -> Duration {
-    let counts_for_account = !matches!(by, WrongPasswordCounterKey::Source(_));
+fn delay_after(by: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Duration {
+    let counts_for_account = !matches!(by, CounterKey::Source(_));
     if counts_for_account && limits.failures_max > 0 && failures >= limits.failures_max {
         return limits.lock;
     }
@@ -395,17 +376,17 @@ mod tests {
         lock: Duration::from_secs(900),
     };
 
-    fn origin(account: u16, address: &str) -> LoginAccountKeyAndClientAddress {
+    fn origin(account: u16, address: &str) -> AttemptOrigin {
         let mut id = [0; 16];
         id[..2].copy_from_slice(&account.to_be_bytes());
-        LoginAccountKeyAndClientAddress {
-            target: LoginAccountOrNameKey(id),
-            source: RateLimitedClientAddress::parse(&format!("{address}:50000")),
+        AttemptOrigin {
+            target: LoginTarget(id),
+            source: SourceAddress::parse(&format!("{address}:50000")),
             shared: false,
         }
     }
 
-    fn mark(origin: LoginAccountKeyAndClientAddress, typed: &str) -> WrongPasswordDigest {
+    fn mark(origin: AttemptOrigin, typed: &str) -> WrongPasswordDigest {
         WrongPasswordDigest::of(
             origin.target,
             &ClearTextPassword::parse(typed).expect("valid"),
@@ -415,7 +396,7 @@ mod tests {
     /// Simulates password guesses as often as the delays allow. Returns the delay before each guess, in seconds.
     fn guess(
         guesses: &mut WrongPasswordCounterTable,
-        origin: LoginAccountKeyAndClientAddress,
+        origin: AttemptOrigin,
         times: u32,
         now: &mut Instant,
     ) -> Vec<u64> {
@@ -515,7 +496,7 @@ mod tests {
         let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
         guesses.record_success(origin(0, "10.0.0.1"), now);
         for (shared, address) in [(false, "10.0.0.1"), (true, "10.0.0.2")] {
-            let at = |account| LoginAccountKeyAndClientAddress {
+            let at = |account| AttemptOrigin {
                 shared,
                 ..origin(account, address)
             };
@@ -542,15 +523,15 @@ mod tests {
         guess(&mut guesses, victim, 6, &mut now);
         let names = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
         for name in 0..names {
-            let source = RateLimitedClientAddress::parse(&format!(
+            let source = SourceAddress::parse(&format!(
                 "[2001:db8:{:x}:{:x}::]:1",
                 name >> 16,
                 name & 0xffff
             ));
             let mut target = [7; 16];
             target[..4].copy_from_slice(&name.to_be_bytes());
-            let other = LoginAccountKeyAndClientAddress {
-                target: LoginAccountOrNameKey(target),
+            let other = AttemptOrigin {
+                target: LoginTarget(target),
                 source,
                 shared: false,
             };

@@ -7,17 +7,14 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use quorid_directory::{
-    DirectoryObject, DirectoryObjectReader as _, MAIL, ObjectSelector, Principal, Time,
-};
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_directory::{DirectoryObject, MAIL, ObjectSelector, ObjectView as _, Principal, Time};
+use quorid_runtime::source::SourceAddress;
 use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
 use super::{
-    DirectoryService, RequestingClient, ServiceError, TokenCreationRequest,
-    login_names::find_by_name_or_mail,
+    Caller, DirectoryService, ServiceError, TokenCreationRequest, login_names::find_by_name_or_mail,
 };
 
 /// Validity of a password link that was sent by mail, in ms.
@@ -44,11 +41,11 @@ pub struct PasswordResetLinkMail {
 
 /// Times of recent requests for password links, by client address.
 #[derive(Debug, Default)]
-pub(super) struct PasswordResetRateLimiter(Mutex<HashMap<RateLimitedClientAddress, Vec<Instant>>>);
+pub(super) struct PasswordResetRateLimiter(Mutex<HashMap<SourceAddress, Vec<Instant>>>);
 
 impl PasswordResetRateLimiter {
     /// Whether this client address may request another password link. Records the request if so.
-    fn may(&self, source: RateLimitedClientAddress, now: Instant) -> bool {
+    fn try_admit(&self, source: SourceAddress, now: Instant) -> bool {
         let mut all = self.0.lock();
         let is_recent = |asked: &Instant| now < *asked + DAY;
         if all.len() >= SOURCES_MAX && !all.contains_key(&source) {
@@ -71,16 +68,16 @@ impl DirectoryService {
     /// Creates a password link for the account with this login name or mail address. Returns none
     /// if the account does not exist, has no mail address, is disabled, expired or not valid yet,
     /// if too many links were requested, or if the command fails.
-    pub async fn forgotten(
+    pub async fn create_reset_mail(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         named: &str,
     ) -> Result<Option<PasswordResetLinkMail>, ServiceError> {
         let source = caller.source();
         // For client addresses that many people share, only the limit of password links for each
         // account applies.
         let source = source.filter(|source| !self.passwords.shares(*source));
-        if source.is_some_and(|source| !self.asked_for_mail.may(source, Instant::now())) {
+        if source.is_some_and(|source| !self.asked_for_mail.try_admit(source, Instant::now())) {
             info!(event = "link_not_mailed", address = %caller.address, "no password link sent: too many requests from {}", caller.address);
             return Ok(None);
         }
@@ -136,18 +133,16 @@ mod tests {
     fn requests_for_links_are_limited_by_address_in_bounded_memory() {
         let asked = PasswordResetRateLimiter::default();
         let now = Instant::now();
-        let source = |number: u32| {
-            RateLimitedClientAddress::of(std::net::Ipv4Addr::from_bits(number).into())
-        };
-        let first = (0..2 * FROM_SOURCE_MAX).filter(|_| asked.may(source(1), now));
+        let source = |number: u32| SourceAddress::of(std::net::Ipv4Addr::from_bits(number).into());
+        let first = (0..2 * FROM_SOURCE_MAX).filter(|_| asked.try_admit(source(1), now));
         assert_eq!(first.count(), FROM_SOURCE_MAX);
-        assert!(asked.may(source(2), now));
-        assert!(asked.may(source(1), now + DAY));
+        assert!(asked.try_admit(source(2), now));
+        assert!(asked.try_admit(source(1), now + DAY));
         // When the limit of remembered client addresses is reached, a new address is accepted and
         // the oldest one is removed.
         let many = 10..10 + u32::try_from(SOURCES_MAX).expect("few");
         for number in many {
-            assert!(asked.may(source(number), now + DAY), "{number}");
+            assert!(asked.try_admit(source(number), now + DAY), "{number}");
         }
         let remembered = asked.0.lock().len();
         assert_eq!(remembered, SOURCES_MAX);

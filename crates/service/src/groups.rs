@@ -1,17 +1,15 @@
 //! Groups: clients read those that are visible to them; operators and user managers change them.
 
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, AuthorizationAction, DirectoryObject,
-    DirectoryObjectReader as _, FeatureLevel, GROUP_NAME, GroupMemberEdits, GroupMembership,
-    ObjectId, ObjectKind, ObjectSelector, Operation, PasswordChangeToAuthorize, PasswordHashChange,
-    Principal, RequestId, UniqueValueKey,
+    Action, AttributeSyntax, AttributeValue, DirectoryObject, FeatureLevel, GROUP_NAME,
+    GroupMemberEdits, GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector,
+    ObjectView as _, Operation, PasswordAction, Principal, RequestId, UniqueValueKey,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 
 use super::{
-    ClientViewOfObject, DirectoryService, ListPage, ObjectChangeRequest, ObjectDeletionRequest,
-    PAGE_BYTES_MAX, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-    audit::refused, existing,
+    AtRevision, Caller, ChangeRequest, DeleteRequest, DirectoryService, ListPage, PAGE_BYTES_MAX,
+    ReadConsistency, ServiceError, VisibleObject, audit::refused, find_existing,
 };
 
 /// Member of a group.
@@ -29,15 +27,15 @@ impl DirectoryService {
     /// Changes the attributes and members of a group.
     pub(super) async fn modify_group(
         &self,
-        caller: &RequestingClient,
-        change: ObjectChangeRequest,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        caller: &Caller,
+        change: ChangeRequest,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let target = change.target.clone();
         let operation = Operation::Change {
             target: change.target,
             expected_version: change.expected_version,
             edits: change.edits,
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: change.members,
         };
         let authorized = self.authorize_group_change(caller, &target, &operation);
@@ -51,9 +49,9 @@ impl DirectoryService {
     /// Deletes a group. Returns its last version.
     pub(super) async fn delete_group(
         &self,
-        caller: &RequestingClient,
-        removal: ObjectDeletionRequest,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        caller: &Caller,
+        removal: DeleteRequest,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let operation = Operation::Delete {
             target: removal.target.clone(),
             expected_version: removal.expected_version,
@@ -70,7 +68,7 @@ impl DirectoryService {
     /// Raft log. But only clients that may create such a group can propose the command.
     async fn authorize_group_change(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         target: &ObjectSelector,
         operation: &Operation,
     ) -> Result<Principal, ServiceError> {
@@ -81,10 +79,12 @@ impl DirectoryService {
         self.read_barrier(caller).await?;
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
-        let found = self.sight(caller, &view, &principal)?.find(&view, target)?;
+        let found = self
+            .visibility(caller, &view, &principal)?
+            .find(&view, target)?;
         let actions = match &found {
             Ok(group) => group_actions(group, operation),
-            Err(_) => vec![AuthorizationAction::Create(ObjectKind::Group, &[])],
+            Err(_) => vec![Action::Create(ObjectKind::Group, &[])],
         };
         for action in actions {
             let may = self.check_right(caller, &view, &principal, action);
@@ -100,11 +100,11 @@ impl DirectoryService {
     /// for a new group then only checks that the members exist, because the group itself does not.
     pub(super) async fn propose_with_members(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
         mut operation: Operation,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         if self.needs_staging(request, &operation)? {
             let members = take_members(&mut operation);
             // The future is boxed, because it would enlarge that of every create.
@@ -119,9 +119,9 @@ impl DirectoryService {
         // the members is rarely refused for another reason.
         self.read_barrier(caller).await?;
         let view = self.node.read()?;
-        let sight = self.sight(caller, &view, &principal)?;
+        let visibility = self.visibility(caller, &view, &principal)?;
         for member in members.add.iter().chain(&members.remove) {
-            existing(&view, &sight, member)?;
+            find_existing(&view, &visibility, member)?;
         }
         drop(view);
         let is_new = matches!(operation, Operation::Create { .. });
@@ -136,7 +136,7 @@ impl DirectoryService {
             target: target.clone(),
             expected_version: None,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(members),
         };
         match self.propose(caller, principal.clone(), None, change).await {
@@ -160,19 +160,18 @@ impl DirectoryService {
     /// Returns up to `limit` groups that follow the group `after`. Groups are sorted by name.
     pub async fn groups(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         after: Option<UniqueValueKey>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ListPage<ClientViewOfObject, UniqueValueKey>>, ServiceError>
-    {
-        let (view, sight) = self.authorize_reader(caller, consistency).await?;
+    ) -> Result<AtRevision<ListPage<VisibleObject, UniqueValueKey>>, ServiceError> {
+        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
         turn(&SEARCHES, caller.source()).await;
         let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX, |id| {
-            sight.shows_object(ObjectKind::Group, id)
+            visibility.shows_object(ObjectKind::Group, id)
         })?;
         let groups = groups.into_iter();
-        let groups = groups.map(|group| sight.show(group).named(&view));
+        let groups = groups.map(|group| visibility.show(group).with_references(&view));
         let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
         let page = ListPage::new(groups, more, |last| {
             let name = AttributeValue::Text(last.object.group_name().to_owned());
@@ -181,22 +180,21 @@ impl DirectoryService {
                 key: AttributeSyntax::GroupName.key(&name),
             }
         });
-        ResultWithRevision::read_from(&view, page)
+        AtRevision::read_from(&view, page)
     }
 
     /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by kind and id.
     pub async fn members(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         group: &ObjectSelector,
         after: Option<(ObjectKind, ObjectId)>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError>
-    {
+    ) -> Result<AtRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError> {
         let reading = self.reading(caller, consistency).await?;
         let view = &reading.view;
-        let group = existing(view, &reading.sight, group)?;
+        let group = find_existing(view, &reading.visibility, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
@@ -213,7 +211,7 @@ impl DirectoryService {
             }));
         }
         let page = ListPage::new(members, more, |last| (last.kind, last.id));
-        ResultWithRevision::read_from(view, page)
+        AtRevision::read_from(view, page)
     }
 }
 
@@ -233,18 +231,13 @@ fn take_members(operation: &mut Operation) -> GroupMemberEdits {
 
 /// Returns the actions for which a client must be authorized to execute this operation on an
 /// existing group.
-fn group_actions<'a>(
-    group: &'a DirectoryObject,
-    operation: &'a Operation,
-) -> Vec<AuthorizationAction<'a>> {
+fn group_actions<'a>(group: &'a DirectoryObject, operation: &'a Operation) -> Vec<Action<'a>> {
     let Operation::Change { edits, members, .. } = operation else {
-        return vec![AuthorizationAction::Delete(group)];
+        return vec![Action::Delete(group)];
     };
     let is_members_only = operation.as_members_only().is_some();
-    let change = AuthorizationAction::Change(group, edits, PasswordChangeToAuthorize::Keep);
+    let change = Action::Change(group, edits, PasswordAction::Keep);
     let change = (!is_members_only).then_some(change);
-    let members = members
-        .as_ref()
-        .map(|_| AuthorizationAction::ChangeMembers(group));
+    let members = members.as_ref().map(|_| Action::ChangeMembers(group));
     change.into_iter().chain(members).collect()
 }

@@ -21,29 +21,26 @@ use std::{
 use parking_lot::Mutex;
 use quorid_directory::{
     ClearTextPassword, ClientAddress, DirectoryObject, ObjectSelector, PresentedToken, Revision,
-    StoredPasswordHash,
+    StoredHash,
 };
-use quorid_node::{
-    LoginDelayAndLockDecision, PasswordAttemptAtFollower, ReportedPasswordAttemptOutcome,
-    RunningRaftNode,
-};
-use quorid_passwords::{PasswordHashPriority, PasswordHashThreadPool};
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_node::{AttemptOutcome, PasswordAttemptAtFollower, RaftNode, ThrottleDecision};
+use quorid_passwords::{HashPool, PasswordHashPriority};
+use quorid_runtime::source::SourceAddress;
 use tokio::time::Instant;
 use tracing::info;
 
 use super::{
-    RequestingClient, ServiceError,
+    Caller, ServiceError,
     failure_counters::{
-        LoginAccountKeyAndClientAddress, LoginAccountOrNameKey, WrongPasswordCounterKey,
-        WrongPasswordCounterTable, WrongPasswordDigest, WrongPasswordLimits,
+        AttemptOrigin, CounterKey, LoginTarget, WrongPasswordCounterTable, WrongPasswordDigest,
+        WrongPasswordLimits,
     },
     keyed_lock::KeyedLock,
 };
 
 /// Attempt of a client to log in to an account.
 pub(super) struct LoginAttempt<'a> {
-    pub(super) caller: &'a RequestingClient,
+    pub(super) caller: &'a Caller,
     pub(super) named: &'a ObjectSelector,
     /// Account to which the client tries to log in. None if the account does not exist.
     pub(super) account: Option<&'a DirectoryObject>,
@@ -51,7 +48,7 @@ pub(super) struct LoginAttempt<'a> {
     pub(super) passwords: &'a [&'a ClearTextPassword],
     /// Stored password hash of the account. None if the account does not exist, has no password, or
     /// is disabled, expired or not valid yet.
-    pub(super) verifier: Option<StoredPasswordHash>,
+    pub(super) verifier: Option<StoredHash>,
     /// Whether the same password was already correct on this connection. Then the login attempt
     /// cannot be a guess.
     pub(super) proven: bool,
@@ -68,8 +65,8 @@ pub(super) enum PasswordCheckResult {
 }
 
 impl LoginAttempt<'_> {
-    pub(super) fn target(&self) -> LoginAccountOrNameKey {
-        LoginAccountOrNameKey::of(self.named, self.account)
+    pub(super) fn target(&self) -> LoginTarget {
+        LoginTarget::of(self.named, self.account)
     }
 
     /// Login name that the client claims, for the server's log.
@@ -95,17 +92,17 @@ pub struct FailedLoginCounts {
 }
 
 pub(super) struct PasswordGuessThrottle {
-    passwords: Arc<PasswordHashThreadPool>,
+    passwords: Arc<HashPool>,
     guesses: Mutex<WrongPasswordCounterTable>,
     /// Lock that allows one password check at a time for each failure counter. Without it,
     /// simultaneous guesses could exceed the limit before they are counted.
-    lines: KeyedLock<WrongPasswordCounterKey>,
+    lines: KeyedLock<CounterKey>,
     wrong: AtomicU64,
     held_up: AtomicU64,
 }
 
 impl PasswordGuessThrottle {
-    pub(super) fn new(passwords: Arc<PasswordHashThreadPool>) -> Self {
+    pub(super) fn new(passwords: Arc<HashPool>) -> Self {
         Self {
             passwords,
             guesses: Mutex::default(),
@@ -123,10 +120,10 @@ impl PasswordGuessThrottle {
         attempt: LoginAttempt<'_>,
         locked: bool,
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RunningRaftNode>,
+        elsewhere: Option<&RaftNode>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
-        let by = self.guesses.lock().by(origin);
+        let by = self.guesses.lock().counter_key(origin);
         if let Some(account) = attempt.account.filter(|_| !locked) {
             self.guesses
                 .lock()
@@ -135,8 +132,7 @@ impl PasswordGuessThrottle {
         // A login to a locked account from a new address is refused even if this server has not
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
-        let kept_out =
-            locked && !attempt.proven && matches!(by, WrongPasswordCounterKey::Target(_));
+        let kept_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
         let verifier = attempt.verifier.clone().filter(|_| !kept_out);
         let line = self.lines.entry(by);
         let _turn = line.acquire().await;
@@ -151,15 +147,9 @@ impl PasswordGuessThrottle {
             !attempt.proven && guesses.has_failures(origin, limits, Instant::now())
         });
         if let Some(node) = counts_too {
-            let guess = self.guess(
-                attempt.caller,
-                origin,
-                ReportedPasswordAttemptOutcome::NotYet,
-            );
+            let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
             let counted = node.count_guess(guess).await;
-            if let Some(LoginDelayAndLockDecision { wait, .. }) =
-                counted.filter(|it| !it.wait.is_zero())
-            {
+            if let Some(ThrottleDecision { wait, .. }) = counted.filter(|it| !it.wait.is_zero()) {
                 return Err(self.refuse(wait));
             }
         }
@@ -173,11 +163,7 @@ impl PasswordGuessThrottle {
             if fits.await? {
                 self.guesses.lock().record_success(origin, Instant::now());
                 if let Some(node) = counts_too {
-                    let guess = self.guess(
-                        attempt.caller,
-                        origin,
-                        ReportedPasswordAttemptOutcome::Right,
-                    );
+                    let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
                     node.count_guess(guess).await;
                 }
                 return Ok(PasswordCheckResult::Right);
@@ -188,7 +174,8 @@ impl PasswordGuessThrottle {
         };
         let mark = WrongPasswordDigest::of(origin.target, password);
         let (caller, login_name) = (attempt.caller, attempt.login_name());
-        let missed = self.missed(caller, &login_name, (origin, mark), limits, elsewhere);
+        let missed =
+            self.count_failed_login(caller, &login_name, (origin, mark), limits, elsewhere);
         let last = missed.await;
         Ok(PasswordCheckResult::Wrong { last })
     }
@@ -198,28 +185,29 @@ impl PasswordGuessThrottle {
     /// able to delay them.
     pub(super) async fn refuse_token(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         token: &PresentedToken,
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RunningRaftNode>,
+        elsewhere: Option<&RaftNode>,
     ) -> Result<(), ServiceError> {
-        let origin = self.origin(caller, LoginAccountOrNameKey::of_token(token.id));
+        let origin = self.origin(caller, LoginTarget::of_token(token.id));
         self.ask(origin, limits)?;
         let named = format!("token {}", token.id);
         let what = (origin, WrongPasswordDigest::of_token(token));
-        self.missed(caller, &named, what, limits, elsewhere).await;
+        self.count_failed_login(caller, &named, what, limits, elsewhere)
+            .await;
         Ok(())
     }
 
     /// Counts a wrong password or access token at this server and at the Raft leader. Returns true
     /// if the failure reached the limit.
-    async fn missed(
+    async fn count_failed_login(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         login_name: &str,
-        (origin, mark): (LoginAccountKeyAndClientAddress, WrongPasswordDigest),
+        (origin, mark): (AttemptOrigin, WrongPasswordDigest),
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RunningRaftNode>,
+        elsewhere: Option<&RaftNode>,
     ) -> bool {
         let missed = self
             .guesses
@@ -228,11 +216,7 @@ impl PasswordGuessThrottle {
         self.report(caller, login_name, Some(missed.failures));
         let counted = match elsewhere {
             Some(node) => {
-                let guess = self.guess(
-                    caller,
-                    origin,
-                    ReportedPasswordAttemptOutcome::Wrong(mark.0),
-                );
+                let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(mark.0));
                 node.count_guess(guess).await
             }
             None => None,
@@ -247,10 +231,10 @@ impl PasswordGuessThrottle {
         guess: &PasswordAttemptAtFollower,
         limits: WrongPasswordLimits,
         account: Option<(&DirectoryObject, bool)>,
-    ) -> LoginDelayAndLockDecision {
-        let origin = LoginAccountKeyAndClientAddress {
-            target: LoginAccountOrNameKey::from_bytes(guess.target),
-            source: RateLimitedClientAddress::parse(guess.client.as_str()),
+    ) -> ThrottleDecision {
+        let origin = AttemptOrigin {
+            target: LoginTarget::from_bytes(guess.target),
+            source: SourceAddress::parse(guess.client.as_str()),
             shared: guess.shared,
         };
         let now = Instant::now();
@@ -262,18 +246,18 @@ impl PasswordGuessThrottle {
             guesses.reset_if_unlocked(origin, account.version);
         }
         let last = match guess.tried {
-            ReportedPasswordAttemptOutcome::NotYet => {
+            AttemptOutcome::NotYet => {
                 let wait = guesses
                     .check_delay(origin, limits, now)
                     .err()
                     .unwrap_or_default();
-                return LoginDelayAndLockDecision { wait, last: false };
+                return ThrottleDecision { wait, last: false };
             }
-            ReportedPasswordAttemptOutcome::Right => {
+            AttemptOutcome::Right => {
                 guesses.record_success(origin, now);
                 false
             }
-            ReportedPasswordAttemptOutcome::Wrong(mark) => {
+            AttemptOutcome::Wrong(mark) => {
                 guesses
                     .record_failure(origin, WrongPasswordDigest(mark), limits, now)
                     .reached_limit
@@ -284,19 +268,14 @@ impl PasswordGuessThrottle {
             // reported the attempt does so.
             guesses.record_lock(origin, account.version);
         }
-        LoginDelayAndLockDecision {
+        ThrottleDecision {
             wait: Duration::ZERO,
             last,
         }
     }
 
     /// Records the revision at which the account was locked on all servers.
-    pub(super) fn locked(
-        &self,
-        caller: &RequestingClient,
-        target: LoginAccountOrNameKey,
-        at: Revision,
-    ) {
+    pub(super) fn locked(&self, caller: &Caller, target: LoginTarget, at: Revision) {
         let origin = self.origin(caller, target);
         self.guesses.lock().record_lock(origin, at);
     }
@@ -304,8 +283,8 @@ impl PasswordGuessThrottle {
     /// Whether this client must wait before the server checks another password for the account.
     pub(super) fn must_wait(
         &self,
-        caller: &RequestingClient,
-        target: LoginAccountOrNameKey,
+        caller: &Caller,
+        target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> bool {
         let origin = self.origin(caller, target);
@@ -319,8 +298,8 @@ impl PasswordGuessThrottle {
     /// Whether this server remembers recent wrong passwords for the account.
     pub(super) fn has_failures(
         &self,
-        caller: &RequestingClient,
-        target: LoginAccountOrNameKey,
+        caller: &Caller,
+        target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> bool {
         let origin = self.origin(caller, target);
@@ -332,8 +311,8 @@ impl PasswordGuessThrottle {
     /// Refuses a client that must wait after wrong secrets for this target, or from its address.
     pub(super) fn check_delay(
         &self,
-        caller: &RequestingClient,
-        target: LoginAccountOrNameKey,
+        caller: &Caller,
+        target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> Result<(), ServiceError> {
         self.ask(self.origin(caller, target), limits).map(drop)
@@ -348,7 +327,7 @@ impl PasswordGuessThrottle {
 
     fn ask(
         &self,
-        origin: LoginAccountKeyAndClientAddress,
+        origin: AttemptOrigin,
         limits: WrongPasswordLimits,
     ) -> Result<PasswordHashPriority, ServiceError> {
         let asked = self
@@ -369,35 +348,31 @@ impl PasswordGuessThrottle {
     }
 
     /// Creates the report of a login attempt for the Raft leader.
-    fn guess(
+    fn attempt_report(
         &self,
-        caller: &RequestingClient,
-        origin: LoginAccountKeyAndClientAddress,
-        tried: ReportedPasswordAttemptOutcome,
+        caller: &Caller,
+        origin: AttemptOrigin,
+        tried: AttemptOutcome,
     ) -> PasswordAttemptAtFollower {
         PasswordAttemptAtFollower {
             target: origin.target.bytes(),
             client: caller.address.clone(),
             familiar: matches!(
-                self.guesses.lock().by(origin),
-                WrongPasswordCounterKey::Familiar(..)
+                self.guesses.lock().counter_key(origin),
+                CounterKey::Familiar(..)
             ),
             shared: origin.shared,
             tried,
         }
     }
 
-    fn origin(
-        &self,
-        caller: &RequestingClient,
-        target: LoginAccountOrNameKey,
-    ) -> LoginAccountKeyAndClientAddress {
+    fn origin(&self, caller: &Caller, target: LoginTarget) -> AttemptOrigin {
         let source = caller.source();
         // A program with an operator's certificate may check passwords for many people, so its
         // address counts as shared.
         let shared =
             caller.operator.is_some() || source.is_some_and(|it| self.passwords.shares(it));
-        LoginAccountKeyAndClientAddress {
+        AttemptOrigin {
             target,
             source,
             shared,
@@ -406,12 +381,7 @@ impl PasswordGuessThrottle {
 
     /// Counts a failed login for the metrics, and writes it to the server's log. `failures` is the number of recent
     /// wrong passwords, if the login failed by one.
-    pub(super) fn report(
-        &self,
-        caller: &RequestingClient,
-        login_name: &str,
-        failures: Option<u32>,
-    ) {
+    pub(super) fn report(&self, caller: &Caller, login_name: &str, failures: Option<u32>) {
         self.wrong.fetch_add(1, Ordering::Relaxed);
         let address = without_port(&caller.address);
         // In the log message, the client address precedes the login name, so that programs that

@@ -5,12 +5,10 @@ use std::{collections::HashMap, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_directory::{
-    AttributeEditAction, DirectoryObject, FeatureLevel, ObjectSelector, Rejection, UniqueValueKey,
+    DirectoryObject, EditAction, FeatureLevel, ObjectSelector, Rejection, UniqueValueKey,
 };
 
-use super::{
-    DirectoryService, ObjectChangeRequest, ObjectCreationRequest, RequestingClient, ServiceError,
-};
+use super::{Caller, ChangeRequest, CreateRequest, DirectoryService, ServiceError};
 
 /// Number of accounts that the dry run of an import validates at the same time.
 const IN_FLIGHT: usize = 20;
@@ -41,10 +39,10 @@ impl DirectoryService {
     /// created together. Changes nothing and hashes no passwords.
     pub async fn plan_accounts(
         &self,
-        caller: &RequestingClient,
-        accounts: Vec<ObjectCreationRequest>,
+        caller: &Caller,
+        accounts: Vec<CreateRequest>,
     ) -> Result<Vec<AccountImportDryRunOutcome>, ServiceError> {
-        let caller = RequestingClient {
+        let caller = Caller {
             dry_run: true,
             ..caller.clone()
         };
@@ -87,16 +85,15 @@ impl DirectoryService {
     /// Validates the import of an account. Returns the unique values of a new account, each with its text.
     async fn plan(
         &self,
-        caller: &RequestingClient,
-        account: ObjectCreationRequest,
+        caller: &Caller,
+        account: CreateRequest,
     ) -> Result<(AccountImportOutcome, Vec<(UniqueValueKey, String)>), ServiceError> {
         let (outcome, object) = self.import(caller, account.clone()).await?;
         // Every new account would get the same next POSIX number. So numbers that the server assigns
         // are not compared.
         let is_assigned = |key: &UniqueValueKey| {
             let mut edits = account.edits.iter();
-            edits
-                .any(|it| it.attribute == key.attribute && it.action == AttributeEditAction::Assign)
+            edits.any(|it| it.attribute == key.attribute && it.action == EditAction::Assign)
         };
         let schema = self.schema();
         let values = object.iter().flat_map(|object| object.unique_keys(&schema));
@@ -115,8 +112,8 @@ impl DirectoryService {
     /// can be repeated.
     pub async fn import_account(
         &self,
-        caller: &RequestingClient,
-        account: ObjectCreationRequest,
+        caller: &Caller,
+        account: CreateRequest,
     ) -> Result<AccountImportOutcome, ServiceError> {
         let imported = self.import(caller, account).await;
         imported.map(|(outcome, _)| outcome)
@@ -124,8 +121,8 @@ impl DirectoryService {
 
     async fn import(
         &self,
-        caller: &RequestingClient,
-        account: ObjectCreationRequest,
+        caller: &Caller,
+        account: CreateRequest,
     ) -> Result<(AccountImportOutcome, Option<DirectoryObject>), ServiceError> {
         let asked = account.clone();
         let rejected = match self.create(caller, account).await {
@@ -145,8 +142,8 @@ impl DirectoryService {
     /// know the stored one.
     async fn is_there(
         &self,
-        caller: &RequestingClient,
-        account: ObjectCreationRequest,
+        caller: &Caller,
+        account: CreateRequest,
         rejection: &Rejection,
     ) -> Result<bool, ServiceError> {
         let Rejection::ValueTaken { holder, kind, .. } = rejection else {
@@ -156,11 +153,11 @@ impl DirectoryService {
         let (true, Ok(there)) = (*kind == account.kind, self.node.read()?.find(&target)?) else {
             return Ok(false);
         };
-        let caller = RequestingClient {
+        let caller = Caller {
             dry_run: true,
             ..caller.clone()
         };
-        let change = ObjectChangeRequest::new(target, account.edits);
+        let change = ChangeRequest::new(target, account.edits);
         match self.modify(&caller, change).await {
             Ok(changed) => Ok(changed.value.object == there),
             Err(ServiceError::Rejected { .. } | ServiceError::Denied(_)) => Ok(false),

@@ -14,7 +14,7 @@ use quorid_runtime::audit::AuditLine;
 use tokio::time::Instant;
 use tracing::info;
 
-use super::{DirectoryService, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, ServiceError};
 
 /// Time after which an invitation is closed if the inviting command has not renewed it. Until then,
 /// the invited machine can fetch a lost answer again.
@@ -25,7 +25,7 @@ pub type InvitationId = [u8; 32];
 
 /// Request of an invited machine, with the answer of the inviting command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InviteeRequestAndAnswer {
+pub struct Exchange {
     /// Request of the invited machine, authenticated with the secret of the invitation.
     pub request: Vec<u8>,
     /// Answer of the inviting command, authenticated with the secret of the invitation.
@@ -36,7 +36,7 @@ pub struct InviteeRequestAndAnswer {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InviteCommandMessage {
     /// Answer to a request of the invited machine, if there is one.
-    pub answer: Option<InviteeRequestAndAnswer>,
+    pub answer: Option<Exchange>,
     /// Whether the inviting command ends with this message, so that nobody will answer further
     /// requests.
     pub last: bool,
@@ -69,12 +69,12 @@ struct OpenClusterInvitation {
     until: Instant,
     is_open: bool,
     waiting: Option<PendingInviteeRequest>,
-    answered: Option<InviteeRequestAndAnswer>,
+    answered: Option<Exchange>,
 }
 
 /// State of an invitation after the inviting command has renewed it.
 #[derive(Debug, PartialEq, Eq)]
-struct InvitationStatusForInviter {
+struct InvitationStatus {
     /// Whether the invitation is new to this server.
     is_new: bool,
     /// Whether the last message of the inviting command contained a new answer.
@@ -85,7 +85,7 @@ struct InvitationStatusForInviter {
 
 impl OpenClusterInvitations {
     /// Opens or renews an invitation, and stores the answer to the invited machine if there is one.
-    fn hold(&self, id: InvitationId, said: InviteCommandMessage) -> InvitationStatusForInviter {
+    fn hold(&self, id: InvitationId, said: InviteCommandMessage) -> InvitationStatus {
         let mut all = self.0.lock();
         let now = Instant::now();
         all.retain(|_, held| held.until > now);
@@ -100,7 +100,7 @@ impl OpenClusterInvitations {
         held.is_open = !said.last;
         let is_answered = said.answer.is_some() && said.answer != held.answered;
         held.answered = said.answer.or(held.answered.take());
-        InvitationStatusForInviter {
+        InvitationStatus {
             is_new,
             is_answered,
             waiting: held.waiting.clone(),
@@ -135,12 +135,12 @@ impl DirectoryService {
     /// machine. Returns the last request of the invited machine.
     pub async fn renew_invitation(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         id: InvitationId,
         invited: &str,
         said: InviteCommandMessage,
     ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
-        let principal = self.operate(caller).await?;
+        let principal = self.authorize_cluster_change(caller).await?;
         let by = principal.actor();
         let held = self.invitations.hold(id, said);
         let line = |action, added: Vec<String>| {
@@ -170,7 +170,7 @@ impl DirectoryService {
     /// already sent one.
     pub fn submit_invitation_request(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         id: &InvitationId,
         request: Vec<u8>,
     ) -> Result<InvitationStatusForInvitee, ServiceError> {
@@ -196,7 +196,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_answer_belongs_to_one_request_of_an_open_invitation() {
         let (all, id) = (OpenClusterInvitations::default(), [1; 32]);
-        let holding = |is_new, is_answered, waiting| InvitationStatusForInviter {
+        let holding = |is_new, is_answered, waiting| InvitationStatus {
             is_new,
             is_answered,
             waiting,
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(all.take(&[2; 32], waiting(b"another")), taken(false, None));
         assert_eq!(all.take(&id, waiting(b"one")), taken(true, None));
 
-        let answer = InviteeRequestAndAnswer {
+        let answer = Exchange {
             request: b"one".to_vec(),
             answer: b"yes".to_vec(),
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorid_directory::{ObjectId, Operation, Principal, should_store_login};
 use tokio::time::{Instant, timeout};
 
-use super::{DirectoryService, ForwardOrRefusePolicy, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, IfNotLeader, ServiceError};
 
 /// Maximum time by which a login is delayed so that its day is stored.
 const STORED_WITHIN: Duration = Duration::from_secs(1);
@@ -17,12 +17,12 @@ impl DirectoryService {
     /// then a later login tries again.
     pub(super) async fn record_login(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: ObjectId,
     ) -> Result<(), ServiceError> {
         if !caller.dry_run
             && should_store_login(&self.node.read()?, &account, self.clock.now())?
-            && self.node.knows_leader(ForwardOrRefusePolicy::Forward)
+            && self.node.knows_leader(IfNotLeader::Forward)
             && self
                 .last_logins_paused_until
                 .lock()

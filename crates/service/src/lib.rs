@@ -47,14 +47,12 @@ use std::sync::{Arc, atomic::AtomicUsize};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeValue, AttributeValuesEdit, AuthorizationAction, ClearTextPassword, ClientAddress,
-    Command, CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
-    DirectoryStateReader as _, LOGIN_NAME, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary,
-    ObjectSelector, Operation, OutcomeAndHistoryRetention, PasswordHashChange, PlantedBug,
-    Principal, REAL_NAME, Rejection, RequestId, RequestIdRevisionOrTime, Revision,
-    StoredPasswordHash, WeakPasswordReason, is_planted,
+    Action, AttributeEdit, AttributeValue, ClearTextPassword, ClientAddress, Command, CommandReply,
+    DirectoryObject, Effect, HashChange, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
+    ObjectView as _, Operation, PlantedBug, Principal, REAL_NAME, Rejection, RequestEpoch,
+    RequestId, Retention, Revision, StateView as _, StoredHash, WeakPasswordReason, is_planted,
 };
-use quorid_node::RunningRaftNode;
+use quorid_node::RaftNode;
 use quorid_storage::IntoStorageFault as _;
 
 use self::{
@@ -71,14 +69,14 @@ use self::{
 };
 pub use self::{
     changes::{
-        ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart, ClientViewOfChange,
-        DirectoryChangesPage, ObjectChangesPage, ObjectHistoryCursor,
+        ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart, DirectoryChangesPage,
+        ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
     },
     cluster::{
-        LeaderAndMembersReceiver, RevocationTimesByHolder, ServerReplacementRequest,
-        ServerStateChecksums, ServerStatusWithChecksums, SettingValue,
+        ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest, ServerStateChecksums,
+        ServerStatusWithChecksums, SettingValue,
     },
-    deleted::{ClientViewOfDeletedObject, ReservedLoginName},
+    deleted::{ReservedLoginName, VisibleTombstone},
     error::ServiceError,
     factors::{
         AccountSecondFactors, BrowserStateAtLogin, NewBrowserSession, PasskeyPrompt,
@@ -90,47 +88,43 @@ pub use self::{
     guard::FailedLoginCounts,
     importing::{AccountImportDryRunOutcome, AccountImportOutcome},
     invitations::{
-        InvitationId, InvitationStatusForInvitee, InviteCommandMessage, InviteeRequestAndAnswer,
+        Exchange, InvitationId, InvitationStatusForInvitee, InviteCommandMessage,
         PendingInviteeRequest,
     },
     owner_notices::{CredentialChange, OwnerNotice},
     password_links::PasswordResetLinkAccount,
-    reading::{
-        AccessCheckedDirectoryReader, AccountCursor, DirectOrIndirectParentGroup,
-        GroupMemberCursor, RunningDirectorySearch,
-    },
+    reading::{AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch},
     requests::{
-        AccountReferencedByAttribute, ClientViewOfObject, ListPage, LoginCredentials,
-        ObjectChangeRequest, ObjectCreationRequest, ObjectDeletionRequest, ObjectWithParentGroups,
-        ReadConsistency, RequestedPasswordChange, RequestingClient, ResultWithRevision,
+        AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ListPage,
+        LoginCredentials, ObjectWithParentGroups, PasswordChange, ReadConsistency,
+        ReferencedAccount, VisibleObject,
     },
-    sessions::{AllowedObjectActions, BrowserSessionTimeLimits, WebConsoleUser},
+    sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
     sso::{
-        ActiveOauthGrant, AuthorizationCodeRedemption, DeviceLoginPollStatus,
-        InvalidLoginPageAppearance, LoginPageAppearanceChange, PendingDeviceLogin,
-        SignedLogoutNotice, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationChangeError,
-        SsoConfigurationChangeRequest, SsoConfigurationOverview, SsoIssuerWithKeys,
+        ActiveGrant, AuthorizationCodeRedemption, DeviceLoginPollStatus,
+        InvalidLoginPageAppearance, Issuer, LoginPageAppearanceChange, PendingDeviceLogin,
+        SignedLogoutNotice, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationOverview,
+        SsoUpdate, SsoUpdateError,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };
 /// Parameters and results of operations on the Raft cluster.
 pub use quorid_node::{
-    ClusterMember, ClusterMembershipChangeError, ForwardOrRefusePolicy, ObservedLeaderAndMembers,
-    RaftHeartbeatAndElectionTiming, RaftRole, ServerStatus, ServerStatusForPeers,
-    ServerUnavailable, StateBackupReader, VotersShortOfDiskSpace,
+    ClusterMember, IfNotLeader, MembershipError, ObservedCluster, RaftRole, ServerStatus,
+    ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing, VotersShortOfDiskSpace,
 };
-use quorid_passwords::{PasswordHashPriority, PasswordHashThreadPool};
+use quorid_passwords::{HashPool, PasswordHashPriority};
 use quorid_runtime::{
-    access::{AccessDenied, AnonymousAccessMode},
+    access::{AccessDenied, AccessMode},
     audit::AuditLineQueue,
     seams::{Clock, RandomByteSource},
     traces::part,
 };
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
 /// The rows of a backup.
-pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotRowCountAndChecksum};
+pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 
 /// Maximum size of the accounts on one page of a list, in bytes as stored. This is half of the
 /// usual message limit of gRPC libraries, because the response also has attribute names and other
@@ -143,15 +137,15 @@ const LOOKED_AT_MAX: usize = 1_000;
 
 /// Operations of the directory server that the front ends offer to clients.
 pub struct DirectoryService {
-    node: RunningRaftNode,
-    access: AnonymousAccessMode,
-    /// Whether accounts without a role may change their own login names. With `AnonymousAccessMode::Open`,
+    node: RaftNode,
+    access: AccessMode,
+    /// Whether accounts without a role may change their own login names. With `AccessMode::Open`,
     /// they always may.
     self_rename: bool,
-    passwords: Arc<PasswordHashThreadPool>,
+    passwords: Arc<HashPool>,
     guard: Arc<PasswordGuessThrottle>,
     logins: VerifiedLoginCache,
-    noted_tokens: TokenLastUseTimes,
+    token_uses: TokenLastUseTimes,
     /// Time until which logins are not stored, because the cluster was too slow to store one.
     last_logins_paused_until: Mutex<Option<tokio::time::Instant>>,
     asked_for_mail: PasswordResetRateLimiter,
@@ -172,10 +166,10 @@ impl DirectoryService {
     /// Creates the service, which offers its operations on top of a node of the Raft cluster.
     #[must_use]
     pub fn new(
-        node: RunningRaftNode,
-        access: AnonymousAccessMode,
+        node: RaftNode,
+        access: AccessMode,
         self_rename: bool,
-        passwords: PasswordHashThreadPool,
+        passwords: HashPool,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
     ) -> Self {
@@ -188,7 +182,7 @@ impl DirectoryService {
             guard: Arc::new(PasswordGuessThrottle::new(Arc::clone(&passwords))),
             passwords,
             logins,
-            noted_tokens: TokenLastUseTimes::default(),
+            token_uses: TokenLastUseTimes::default(),
             last_logins_paused_until: Mutex::default(),
             asked_for_mail: PasswordResetRateLimiter::default(),
             invitations: OpenClusterInvitations::default(),
@@ -205,7 +199,7 @@ impl DirectoryService {
 
     /// Sets the audit log, to which the service writes all requests.
     #[must_use]
-    pub fn audited(mut self, audit: Option<Arc<AuditLineQueue>>) -> Self {
+    pub fn with_audit_log(mut self, audit: Option<Arc<AuditLineQueue>>) -> Self {
         self.audit = audit;
         self
     }
@@ -213,10 +207,10 @@ impl DirectoryService {
     /// Creates an account, or a group with its members.
     pub async fn create(
         &self,
-        caller: &RequestingClient,
-        new: ObjectCreationRequest,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
-        let action = AuthorizationAction::Create(new.kind, &new.edits);
+        caller: &Caller,
+        new: CreateRequest,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        let action = Action::Create(new.kind, &new.edits);
         let is_group = new.kind == ObjectKind::Group;
         let what = match is_group {
             true => "creating a group",
@@ -257,15 +251,15 @@ impl DirectoryService {
             self.propose(caller, principal, new.request, operation)
                 .await?
         };
-        Ok(created.map(|shown| ClientViewOfObject { weakness, ..shown }))
+        Ok(created.map(|shown| VisibleObject { weakness, ..shown }))
     }
 
     /// Changes the attributes, the password or the members of an object.
     pub async fn modify(
         &self,
-        caller: &RequestingClient,
-        change: ObjectChangeRequest,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        caller: &Caller,
+        change: ChangeRequest,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.check_before_proposal(caller, change.request).await?;
         if change.target.kind() == ObjectKind::Group {
             return self.modify_group(caller, change).await;
@@ -288,24 +282,22 @@ impl DirectoryService {
             let line = || self.account_line(&proven.principal, &claim);
             return self.audit_refusal(caller, line, refused);
         }
-        if matches!(change.password, RequestedPasswordChange::SetVerifier(_)) {
+        if matches!(change.password, PasswordChange::SetVerifier(_)) {
             self.may_give_hashes(caller, &proven.principal)?;
         }
         let mut weakness = None;
         // The password is hashed only after the client's right to change the account was checked,
         // because hashing is expensive.
         let verifier = match &change.password {
-            RequestedPasswordChange::Keep => PasswordHashChange::Keep,
-            RequestedPasswordChange::Remove => PasswordHashChange::Remove,
-            RequestedPasswordChange::SetVerifier(verifier) => {
-                PasswordHashChange::Set(verifier.clone())
-            }
-            RequestedPasswordChange::Set(password) => {
+            PasswordChange::Keep => HashChange::Keep,
+            PasswordChange::Remove => HashChange::Remove,
+            PasswordChange::SetVerifier(verifier) => HashChange::Set(verifier.clone()),
+            PasswordChange::Set(password) => {
                 let present = self.present_account(caller, &change.target).await?;
                 let hash = self.hash_new(caller, password.clone(), present.as_ref(), &change.edits);
                 let (hash, weak) = hash.await?;
                 weakness = weak;
-                PasswordHashChange::Set(hash)
+                HashChange::Set(hash)
             }
         };
         self.propose_account_change(caller, &claim, proven.principal, || Operation::Change {
@@ -316,15 +308,15 @@ impl DirectoryService {
             members: None,
         })
         .await
-        .map(|changed| changed.map(|shown| ClientViewOfObject { weakness, ..shown }))
+        .map(|changed| changed.map(|shown| VisibleObject { weakness, ..shown }))
     }
 
     /// Deletes an account or a group. Returns its last version.
     pub async fn delete(
         &self,
-        caller: &RequestingClient,
-        removal: ObjectDeletionRequest,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+        caller: &Caller,
+        removal: DeleteRequest,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.check_before_proposal(caller, removal.request).await?;
         if removal.target.kind() == ObjectKind::Group {
             return self.delete_group(caller, removal).await;
@@ -333,7 +325,7 @@ impl DirectoryService {
             account: &removal.target,
             current_password: removal.current_password.as_ref(),
             edits: None,
-            change: &RequestedPasswordChange::Keep,
+            change: &PasswordChange::Keep,
             request: removal.request,
         };
         let proven = self.authorize_account_change(caller, &claim).await?;
@@ -348,24 +340,24 @@ impl DirectoryService {
     /// that contain it, directly or through other groups, the nearest group first.
     pub async fn get(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         named: &ObjectSelector,
         with_groups: bool,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ObjectWithParentGroups>, ServiceError> {
-        let (view, sight) = self.authorize_reader(caller, consistency).await?;
-        let object = existing(&view, &sight, named)?;
+    ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
+        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let object = find_existing(&view, &visibility, named)?;
         let groups = match with_groups {
-            true => sight.groups_of(&view, &object.id)?,
+            true => visibility.groups_of(&view, &object.id)?,
             false => Vec::new(),
         };
         let groups = groups.into_iter().map(|(_, name)| name).collect();
         let last_login = match with_groups {
-            true => sight.last_login(&view, &object.id)?,
+            true => visibility.last_login(&view, &object.id)?,
             false => None,
         };
-        let shown = sight.show(object).named(&view)?;
-        ResultWithRevision::read_from(
+        let shown = visibility.show(object).with_references(&view)?;
+        AtRevision::read_from(
             &view,
             ObjectWithParentGroups {
                 shown,
@@ -383,11 +375,11 @@ impl DirectoryService {
     /// missing.
     pub async fn check_password(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: &ObjectSelector,
         password: ClearTextPassword,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
@@ -401,7 +393,7 @@ impl DirectoryService {
             Ok(account) if self.may_log_in(account) => view.verifier(&account.id)?,
             Ok(_) | Err(_) => None,
         };
-        let sight = Visibility::all(view.schema());
+        let visibility = Visibility::all(view.schema());
         drop(view);
         let attempt = LoginAttempt {
             caller,
@@ -411,7 +403,7 @@ impl DirectoryService {
             verifier: verifier.clone(),
             proven: false,
         };
-        let fits = self.fits(attempt).await?;
+        let fits = self.verify_password(attempt).await?;
         match found {
             Ok(account) if fits => {
                 let (id, version) = (account.id, account.password_version.unwrap_or(revision));
@@ -425,8 +417,8 @@ impl DirectoryService {
                 self.record_login(caller, id).await?;
                 match self.hash_anew(caller, &account, password, verifier).await {
                     Some(anew) => Ok(anew),
-                    None => Ok(ResultWithRevision {
-                        value: self.named(sight.show(account))?,
+                    None => Ok(AtRevision {
+                        value: self.with_references(visibility.show(account))?,
                         revision,
                     }),
                 }
@@ -457,9 +449,9 @@ impl DirectoryService {
     /// and the attributes that the client may see.
     async fn authorize_reader(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
-    ) -> Result<(DirectoryReadView, Visibility), ServiceError> {
+    ) -> Result<(ReadView, Visibility), ServiceError> {
         let login_needed = !self.access.anonymous_can_read() && caller.operator.is_none();
         if login_needed && caller.login.is_none() {
             return Err(AccessDenied::LoginNeeded.into());
@@ -467,19 +459,19 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         if !login_needed {
             let view = self.node.read()?;
-            let sight = Visibility::all(view.schema());
-            return Ok((view, sight));
+            let visibility = Visibility::all(view.schema());
+            return Ok((view, visibility));
         }
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
-        let sight = self.sight(caller, &view, &principal)?;
-        Ok((view, sight))
+        let visibility = self.visibility(caller, &view, &principal)?;
+        Ok((view, visibility))
     }
 
     /// Waits until this server's copy of the directory is as fresh as the client requested.
     async fn wait_until_fresh(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<(), ServiceError> {
         match consistency {
@@ -492,7 +484,7 @@ impl DirectoryService {
     /// Waits until this server has applied all changes that the cluster acknowledged earlier. Then
     /// checks again whether the client's certificate is revoked, because this server may not have
     /// known of the revocation when it accepted the connection.
-    pub async fn read_barrier(&self, caller: &RequestingClient) -> Result<(), ServiceError> {
+    pub async fn read_barrier(&self, caller: &Caller) -> Result<(), ServiceError> {
         if !caller.state_is_current {
             self.node
                 .read_barrier_anywhere(caller.if_not_leader)
@@ -509,7 +501,7 @@ impl DirectoryService {
     /// reads this server's own state, which may lack acknowledged changes.
     pub async fn read_barrier_if_leader_answers(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
     ) -> Result<(), ServiceError> {
         // The barrier would wait for an election, for seconds in each request of a long outage.
         if !self.node.knows_leader(caller.if_not_leader) {
@@ -534,7 +526,7 @@ impl DirectoryService {
     /// Returns the account whose password is changed; `None` if there is no such account.
     async fn present_account(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: &ObjectSelector,
     ) -> Result<Option<DirectoryObject>, ServiceError> {
         // A follower may not have applied the creation or the renaming of the account yet.
@@ -546,11 +538,11 @@ impl DirectoryService {
     /// The password is compared with the account's present names, and with those that `edits` give it.
     async fn hash_new(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         password: ClearTextPassword,
         present: Option<&DirectoryObject>,
-        edits: &[AttributeValuesEdit],
-    ) -> Result<(StoredPasswordHash, Option<WeakPasswordReason>), ServiceError> {
+        edits: &[AttributeEdit],
+    ) -> Result<(StoredHash, Option<WeakPasswordReason>), ServiceError> {
         let names = |attribute| -> Vec<&str> {
             let edits = edits.iter().filter(|edit| edit.attribute == attribute);
             let new = edits.flat_map(|edit| edit.action.values());
@@ -576,26 +568,24 @@ impl DirectoryService {
     /// Returns the changed object, with the attributes that the client may see.
     async fn propose(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let executed = self.execute(caller, principal.clone(), request, operation);
         let accepted = executed.await?;
         let object = match (accepted.effect, accepted.object) {
             (_, Some(object)) => object,
             // For a retried request, the server reconstructs the changed object as it was after the
             // request's first execution.
-            (ObjectOrDirectoryChangeSummary::Object(change), None) => {
-                self.node.read()?.first_answer(&change)?
-            }
-            (ObjectOrDirectoryChangeSummary::Directory, None) => {
+            (Effect::Object(change), None) => self.node.read()?.first_answer(&change)?,
+            (Effect::Directory, None) => {
                 let why = "the outcome names no object";
                 return Err(Fault::new("changing an object", why).into());
             }
         };
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             value: self.show_changed(caller, &principal, object)?,
             revision: accepted.revision,
         })
@@ -604,31 +594,31 @@ impl DirectoryService {
     /// Reduces a changed object to the attributes that the client may see.
     fn show_changed(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
         object: DirectoryObject,
-    ) -> Result<ClientViewOfObject, ServiceError> {
-        let sight = match self.sees_all(principal) {
+    ) -> Result<VisibleObject, ServiceError> {
+        let visibility = match self.sees_all(principal) {
             true => Visibility::all(&self.schema()),
-            false => self.sight(caller, &self.node.read()?, principal)?,
+            false => self.visibility(caller, &self.node.read()?, principal)?,
         };
-        self.named(sight.show(object))
+        self.with_references(visibility.show(object))
     }
 
     /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
     /// refer to no account.
-    fn named(&self, shown: ClientViewOfObject) -> Result<ClientViewOfObject, ServiceError> {
+    fn with_references(&self, shown: VisibleObject) -> Result<VisibleObject, ServiceError> {
         if !shown.has_references() {
             return Ok(shown);
         }
-        Ok(shown.named(&self.node.read()?)?)
+        Ok(shown.with_references(&self.node.read()?)?)
     }
 
     /// Proposes a command with any operation to the Raft cluster. Returns its effect, and the object
     /// that it changed, as [`execute`](Self::execute) does.
     async fn propose_any(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
@@ -641,7 +631,7 @@ impl DirectoryService {
     /// returns the result that the command would have now.
     async fn execute(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
@@ -674,12 +664,12 @@ impl DirectoryService {
     /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is returned as an error.
     async fn propose_command(
         &self,
-        if_not_leader: ForwardOrRefusePolicy,
+        if_not_leader: IfNotLeader,
         command: Command,
     ) -> Result<AcceptedCommand, ServiceError> {
         let reply = match if_not_leader {
-            ForwardOrRefusePolicy::Forward => self.node.propose_anywhere(command).await?,
-            ForwardOrRefusePolicy::Refuse => self.node.propose(command).await?,
+            IfNotLeader::Forward => self.node.propose_anywhere(command).await?,
+            IfNotLeader::Refuse => self.node.propose(command).await?,
         };
         let revision = reply.outcome.revision;
         AcceptedCommand::of(reply, revision)
@@ -720,18 +710,16 @@ impl DirectoryService {
     /// has expired.
     async fn check_before_proposal(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<(), ServiceError> {
         self.node.wait_for_leader(caller.if_not_leader).await?;
         let applied = self.node.applied();
         let judged = match request.map(|request| request.made_at()) {
-            Some(RequestIdRevisionOrTime::Revision(seen)) => {
-                OutcomeAndHistoryRetention::STANDARD.check_revision(seen, applied)
-            }
+            Some(RequestEpoch::Revision(seen)) => Retention::STANDARD.check_revision(seen, applied),
             // The expiry of a request id that contains a time cannot be checked without reading the
             // state. The state machine checks it when it applies the command.
-            Some(RequestIdRevisionOrTime::Time(_)) | None => Ok(()),
+            Some(RequestEpoch::Time(_)) | None => Ok(()),
         };
         match judged {
             Err(rejection @ Rejection::RequestExpired { .. }) => {
@@ -755,12 +743,12 @@ impl DirectoryService {
 }
 
 /// Finds the account or group that a request names, or returns the error for the client.
-fn existing(
-    view: &DirectoryReadView,
-    sight: &Visibility,
+fn find_existing(
+    view: &ReadView,
+    visibility: &Visibility,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, ServiceError> {
-    match sight.find(view, named)? {
+    match visibility.find(view, named)? {
         Ok(object) => Ok(object),
         Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
     }
@@ -768,7 +756,7 @@ fn existing(
 
 /// Result of a command that the rules accepted.
 struct AcceptedCommand {
-    effect: ObjectOrDirectoryChangeSummary,
+    effect: Effect,
     /// The changed object. `None` if the request is a retry or the command changed no object.
     object: Option<DirectoryObject>,
     revision: Revision,
@@ -777,7 +765,7 @@ struct AcceptedCommand {
 impl AcceptedCommand {
     /// Converts the state machine's reply to a command into a result or an error for the client.
     /// `revision` is the revision of the state that produced the reply.
-    fn of(reply: CommandOutcomeWithObject, revision: Revision) -> Result<Self, ServiceError> {
+    fn of(reply: CommandReply, revision: Revision) -> Result<Self, ServiceError> {
         let effect = reply.outcome.result;
         Ok(Self {
             effect: effect.map_err(|rejection| ServiceError::rejected(rejection, revision))?,
@@ -787,8 +775,8 @@ impl AcceptedCommand {
     }
 
     /// Pairs a value for the client with the revision of the command.
-    fn answer<T>(&self, value: T) -> ResultWithRevision<T> {
+    fn answer<T>(&self, value: T) -> AtRevision<T> {
         let revision = self.revision;
-        ResultWithRevision { value, revision }
+        AtRevision { value, revision }
     }
 }

@@ -6,38 +6,37 @@
 
 use std::sync::Arc;
 
-use quorid_directory::{
-    DirectoryObject, DirectoryObjectReader as _, ObjectId, Operation, Principal, Time,
-};
-use quorid_node::{
-    ForwardOrRefusePolicy, PasswordAttemptAtFollower, RunningRaftNode, ServerUnavailable,
-};
+use quorid_directory::{DirectoryObject, ObjectId, ObjectView as _, Operation, Principal, Time};
+use quorid_node::{IfNotLeader, PasswordAttemptAtFollower, RaftNode, ServerUnavailable};
 use quorid_runtime::audit::AuditedRequestOutcome;
 use tracing::info;
 
 use super::{
-    DirectoryService, RequestingClient, ServiceError,
-    failure_counters::{LoginAccountOrNameKey, WrongPasswordLimits},
+    Caller, DirectoryService, ServiceError,
+    failure_counters::{LoginTarget, WrongPasswordLimits},
     guard::{LoginAttempt, PasswordCheckResult},
 };
 
 impl DirectoryService {
     /// Checks a password, unless the client must wait after earlier wrong passwords. Returns true
     /// if the password is correct. Writes the result to the audit log.
-    pub(super) async fn fits(&self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
+    pub(super) async fn verify_password(
+        &self,
+        attempt: LoginAttempt<'_>,
+    ) -> Result<bool, ServiceError> {
         let line = self.login_line(&attempt);
-        let fits = self.checked(attempt).await?;
+        let fits = self.verify_unaudited(attempt).await?;
         self.login_noted(line, fits);
         Ok(fits)
     }
 
-    async fn checked(&self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
+    async fn verify_unaudited(&self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
         let limits = self.limits()?;
         let (caller, account) = (attempt.caller, attempt.account);
         let led = self.node.check_leader();
         let elsewhere = self.counts_elsewhere(&led);
         if elsewhere.is_some()
-            && caller.if_not_leader == ForwardOrRefusePolicy::Refuse
+            && caller.if_not_leader == IfNotLeader::Refuse
             && self.guard.has_failures(caller, attempt.target(), limits)
         {
             led?;
@@ -51,7 +50,7 @@ impl DirectoryService {
             PasswordCheckResult::Wrong { last } => {
                 match account.filter(|_| last) {
                     Some(account) if locked => {
-                        let target = LoginAccountOrNameKey::of_account(account);
+                        let target = LoginTarget::of_account(account);
                         self.guard.locked(caller, target, account.version);
                     }
                     Some(account) => self.lock(caller, account, limits),
@@ -67,7 +66,7 @@ impl DirectoryService {
     pub(super) fn counts_elsewhere(
         &self,
         led: &Result<(), ServerUnavailable>,
-    ) -> Option<&RunningRaftNode> {
+    ) -> Option<&RaftNode> {
         match led {
             Err(ServerUnavailable::NotLeader {
                 leader: Some(_), ..
@@ -101,12 +100,7 @@ impl DirectoryService {
 
     /// Locks an account in a separate task. If the response to the login waited for the lock, the
     /// duration would reveal that the account exists.
-    fn lock(
-        &self,
-        caller: &RequestingClient,
-        account: &DirectoryObject,
-        limits: WrongPasswordLimits,
-    ) {
+    fn lock(&self, caller: &Caller, account: &DirectoryObject, limits: WrongPasswordLimits) {
         let now = self.clock.now();
         let lock_ms = u64::try_from(limits.lock.as_millis()).unwrap_or(u64::MAX);
         let operation = Operation::Lock {
@@ -122,7 +116,7 @@ impl DirectoryService {
             Arc::clone(&self.guard),
             self.audit.clone(),
         );
-        let (caller, target) = (caller.clone(), LoginAccountOrNameKey::of_account(account));
+        let (caller, target) = (caller.clone(), LoginTarget::of_account(account));
         let login_name = account.login_name().to_owned();
         tokio::spawn(async move {
             let why = match node.propose_anywhere(command).await {

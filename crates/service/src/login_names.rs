@@ -1,21 +1,21 @@
 //! Finds the account that a person names on a login page, by login name or mail address.
 
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, DirectoryObjectReader as _, LoginName, MAIL,
-    ObjectSelector, UniqueValueKey, aliases,
+    AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectSelector,
+    ObjectView as _, UniqueValueKey, aliases,
 };
 use quorid_runtime::hex;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use sha2::{Digest as _, Sha256};
 
-use super::{DirectoryService, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, ServiceError};
 
 impl DirectoryService {
     /// Returns the login name under which to check a password, so that name and addresses share one count of wrong
     /// passwords. `None` if the text is neither a name nor an address. The result must not be shown to the client.
     pub async fn resolve_login_name(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         typed: &str,
     ) -> Result<Option<LoginName>, ServiceError> {
         let name = LoginName::parse(typed).ok();
@@ -44,7 +44,7 @@ impl DirectoryService {
 
 /// Whether this login name leads to the account.
 pub(super) fn is_name_of(
-    view: &DirectoryReadView,
+    view: &ReadView,
     name: &LoginName,
     account: &DirectoryObject,
 ) -> Result<bool, ServiceError> {
@@ -72,7 +72,7 @@ fn stand_in(address: &str) -> Option<LoginName> {
 /// Finds an account by its login name, or else by its mail address. Other spellings of either count only if the exact
 /// ones lead to nobody.
 pub(super) fn find_by_name_or_mail(
-    view: &DirectoryReadView,
+    view: &ReadView,
     named: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
     let name = LoginName::parse(named).ok();

@@ -18,8 +18,8 @@ use std::{
 use hmac::{Hmac, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, DirectoryObjectReader as _, DirectoryStateReader as _,
-    LoginName, ObjectId, ObjectSelector, Principal, Revision,
+    ClearTextPassword, ClientAddress, LoginName, ObjectId, ObjectSelector, ObjectView as _,
+    Principal, Revision, StateView as _,
 };
 use quorid_runtime::{access::AccessDenied, seams::RandomByteSource};
 use sha2::Sha256;
@@ -27,8 +27,8 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{
-    DirectoryService, LoginCredentials, ReadConsistency, RequestingClient, ServiceError,
-    guard::LoginAttempt, keyed_lock::KeyedLock,
+    Caller, DirectoryService, LoginCredentials, ReadConsistency, ServiceError, guard::LoginAttempt,
+    keyed_lock::KeyedLock,
 };
 
 const REMEMBERED_MAX: usize = 16_384;
@@ -43,7 +43,7 @@ impl DirectoryService {
     /// the account, and the login for later requests, which contains no password.
     pub async fn log_in(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<(ObjectId, LoginCredentials), ServiceError> {
         let (account, principal) = self.verify_login(caller, consistency).await?;
@@ -54,7 +54,7 @@ impl DirectoryService {
     /// Verifies a login with which a client logs in explicitly. Returns its account and principal.
     pub(super) async fn verify_login(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<(ObjectId, Principal), ServiceError> {
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
@@ -72,12 +72,9 @@ impl DirectoryService {
     /// Prepares a client for a request that reads the directory and then changes it. The state of this
     /// server becomes current, and the client is authenticated, once for the whole request. The login
     /// of the returned client contains no password.
-    pub async fn begin_change(
-        &self,
-        caller: &RequestingClient,
-    ) -> Result<RequestingClient, ServiceError> {
+    pub async fn begin_change(&self, caller: &Caller) -> Result<Caller, ServiceError> {
         self.read_barrier(caller).await?;
-        let mut caller = RequestingClient {
+        let mut caller = Caller {
             state_is_current: true,
             ..caller.clone()
         };
@@ -93,10 +90,7 @@ impl DirectoryService {
 
     /// Authenticates a client by its login, using this server's state, unless an earlier step of the
     /// same request has done so.
-    pub(super) async fn authenticate(
-        &self,
-        caller: &RequestingClient,
-    ) -> Result<Principal, ServiceError> {
+    pub(super) async fn authenticate(&self, caller: &Caller) -> Result<Principal, ServiceError> {
         if let Some(principal) = &caller.principal {
             return Ok(principal.clone());
         }
@@ -109,7 +103,7 @@ impl DirectoryService {
     /// that this time no line was written to the audit log.
     async fn recognize(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         login: &LoginCredentials,
     ) -> Result<(Principal, bool), ServiceError> {
         let (principal, remembered) = match login {
@@ -160,7 +154,7 @@ impl DirectoryService {
 
     async fn recognize_password(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         login_name: &LoginName,
         password: &ClearTextPassword,
     ) -> Result<(Principal, bool), ServiceError> {
@@ -180,7 +174,7 @@ impl DirectoryService {
         let with_password = account.and_then(|it| Some((it.id, it.password_version?, it)));
         let Some((id, version, account)) = with_password else {
             drop(view);
-            self.fits(attempt).await?;
+            self.verify_password(attempt).await?;
             return Err(AccessDenied::WrongPassword.into());
         };
         let principal = Principal::Account {
@@ -209,7 +203,7 @@ impl DirectoryService {
         if remembers() {
             return Ok((principal, true));
         }
-        let fits = self.fits(LoginAttempt {
+        let fits = self.verify_password(LoginAttempt {
             verifier: verifier.clone(),
             proven: self.logins.was_right_on(connection, id, digest),
             ..attempt
@@ -400,7 +394,7 @@ impl VerifiedLoginCache {
 
 #[cfg(test)]
 mod tests {
-    use quorid_runtime::seams::SystemRandomByteSource;
+    use quorid_runtime::seams::ThreadRandom;
 
     use super::*;
 
@@ -417,7 +411,7 @@ mod tests {
     #[test]
     fn a_login_is_remembered_for_five_minutes_and_one_verifier() {
         let now = Instant::now();
-        let logins = VerifiedLoginCache::new(&SystemRandomByteSource);
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
         let remembers =
             |digest, now| logins.remembers(account(1), digest, &connection(1), now, || false);
         let right = logins.digest(account(1), Revision(7), b"right");
@@ -427,11 +421,7 @@ mod tests {
         let others = [
             logins.digest(account(1), Revision(7), b"wrong"),
             logins.digest(account(1), Revision(8), b"right"),
-            VerifiedLoginCache::new(&SystemRandomByteSource).digest(
-                account(1),
-                Revision(7),
-                b"right",
-            ),
+            VerifiedLoginCache::new(&ThreadRandom).digest(account(1), Revision(7), b"right"),
         ];
         for other in others {
             assert!(!remembers(other, now));
@@ -442,7 +432,7 @@ mod tests {
     #[test]
     fn during_an_attack_a_cached_login_is_valid_only_on_its_connections() {
         let now = Instant::now();
-        let logins = VerifiedLoginCache::new(&SystemRandomByteSource);
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
         let right = logins.digest(account(1), Revision(7), b"right");
         let remembers =
             |port, held_up| logins.remembers(account(1), right, &connection(port), now, || held_up);
@@ -462,7 +452,7 @@ mod tests {
     #[test]
     fn guesses_that_are_cancelled_before_their_hash_close_the_cache_to_new_connections() {
         let now = Instant::now();
-        let logins = VerifiedLoginCache::new(&SystemRandomByteSource);
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
         let remembers = |password, port, now| {
             logins.remembers(account(1), [password; 32], &connection(port), now, || false)
         };
@@ -481,7 +471,7 @@ mod tests {
     #[test]
     fn the_memory_is_bounded() {
         let now = Instant::now();
-        let logins = VerifiedLoginCache::new(&SystemRandomByteSource);
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
         let last = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
         for n in 0..=last {
             logins.remember(account(n), [0; 32], &connection(1), now);

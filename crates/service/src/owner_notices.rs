@@ -1,11 +1,10 @@
 //! Finds the changes in the history about which the owner of an account is told.
 
 use quorid_directory::{
-    ChangeAuthor, DirectoryObjectReader as _, MAIL, ObjectChangeKind, ObjectChangeRecord,
-    ObjectKind, PasswordChangeInHistory, Revision, SecondFactorKind, Time, TokenPurpose,
-    object_at_version,
+    ChangeAuthor, ChangeRecord, MAIL, ObjectChangeKind, ObjectKind, ObjectView as _,
+    PasswordEffect, Revision, SecondFactorKind, Time, TokenPurpose, object_at_version,
 };
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{DirectoryService, LOOKED_AT_MAX, ServerUnavailable};
@@ -70,9 +69,9 @@ impl DirectoryService {
 }
 
 fn notices_of(
-    view: &DirectoryReadView,
+    view: &ReadView,
     revision: Revision,
-    record: &ObjectChangeRecord,
+    record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
     let change = login_change(record);
     // The first address of an account replaces none, so there is nobody to warn.
@@ -113,11 +112,11 @@ fn notices_of(
 }
 
 /// The change of the password or of second factors in a record. No command changes both.
-fn login_change(record: &ObjectChangeRecord) -> Option<CredentialChange> {
+fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
-        PasswordChangeInHistory::Set { .. } => return Some(CredentialChange::PasswordSet),
-        PasswordChangeInHistory::Removed { .. } => return Some(CredentialChange::PasswordRemoved),
-        PasswordChangeInHistory::Kept => {}
+        PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),
+        PasswordEffect::Removed { .. } => return Some(CredentialChange::PasswordRemoved),
+        PasswordEffect::Kept => {}
     }
     // A reset by somebody else has its own mail, whose outcome is a part of the response.
     if record.stamp.actor != ChangeAuthor::Account(record.id) {

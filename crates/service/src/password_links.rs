@@ -6,12 +6,11 @@
 //! password. So a link works only once, even if it is used at several servers at the same time.
 
 use quorid_directory::{
-    AuthorizationAction, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordChangeToAuthorize,
-    PresentedToken, Principal, RequestId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    authorize,
+    Action, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordAction, PresentedToken,
+    Principal, RequestId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, authorize,
 };
 
-use super::{DirectoryService, RequestingClient, ServiceError, TokenCreationRequest};
+use super::{Caller, DirectoryService, ServiceError, TokenCreationRequest};
 
 /// Default validity of a password link, in ms.
 const LIFETIME_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -59,7 +58,7 @@ impl DirectoryService {
     /// password: mail programs open links before people do, and browsers open old links again.
     pub async fn link_holder(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         code: &PresentedToken,
     ) -> Result<Option<PasswordResetLinkAccount>, ServiceError> {
         self.read_barrier(caller).await?;
@@ -72,7 +71,7 @@ impl DirectoryService {
             id: token.id,
             account: account.id,
         };
-        let set = AuthorizationAction::Change(&account, &[], PasswordChangeToAuthorize::Set);
+        let set = Action::Change(&account, &[], PasswordAction::Set);
         if authorize(&view, self.clock.now(), &by_link, set)?.is_err() {
             return Ok(None);
         }

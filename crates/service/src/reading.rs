@@ -7,23 +7,23 @@ mod members;
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use quorid_directory::{
-    AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, DirectoryObjectReader as _,
-    GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Revision, Schema, SearchFilter,
-    Time, referenced_account,
+    AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, GROUP_NAME, LOGIN_NAME,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Revision, Schema, SearchFilter, Time,
+    referenced_account,
 };
 use quorid_runtime::{
     source,
     turns::{PAGES, SEARCHES, turn},
 };
-use quorid_state::{DirectoryReadView, SearchCandidateSource, SearchPageLimits};
+use quorid_state::{ReadView, SearchCandidateSource, SearchPageLimits};
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
 pub(super) use self::list_positions::RecentListPositions;
 pub use self::members::GroupMemberCursor;
 use super::{
-    ClientViewOfObject, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency,
-    RequestingClient, ResultWithRevision, ServiceError, visibility::Visibility,
+    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency, ServiceError,
+    VisibleObject, visibility::Visibility,
 };
 
 /// Maximum size of the objects that one step of a search returns, in bytes as stored. These objects
@@ -57,18 +57,18 @@ const IDS_MAX: usize = 1_000;
 
 /// Read transaction at one revision of the directory, reduced to the data that the client may see.
 #[derive(Clone)]
-pub struct AccessCheckedDirectoryReader {
-    pub(super) view: DirectoryReadView,
-    pub(super) sight: Visibility,
+pub struct Reader {
+    pub(super) view: ReadView,
+    pub(super) visibility: Visibility,
     revision: Revision,
     now: Time,
-    from: Option<source::RateLimitedClientAddress>,
+    from: Option<source::SourceAddress>,
     positions: Arc<RecentListPositions>,
 }
 
 /// Group that contains a given account or group.
 #[derive(Debug)]
-pub struct DirectOrIndirectParentGroup {
+pub struct ParentGroup {
     /// Object id of the group that contains the member.
     pub id: ObjectId,
     /// Name of the group that contains the member.
@@ -104,14 +104,14 @@ impl DirectoryService {
     /// Returns read access to the directory for a client, after authorizing the client.
     pub async fn reading(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
-    ) -> Result<AccessCheckedDirectoryReader, ServiceError> {
-        let (view, sight) = self.authorize_reader(caller, consistency).await?;
+    ) -> Result<Reader, ServiceError> {
+        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
         let revision = view.revision()?;
-        Ok(AccessCheckedDirectoryReader {
+        Ok(Reader {
             view,
-            sight,
+            visibility,
             revision,
             now: self.clock.now(),
             from: caller.source(),
@@ -130,13 +130,13 @@ impl DirectoryService {
     /// A search that needs a hidden attribute fails on its last page if no page had an account.
     pub async fn list<A>(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         (cursor, limit): (Option<AccountCursor>, usize),
         kinds: &'static [ObjectKind],
         filter: Option<SearchFilter>,
         consistency: ReadConsistency,
-        write: impl Fn(&ClientViewOfObject) -> A,
-    ) -> Result<ResultWithRevision<ListPage<A, AccountCursor>>, ServiceError> {
+        write: impl Fn(&VisibleObject) -> A,
+    ) -> Result<AtRevision<ListPage<A, AccountCursor>>, ServiceError> {
         let reading = self.reading(caller, consistency).await?;
         let filter = SearchFilter::And(
             [SearchFilter::Kinds(kinds)]
@@ -144,7 +144,7 @@ impl DirectoryService {
                 .chain(filter)
                 .collect(),
         );
-        let denial = reading.sight.denial(&reading.view, &filter)?;
+        let denial = reading.visibility.denial(&reading.view, &filter)?;
         let after = cursor.map(|it| it.after);
         let mut search = reading.search(filter, after).await?;
         let pages = PAGES.with(Arc::clone);
@@ -169,14 +169,19 @@ impl DirectoryService {
             let found = reading.next(&mut search, limit - accounts.len()).await?;
             let mut since = Instant::now();
             for account in found {
-                accounts.push(write(&reading.sight.show(account).named(&reading.view)?));
+                accounts.push(write(
+                    &reading
+                        .visibility
+                        .show(account)
+                        .with_references(&reading.view)?,
+                ));
                 reading.yield_after_long_work(&mut since).await;
             }
         }
         if accounts.len() > FEW {
             // Encoding a page of accounts takes about as long as a search step, so the request
             // waits in the queue of searches again.
-            reading.turn().await;
+            reading.wait_for_turn().await;
         }
         let denial = denial.filter(|_| accounts.is_empty() && cursor.is_none_or(|it| it.is_blind));
         let is_blind = denial.is_some();
@@ -187,7 +192,7 @@ impl DirectoryService {
         }
         let next = search.after().filter(|_| !search.has_ended());
         let next = next.map(|after| AccountCursor { after, is_blind });
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             value: ListPage {
                 items: accounts,
                 next,
@@ -197,7 +202,7 @@ impl DirectoryService {
     }
 }
 
-impl AccessCheckedDirectoryReader {
+impl Reader {
     /// Returns the revision of the directory that this transaction reads.
     #[must_use]
     pub fn revision(&self) -> Revision {
@@ -226,35 +231,35 @@ impl AccessCheckedDirectoryReader {
     /// Whether the client may see this attribute of an object. If not, a missing value means nothing.
     #[must_use]
     pub fn shows(&self, object: &DirectoryObject, attribute: AttributeNumber) -> bool {
-        self.sight.shows_attribute(object, attribute)
+        self.visibility.shows_attribute(object, attribute)
     }
 
     /// Whether the client may see this attribute of all persons.
     #[must_use]
     pub fn shows_of_persons(&self, attribute: AttributeNumber) -> bool {
-        self.sight.shows_of_kind(ObjectKind::Person, attribute)
+        self.visibility.shows_of_kind(ObjectKind::Person, attribute)
     }
 
     /// Returns the day of an account's last login, if one is recorded and the client may see it.
     pub fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, ServiceError> {
-        Ok(self.sight.last_login(&self.view, account)?)
+        Ok(self.visibility.last_login(&self.view, account)?)
     }
 
     /// Whether the client may see groups that it is not in.
     #[must_use]
     pub fn shows_all_groups(&self) -> bool {
-        self.sight.groups().is_none()
+        self.visibility.groups().is_none()
     }
 
     /// Returns an account or group by its id or name, if it exists.
     pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
-        let found = self.sight.find(&self.view, named)?.ok();
-        Ok(found.map(|object| self.sight.of(&object).into_owned()))
+        let found = self.visibility.find(&self.view, named)?.ok();
+        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
     }
 
     /// Returns a reference as it is stored: the id of the account that it names by login name or id. `None` if there is
     /// no such account.
-    pub fn referenced(
+    pub fn resolve_reference(
         &self,
         value: &AttributeValue,
     ) -> Result<Option<AttributeValue>, ServiceError> {
@@ -266,8 +271,8 @@ impl AccessCheckedDirectoryReader {
         let found = self
             .view
             .object(id)?
-            .filter(|it| self.sight.shows_object(it.kind, id));
-        Ok(found.map(|object| self.sight.of(&object).into_owned()))
+            .filter(|it| self.visibility.shows_object(it.kind, id));
+        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
     }
 
     /// Starts a search that returns the objects after the id `after`. If the filter has a condition
@@ -279,16 +284,16 @@ impl AccessCheckedDirectoryReader {
         after: Option<ObjectId>,
     ) -> Result<RunningDirectorySearch, ServiceError> {
         if asks_for_members(&filter) {
-            self.turn().await;
+            self.wait_for_turn().await;
         }
         let filter = self
-            .sight
+            .visibility
             .restrict(&self.view, filter)?
             .resolved(&self.view)?;
         Ok(RunningDirectorySearch {
             source: self
                 .view
-                .search_source(&filter, &|it| self.sight.shows_of_all(it))?,
+                .search_source(&filter, &|it| self.visibility.shows_of_all(it))?,
             filter,
             after,
             pace: FEW,
@@ -308,7 +313,7 @@ impl AccessCheckedDirectoryReader {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         if search.has_begun || search.source == SearchCandidateSource::All {
-            self.turn().await;
+            self.wait_for_turn().await;
         }
         search.has_begun = true;
         let began = Instant::now();
@@ -333,7 +338,7 @@ impl AccessCheckedDirectoryReader {
             _ => search.pace,
         };
         for object in &mut found {
-            if let Cow::Owned(seen) = self.sight.of(object) {
+            if let Cow::Owned(seen) = self.visibility.of(object) {
                 *object = seen;
             }
         }
@@ -347,7 +352,7 @@ impl AccessCheckedDirectoryReader {
         search: &mut RunningDirectorySearch,
         after: &mut String,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        self.turn().await;
+        self.wait_for_turn().await;
         let names = self.view.login_names(after, NAMES_AT_ONCE)?;
         search.has_ended = names.len() < NAMES_AT_ONCE;
         search.examined += names.len();
@@ -366,8 +371,8 @@ impl AccessCheckedDirectoryReader {
 
     /// Whether an object is visible, and its visible attributes match a resolved filter.
     fn matches(&self, filter: &SearchFilter, object: &DirectoryObject) -> Result<bool, Fault> {
-        Ok(self.sight.shows_object(object.kind, &object.id)
-            && filter.matches(&self.view, &self.sight.of(object))?)
+        Ok(self.visibility.shows_object(object.kind, &object.id)
+            && filter.matches(&self.view, &self.visibility.of(object))?)
     }
 
     /// Lets other tasks run if processing search results has taken long. `since` is the time at
@@ -376,7 +381,7 @@ impl AccessCheckedDirectoryReader {
     pub async fn yield_after_long_work(&self, since: &mut Instant) -> bool {
         let is_long = since.elapsed() > REST_AFTER;
         if is_long {
-            self.turn().await;
+            self.wait_for_turn().await;
             *since = Instant::now();
         }
         is_long
@@ -384,7 +389,7 @@ impl AccessCheckedDirectoryReader {
 
     /// Waits until it is this client's turn to search the directory. After that, the caller should
     /// read for a millisecond at most before it waits again.
-    pub async fn turn(&self) {
+    pub async fn wait_for_turn(&self) {
         turn(&SEARCHES, self.from).await;
     }
 
@@ -399,7 +404,7 @@ impl AccessCheckedDirectoryReader {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         let mut found = Vec::new();
-        if !self.sight.shows_of_all(attribute) {
+        if !self.visibility.shows_of_all(attribute) {
             return Ok(found);
         }
         for id in self
@@ -451,18 +456,15 @@ impl AccessCheckedDirectoryReader {
     /// Returns the names of all groups that contain an account or group, directly or through other
     /// groups.
     pub fn groups_of(&self, member: &ObjectId) -> Result<Vec<String>, ServiceError> {
-        let groups = self.sight.groups_of(&self.view, member)?;
+        let groups = self.visibility.groups_of(&self.view, member)?;
         Ok(groups.into_iter().map(|(_, name)| name).collect())
     }
 
     /// Returns all groups that contain an account or group, directly or through other groups.
-    pub fn memberships(
-        &self,
-        member: &ObjectId,
-    ) -> Result<Vec<DirectOrIndirectParentGroup>, ServiceError> {
+    pub fn memberships(&self, member: &ObjectId) -> Result<Vec<ParentGroup>, ServiceError> {
         let direct = self.view.groups_of(member)?;
-        let groups = self.sight.groups_of(&self.view, member)?.into_iter();
-        let groups = groups.map(|(id, name)| DirectOrIndirectParentGroup {
+        let groups = self.visibility.groups_of(&self.view, member)?.into_iter();
+        let groups = groups.map(|(id, name)| ParentGroup {
             id,
             name,
             is_direct: direct.contains(&id),
@@ -474,7 +476,7 @@ impl AccessCheckedDirectoryReader {
     /// none if the client has no account, or if no login was checked because unauthenticated
     /// clients may read the directory.
     pub fn reader(&self) -> Result<Option<String>, ServiceError> {
-        match self.sight.own() {
+        match self.visibility.own_id() {
             Some(id) => self.name_of(ObjectKind::Person, &id),
             None => Ok(None),
         }

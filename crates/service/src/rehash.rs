@@ -6,27 +6,24 @@
 //! account that may no longer log in. If there is no Raft leader, the next login tries again.
 
 use quorid_directory::{
-    AuthorizationAction, ClearTextPassword, DirectoryObject, FeatureLevel, ObjectSelector,
-    Operation, PasswordHashChange, Principal, StoredPasswordHash,
+    Action, ClearTextPassword, DirectoryObject, FeatureLevel, HashChange, ObjectSelector,
+    Operation, Principal, StoredHash,
 };
 use quorid_passwords::PasswordHashPriority;
 use tracing::info;
 
-use super::{
-    ClientViewOfObject, DirectoryService, RequestingClient, ResultWithRevision, ServiceError,
-    audit::refused,
-};
+use super::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject, audit::refused};
 
 impl DirectoryService {
     /// Replaces the hash of a password that was just verified, if this server would now compute the
     /// hash in another way. Returns the changed account, or none if nothing was replaced.
     pub(super) async fn hash_anew(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
-        checked: Option<StoredPasswordHash>,
-    ) -> Option<ResultWithRevision<ClientViewOfObject>> {
+        checked: Option<StoredHash>,
+    ) -> Option<AtRevision<VisibleObject>> {
         let foreign = checked.is_some_and(|checked| !self.passwords.are_as_made_here(&checked));
         if !foreign || caller.dry_run || !self.node.knows_leader(caller.if_not_leader) {
             return None;
@@ -56,10 +53,10 @@ impl DirectoryService {
 
     async fn replace_verifier(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
-    ) -> Result<Option<ResultWithRevision<ClientViewOfObject>>, ServiceError> {
+    ) -> Result<Option<AtRevision<VisibleObject>>, ServiceError> {
         let Some(version) = account.password_version else {
             return Ok(None);
         };
@@ -75,7 +72,7 @@ impl DirectoryService {
             target: ObjectSelector::AccountId(account.id),
             expected_version: None,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Rehash(verifier),
+            verifier: HashChange::Rehash(verifier),
             members: None,
         };
         let itself = Principal::Account {
@@ -91,16 +88,11 @@ impl DirectoryService {
     /// show who computed a hash, so the right must be checked before the proposal.
     pub(super) fn may_give_hashes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let may = self.check_right(
-            caller,
-            &self.node.read()?,
-            principal,
-            AuthorizationAction::Operate,
-        );
-        let line = || refused(AuthorizationAction::Operate, "giving a password hash");
+        let may = self.check_right(caller, &self.node.read()?, principal, Action::Operate);
+        let line = || refused(Action::Operate, "giving a password hash");
         self.audit_refusal(caller, line, may)
     }
 }

@@ -1,36 +1,35 @@
 //! Parameters and results of the service's operations.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeValuesEdit, ChangeAuthor, ChangeMetadata,
-    ClearTextPassword, ClientAddress, CommonName, DirectoryObject, DirectoryObjectReader as _,
-    GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector,
-    PasswordChangeToAuthorize, PresentedToken, Principal, RequestId, Revision, Schema,
-    StoredPasswordHash, Time, TokenPurpose, WeakPasswordReason,
+    AttributeEdit, AttributeNumber, ChangeAuthor, ChangeMetadata, ClearTextPassword, ClientAddress,
+    CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal,
+    RequestId, Revision, Schema, StoredHash, Time, TokenPurpose, WeakPasswordReason,
 };
-use quorid_node::ForwardOrRefusePolicy;
+use quorid_node::IfNotLeader;
 use quorid_passwords::Scope;
-use quorid_runtime::{revoked::CertificateHolderAndIssueTime, source::RateLimitedClientAddress};
-use quorid_state::DirectoryReadView;
+use quorid_runtime::{revoked::Issuance, source::SourceAddress};
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::ServiceError;
 
 /// Client that sends a request, as identified by the front end.
 #[derive(Debug, Clone)]
-pub struct RequestingClient {
+pub struct Caller {
     /// Network address of the client.
     pub address: ClientAddress,
     /// Name in the client's verified operator certificate, if the client has one.
     pub operator: Option<CommonName>,
     /// Certificate of the client, to detect that it was revoked. None if the certificate cannot be
     /// revoked.
-    pub certificate: Option<CertificateHolderAndIssueTime>,
+    pub certificate: Option<Issuance>,
     /// Login that the client sent. The server has verified it if `principal` is set.
     pub login: Option<LoginCredentials>,
     /// Principal of the client, if an earlier step of the same request has authenticated it.
     pub principal: Option<Principal>,
     /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
-    pub if_not_leader: ForwardOrRefusePolicy,
+    pub if_not_leader: IfNotLeader,
     /// Whether this server's state is known to include all changes that were acknowledged before the
     /// request. If so, the request needs no other read barrier.
     pub state_is_current: bool,
@@ -44,7 +43,7 @@ pub struct RequestingClient {
     pub in_browser: bool,
 }
 
-impl RequestingClient {
+impl Caller {
     /// Whether the client authenticates as an account, with a password or token, and has no
     /// operator's certificate.
     pub(super) fn has_login(&self) -> bool {
@@ -70,8 +69,8 @@ impl RequestingClient {
 
     /// Returns the client address to which limits apply: an IPv4 address, or the network of an IPv6
     /// address.
-    pub(super) fn source(&self) -> Option<RateLimitedClientAddress> {
-        RateLimitedClientAddress::parse(self.address.as_str())
+    pub(super) fn source(&self) -> Option<SourceAddress> {
+        SourceAddress::parse(self.address.as_str())
     }
 }
 
@@ -149,23 +148,23 @@ pub enum ReadConsistency {
 
 /// Result of an operation, with the revision at which the directory was read or changed.
 #[derive(Debug, Clone)]
-pub struct ResultWithRevision<T> {
+pub struct AtRevision<T> {
     /// Value that the operation returns.
     pub value: T,
     /// Revision of the directory that was read, or at which the change was made.
     pub revision: Revision,
 }
 
-impl<T> ResultWithRevision<T> {
+impl<T> AtRevision<T> {
     /// Pairs a value with the revision of the view from which it was read.
-    pub(super) fn read_from(view: &DirectoryReadView, value: T) -> Result<Self, ServiceError> {
+    pub(super) fn read_from(view: &ReadView, value: T) -> Result<Self, ServiceError> {
         let revision = view.revision()?;
         Ok(Self { value, revision })
     }
 
     /// Converts the value of an operation's result and keeps the revision.
-    pub fn map<U>(self, say: impl FnOnce(T) -> U) -> ResultWithRevision<U> {
-        ResultWithRevision {
+    pub fn map<U>(self, say: impl FnOnce(T) -> U) -> AtRevision<U> {
+        AtRevision {
             value: say(self.value),
             revision: self.revision,
         }
@@ -174,27 +173,27 @@ impl<T> ResultWithRevision<T> {
 
 /// Request to create an account or a group.
 #[derive(Debug, Clone)]
-pub struct ObjectCreationRequest {
+pub struct CreateRequest {
     /// Kind of the new object: person, service or group.
     pub kind: ObjectKind,
     /// Attributes of the new object.
-    pub edits: Vec<AttributeValuesEdit>,
+    pub edits: Vec<AttributeEdit>,
     /// Members of a new group. Accounts have none.
     pub members: Vec<ObjectSelector>,
     /// Clear-text password of the new account. None for a group, for an account without a password,
     /// and if `verifier` has a password hash instead.
     pub password: Option<ClearTextPassword>,
     /// Password hash that another program computed, instead of a clear-text password.
-    pub verifier: Option<StoredPasswordHash>,
+    pub verifier: Option<StoredHash>,
     /// Request id from the client. Without one, the server creates an id, and a retry counts as a
     /// new request.
     pub request: Option<RequestId>,
 }
 
-impl ObjectCreationRequest {
+impl CreateRequest {
     /// Creates a request for an object that has neither members nor a password.
     #[must_use]
-    pub fn new(kind: ObjectKind, edits: Vec<AttributeValuesEdit>) -> Self {
+    pub fn new(kind: ObjectKind, edits: Vec<AttributeEdit>) -> Self {
         Self {
             kind,
             edits,
@@ -213,35 +212,33 @@ impl ObjectCreationRequest {
             .iter()
             .find(|edit| edit.attribute == LOGIN_NAME)?;
         match &named.action {
-            AttributeEditAction::Replace(values) | AttributeEditAction::Add(values) => {
+            EditAction::Replace(values) | EditAction::Add(values) => {
                 Some(values.first()?.to_string())
             }
-            AttributeEditAction::Remove(_)
-            | AttributeEditAction::Clear
-            | AttributeEditAction::Assign => None,
+            EditAction::Remove(_) | EditAction::Clear | EditAction::Assign => None,
         }
     }
 }
 
 /// Requested change of an account's password.
 #[derive(Debug, Clone)]
-pub enum RequestedPasswordChange {
+pub enum PasswordChange {
     /// The account keeps its password.
     Keep,
     /// The account gets this new password.
     Set(ClearTextPassword),
     /// The account gets this password hash, which another program computed.
-    SetVerifier(StoredPasswordHash),
+    SetVerifier(StoredHash),
     /// The account loses its password.
     Remove,
 }
 
-impl From<&RequestedPasswordChange> for PasswordChangeToAuthorize {
-    fn from(change: &RequestedPasswordChange) -> Self {
+impl From<&PasswordChange> for PasswordAction {
+    fn from(change: &PasswordChange) -> Self {
         match change {
-            RequestedPasswordChange::Keep => Self::Keep,
-            RequestedPasswordChange::Set(_) | RequestedPasswordChange::SetVerifier(_) => Self::Set,
-            RequestedPasswordChange::Remove => Self::Remove,
+            PasswordChange::Keep => Self::Keep,
+            PasswordChange::Set(_) | PasswordChange::SetVerifier(_) => Self::Set,
+            PasswordChange::Remove => Self::Remove,
         }
     }
 }
@@ -249,17 +246,17 @@ impl From<&RequestedPasswordChange> for PasswordChangeToAuthorize {
 /// Request to change an account or a group. It is executed completely or not at all. Attributes that it does not
 /// contain stay as they are.
 #[derive(Debug, Clone)]
-pub struct ObjectChangeRequest {
+pub struct ChangeRequest {
     /// Account or group to change, by id or name.
     pub target: ObjectSelector,
     /// If set, the change is refused unless the object still has this version.
     pub expected_version: Option<Revision>,
     /// Requested changes of the object's attributes.
-    pub edits: Vec<AttributeValuesEdit>,
+    pub edits: Vec<AttributeEdit>,
     /// Change of a group's members; none to keep them.
     pub members: Option<GroupMemberEdits>,
     /// Requested change of the account's password.
-    pub password: RequestedPasswordChange,
+    pub password: PasswordChange,
     /// Current password of the account, by which the client proves its identity.
     pub current_password: Option<ClearTextPassword>,
     /// Request id from the client. Without one, the server creates an id, and a retry counts as a
@@ -267,7 +264,7 @@ pub struct ObjectChangeRequest {
     pub request: Option<RequestId>,
 }
 
-impl ObjectChangeRequest {
+impl ChangeRequest {
     /// Creates a request that adds an account to a group.
     #[must_use]
     pub fn adding_member(group: ObjectSelector, account: ObjectSelector) -> Self {
@@ -283,13 +280,13 @@ impl ObjectChangeRequest {
 
     /// Creates a request that changes attributes only.
     #[must_use]
-    pub fn new(target: ObjectSelector, edits: Vec<AttributeValuesEdit>) -> Self {
+    pub fn new(target: ObjectSelector, edits: Vec<AttributeEdit>) -> Self {
         Self {
             target,
             expected_version: None,
             edits,
             members: None,
-            password: RequestedPasswordChange::Keep,
+            password: PasswordChange::Keep,
             current_password: None,
             request: None,
         }
@@ -298,7 +295,7 @@ impl ObjectChangeRequest {
 
 /// Request to delete an account or a group.
 #[derive(Debug)]
-pub struct ObjectDeletionRequest {
+pub struct DeleteRequest {
     /// Account or group to delete, by id or name.
     pub target: ObjectSelector,
     /// If set, the object is deleted only if it still has this version.
@@ -312,7 +309,7 @@ pub struct ObjectDeletionRequest {
 
 /// Account or group, reduced to the data that the client may see.
 #[derive(Debug)]
-pub struct ClientViewOfObject {
+pub struct VisibleObject {
     /// Account or group without the attributes that the client may not see.
     pub object: DirectoryObject,
     /// Whether the client may see the network addresses from which the object was changed.
@@ -320,7 +317,7 @@ pub struct ClientViewOfObject {
     /// Attribute definitions, to convert attribute numbers to names.
     pub schema: Schema,
     /// Accounts to which attributes of the object refer, at most 16. Deleted accounts are missing.
-    pub referenced: Vec<AccountReferencedByAttribute>,
+    pub referenced: Vec<ReferencedAccount>,
     /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
     /// accounts.
     pub actors: [Option<String>; 2],
@@ -330,7 +327,7 @@ pub struct ClientViewOfObject {
 
 /// Account to which an attribute of an object refers, for example the manager of a person.
 #[derive(Debug)]
-pub struct AccountReferencedByAttribute {
+pub struct ReferencedAccount {
     /// Attribute that contains the reference to the account.
     pub attribute: AttributeNumber,
     /// Id of the account to which the attribute refers.
@@ -343,7 +340,7 @@ pub struct AccountReferencedByAttribute {
 /// look-up is a read, and a page may have a thousand objects.
 const REFERENCED_MAX: usize = 16;
 
-impl ClientViewOfObject {
+impl VisibleObject {
     /// Whether the object refers to accounts, by its attributes or as its authors.
     pub(super) fn has_references(&self) -> bool {
         let is_account = |stamp: &ChangeMetadata| matches!(stamp.actor, ChangeAuthor::Account(_));
@@ -355,7 +352,7 @@ impl ClientViewOfObject {
     /// Login name of the account that made a change of this object, if it exists.
     pub(super) fn actor_name(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         stamp: &ChangeMetadata,
     ) -> Result<Option<String>, Fault> {
         match stamp.actor {
@@ -368,7 +365,7 @@ impl ClientViewOfObject {
     }
 
     /// Adds the login names of the accounts to which the object refers.
-    pub(super) fn named(mut self, view: &DirectoryReadView) -> Result<Self, Fault> {
+    pub(super) fn with_references(mut self, view: &ReadView) -> Result<Self, Fault> {
         self.actors = [
             self.actor_name(view, &self.object.created)?,
             self.actor_name(view, &self.object.changed)?,
@@ -376,7 +373,7 @@ impl ClientViewOfObject {
         let references = self.object.references(&self.schema);
         for (attribute, id) in references.take(REFERENCED_MAX) {
             if let Some(account) = view.object(&id)? {
-                self.referenced.push(AccountReferencedByAttribute {
+                self.referenced.push(ReferencedAccount {
                     attribute,
                     id,
                     login_name: account.login_name().to_owned(),
@@ -391,7 +388,7 @@ impl ClientViewOfObject {
 #[derive(Debug)]
 pub struct ObjectWithParentGroups {
     /// Account or group, reduced to the data that the client may see.
-    pub shown: ClientViewOfObject,
+    pub shown: VisibleObject,
     /// Names of the groups that contain the object, if the client requested them.
     pub groups: Vec<String>,
     /// Day of the account's last login, if the client requested the groups and may see it.

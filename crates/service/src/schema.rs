@@ -2,15 +2,12 @@
 //! can add new ones.
 
 use quorid_directory::{
-    CustomAttributeDefinition, DirectoryObjectReader as _, ObjectOrDirectoryChangeSummary,
-    Operation, RequestId, Schema, SchemaAttribute,
+    Definition, Effect, ObjectView as _, Operation, RequestId, Schema, SchemaAttribute,
 };
 use quorid_storage::Fault;
 use tracing::info;
 
-use super::{
-    DirectoryService, ReadConsistency, RequestingClient, ResultWithRevision, ServiceError,
-};
+use super::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
 
 impl DirectoryService {
     /// Returns the attribute definitions that this server has applied so far.
@@ -22,7 +19,7 @@ impl DirectoryService {
     /// Returns the attribute definitions of the directory, with the requested consistency.
     pub async fn fresh_schema(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<Schema, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
@@ -32,20 +29,20 @@ impl DirectoryService {
     /// Returns the attribute definitions to a client that may read the directory.
     pub async fn attributes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<Schema>, ServiceError> {
+    ) -> Result<AtRevision<Schema>, ServiceError> {
         let (view, _) = self.authorize_reader(caller, consistency).await?;
-        ResultWithRevision::read_from(&view, view.schema().clone())
+        AtRevision::read_from(&view, view.schema().clone())
     }
 
     /// Adds a new attribute that an operator defines. Returns the attribute with its new number.
     pub async fn add_attribute(
         &self,
-        caller: &RequestingClient,
-        definition: CustomAttributeDefinition,
+        caller: &Caller,
+        definition: Definition,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<SchemaAttribute>, ServiceError> {
+    ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
         let what = "adding an attribute";
         let principal = self.operator(caller, what).await?;
         let name = definition.name().to_owned();
@@ -55,8 +52,8 @@ impl DirectoryService {
         let added = proposed.await?;
         let unknown = || Fault::new(what, "the schema does not have it afterwards");
         match added.effect {
-            ObjectOrDirectoryChangeSummary::Directory => {}
-            ObjectOrDirectoryChangeSummary::Object(_) => return Err(unknown().into()),
+            Effect::Directory => {}
+            Effect::Object(_) => return Err(unknown().into()),
         }
         let schema = self.schema();
         let row = schema.by_name(&name).map_err(|_| unknown())?;

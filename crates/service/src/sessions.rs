@@ -6,19 +6,18 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AccountToken, AttributeEditAction, AttributeNumber, AttributeValuesEdit,
-    AttributeWriteAccessLevel, AuthorizationAction, DirectoryObject, DirectoryObjectReader as _,
-    DirectorySetting, DirectoryStateReader as _, FeatureLevel, LOGIN_NAME, LoginMethod,
-    LoginRequirement, ObjectId, PasswordChangeToAuthorize, PresentedToken, Principal, Rejection,
-    Role, Time, TokenId, TokenPurpose, TokenSelector, authorize, roles_of,
+    AccountToken, Action, AttributeEdit, AttributeNumber, DirectoryObject, DirectorySetting,
+    EditAction, FeatureLevel, LOGIN_NAME, LoginMethod, LoginRequirement, ObjectId, ObjectView as _,
+    PasswordAction, PresentedToken, Principal, Rejection, Role, StateView as _, Time, TokenId,
+    TokenPurpose, TokenSelector, WriteAccess, authorize, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 
-use super::{DirectoryService, LoginCredentials, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, LoginCredentials, ServiceError};
 
 /// User of a web console session.
 #[derive(Debug)]
-pub struct WebConsoleUser {
+pub struct SessionUser {
     /// Id of the session's token.
     pub session: TokenId,
     /// Time of the login that began the web console session.
@@ -80,16 +79,16 @@ impl DirectoryService {
     /// tokens.
     pub async fn visitor(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         session: PresentedToken,
-    ) -> Result<Option<(RequestingClient, WebConsoleUser)>, ServiceError> {
+    ) -> Result<Option<(Caller, SessionUser)>, ServiceError> {
         self.read_barrier(caller).await?;
-        let Some((token, visitor)) = self.whose(&session)? else {
+        let Some((token, visitor)) = self.session_owner(&session)? else {
             return Ok(None);
         };
         // Every request for a web console page counts as a use of the session.
         let (principal, _) = self.token_used(caller, &token, &visitor.account)?;
-        let known = RequestingClient {
+        let known = Caller {
             login: Some(LoginCredentials::Token {
                 login_name: None,
                 token: session,
@@ -108,14 +107,14 @@ impl DirectoryService {
     pub fn visitor_by_own_state(
         &self,
         session: &PresentedToken,
-    ) -> Result<Option<WebConsoleUser>, ServiceError> {
-        Ok(self.whose(session)?.map(|(_, visitor)| visitor))
+    ) -> Result<Option<SessionUser>, ServiceError> {
+        Ok(self.session_owner(session)?.map(|(_, visitor)| visitor))
     }
 
-    fn whose(
+    fn session_owner(
         &self,
         session: &PresentedToken,
-    ) -> Result<Option<(AccountToken, WebConsoleUser)>, ServiceError> {
+    ) -> Result<Option<(AccountToken, SessionUser)>, ServiceError> {
         let view = self.node.read()?;
         let good = self.good_token(&view, None, session, TokenPurpose::Session)?;
         let Some((token, account)) = good else {
@@ -127,7 +126,7 @@ impl DirectoryService {
             true => BTreeSet::new(),
             false => roles_of(&view, &account.id)?,
         };
-        let visitor = WebConsoleUser {
+        let visitor = SessionUser {
             session: token.id,
             logged_in: token.created.time,
             login: token.login,
@@ -178,10 +177,7 @@ impl DirectoryService {
     }
 
     /// Returns the web console sessions of the user, the latest first.
-    pub async fn sessions(
-        &self,
-        caller: &RequestingClient,
-    ) -> Result<Vec<AccountToken>, ServiceError> {
+    pub async fn sessions(&self, caller: &Caller) -> Result<Vec<AccountToken>, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let now = self.clock.now();
@@ -197,7 +193,7 @@ impl DirectoryService {
     }
 
     /// Ends all web console sessions of the user, the current one last.
-    pub async fn end_sessions(&self, caller: &RequestingClient) -> Result<(), ServiceError> {
+    pub async fn end_sessions(&self, caller: &Caller) -> Result<(), ServiceError> {
         let own = match &caller.login {
             Some(LoginCredentials::Token { token, .. }) => Some(token.id),
             Some(LoginCredentials::Password { .. } | LoginCredentials::Verified { .. }) | None => {
@@ -217,11 +213,7 @@ impl DirectoryService {
     }
 
     /// Ends a web console session of the user. Succeeds if it has ended already.
-    pub async fn end_session(
-        &self,
-        caller: &RequestingClient,
-        session: TokenId,
-    ) -> Result<(), ServiceError> {
+    pub async fn end_session(&self, caller: &Caller, session: TokenId) -> Result<(), ServiceError> {
         let which = TokenSelector::Id(session);
         match self.revoke_tokens(caller, which, None).await {
             Ok(_) => Ok(()),
@@ -240,15 +232,15 @@ impl DirectoryService {
 
     /// Returns the actions that a web console user may execute on an object. The state machine
     /// checks the rights again when an action is executed.
-    pub async fn allowed(
+    pub async fn allowed_actions(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         object: &DirectoryObject,
     ) -> Result<AllowedObjectActions, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let view = self.node.read()?;
         let now = self.clock.now();
-        let may = |action: AuthorizationAction<'_>| authorize(&view, now, &principal, action);
+        let may = |action: Action<'_>| authorize(&view, now, &principal, action);
         let is_itself = principal.account() == Some(object.id);
         let renames = !is_itself || self.renames_itself(&view, &object.id)?;
         let itself = match principal.account() {
@@ -260,27 +252,22 @@ impl DirectoryService {
             let id = itself.id;
             Some(Principal::Account { id, password })
         });
-        let create = AuthorizationAction::CreateToken(object, TokenPurpose::Program);
+        let create = Action::CreateToken(object, TokenPurpose::Program);
         let mut allowed = AllowedObjectActions {
             tokens: match by_password {
                 Some(principal) => authorize(&view, now, &principal, create)?.is_ok(),
                 None => false,
             },
             attributes: BTreeSet::new(),
-            password: may(AuthorizationAction::Change(
-                object,
-                &[],
-                PasswordChangeToAuthorize::Set,
-            ))?
-            .is_ok(),
-            factors: !is_itself && may(AuthorizationAction::ChangeFactors(object))?.is_ok(),
-            members: may(AuthorizationAction::ChangeMembers(object))?.is_ok(),
-            delete: may(AuthorizationAction::Delete(object))?.is_ok(),
-            history: may(AuthorizationAction::ReadHistory(Some(object.id)))?.is_ok(),
+            password: may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
+            factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
+            members: may(Action::ChangeMembers(object))?.is_ok(),
+            delete: may(Action::Delete(object))?.is_ok(),
+            history: may(Action::ReadHistory(Some(object.id)))?.is_ok(),
         };
         // Whether a user may change an attribute depends only on the roles that may change it, and
         // on whether it is the login name. So one check for each combination is enough.
-        let mut answers: Vec<((AttributeWriteAccessLevel, bool), bool)> = Vec::new();
+        let mut answers: Vec<((WriteAccess, bool), bool)> = Vec::new();
         for row in view.schema().rows() {
             if !row.kinds.contains(&object.kind) || row.number == LOGIN_NAME && !renames {
                 continue;
@@ -290,15 +277,11 @@ impl DirectoryService {
             let is_allowed = match known {
                 Some((_, is_allowed)) => *is_allowed,
                 None => {
-                    let edit = AttributeValuesEdit {
+                    let edit = AttributeEdit {
                         attribute: row.number,
-                        action: AttributeEditAction::Clear,
+                        action: EditAction::Clear,
                     };
-                    let change = AuthorizationAction::Change(
-                        object,
-                        &[edit],
-                        PasswordChangeToAuthorize::Keep,
-                    );
+                    let change = Action::Change(object, &[edit], PasswordAction::Keep);
                     let is_allowed = may(change)?.is_ok();
                     answers.push((asked, is_allowed));
                     is_allowed

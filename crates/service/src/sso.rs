@@ -14,14 +14,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, BackChannelLogoutNotice,
-    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, DirectoryObjectReader as _,
-    DirectoryStateReader as _, FeatureLevel, GrantState, ID_TOKEN_LIFETIME, LOGIN_NAME,
+    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AccountToken, DEFAULT_ID_TOKEN_LIFETIME_MS,
+    DirectoryObject, FeatureLevel, GrantState, ID_TOKEN_LIFETIME, LOGIN_NAME,
     LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, LoginName, LoginPageAppearance, LoginRequirement,
-    NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, Operation, PUBLIC_CLIENT,
-    PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId, Revision, SIGNING_ALGORITHM,
-    SsoConfiguration, Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSelector, is_app, is_grant_valid, is_held_by_stranger, may_open_app, token_lifetime_ms,
+    LogoutNotice, NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, ObjectView as _,
+    Operation, PUBLIC_CLIENT, PresentedToken, Principal, REDIRECT_URI, Rejection, RequestId,
+    Revision, SIGNING_ALGORITHM, SsoConfiguration, StateView as _, Time, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecret, TokenSelector, is_app, is_grant_valid,
+    is_held_by_stranger, may_open_app, token_lifetime_ms,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
@@ -29,7 +29,7 @@ use quorid_oidc::{
     OidcAppRegistration, OidcIssuerUrl, OidcUserClaims, logout_token_claims,
 };
 use quorid_runtime::{access::AccessDenied, hex};
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::{Fault, IntoStorageFault as _};
 use zeroize::Zeroizing;
 
@@ -37,12 +37,10 @@ pub(super) use self::devices::DeviceLoginPollTimes;
 pub use self::{
     appearance::{InvalidLoginPageAppearance, LoginPageAppearanceChange},
     apps::SsoAppListItem,
-    configure::{
-        SsoConfigurationChangeError, SsoConfigurationChangeRequest, SsoConfigurationOverview,
-    },
+    configure::{SsoConfigurationOverview, SsoUpdate, SsoUpdateError},
     devices::{DeviceLoginPollStatus, PendingDeviceLogin},
 };
-use super::{DirectoryService, RequestingClient, ServiceError};
+use super::{Caller, DirectoryService, ServiceError};
 
 /// Context label with which private signing keys are encrypted by the cluster secret.
 const PRIVATE_KEY: &str = "signing key";
@@ -50,7 +48,7 @@ const PRIVATE_KEY: &str = "signing key";
 const EARLIER_SECRET: &str = "earlier secret";
 
 /// OpenID Connect issuer of this directory, with its signing key decrypted for use at this server.
-pub struct SsoIssuerWithKeys {
+pub struct Issuer {
     /// Issuer URL: the common address at which browsers and apps reach the cluster.
     pub issuer: OidcIssuerUrl,
     /// Cluster secret. It encrypts authorization requests and authorization codes, which pass
@@ -68,7 +66,7 @@ pub struct SsoIssuerWithKeys {
     version: Revision,
 }
 
-impl SsoIssuerWithKeys {
+impl Issuer {
     /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for RS256, which OpenID
     /// Connect requires of every issuer.
     #[must_use]
@@ -107,7 +105,7 @@ impl SsoIssuerWithKeys {
 /// Cache of the OpenID Connect issuer with its decrypted signing key. The key is decrypted again
 /// only after the configuration has changed.
 #[derive(Default)]
-pub(super) struct SsoIssuerCache(Mutex<Option<Arc<SsoIssuerWithKeys>>>);
+pub(super) struct SsoIssuerCache(Mutex<Option<Arc<Issuer>>>);
 
 /// Whether this server can log people in to apps.
 pub enum SsoAvailability {
@@ -117,7 +115,7 @@ pub enum SsoAvailability {
     /// Another server may have it.
     SecretMissing,
     /// Single sign-on is available: this server can issue and verify tokens.
-    Ready(Arc<SsoIssuerWithKeys>),
+    Ready(Arc<Issuer>),
 }
 
 /// App that uses single sign-on, with its service account.
@@ -166,7 +164,7 @@ pub struct AuthorizationCodeRedemption {
 #[derive(Debug)]
 pub struct SignedLogoutNotice {
     /// The logout notice as the directory stores it.
-    pub notice: BackChannelLogoutNotice,
+    pub notice: LogoutNotice,
     /// OAuth client id of the app that receives the logout notice.
     pub client_id: String,
     /// Back-channel logout URL of the app, to which the notice is sent.
@@ -177,7 +175,7 @@ pub struct SignedLogoutNotice {
 
 /// Valid OAuth grant of an app, with the current data of the person who logged in.
 #[derive(Debug)]
-pub struct ActiveOauthGrant {
+pub struct ActiveGrant {
     /// Token record under which the directory stores the OAuth grant.
     pub token: AccountToken,
     /// Details of the person's login that created the OAuth grant.
@@ -200,7 +198,7 @@ impl DirectoryService {
         let Some(secret) = self.node.secret(stored.secret) else {
             return Ok(SsoAvailability::SecretMissing);
         };
-        let issuer = Arc::new(decrypted(stored, secret).or_fault("reading the signing keys")?);
+        let issuer = Arc::new(decrypt_issuer(stored, secret).or_fault("reading the signing keys")?);
         *cached = Some(Arc::clone(&issuer));
         Ok(SsoAvailability::Ready(issuer))
     }
@@ -212,13 +210,13 @@ impl DirectoryService {
         };
         let found = self.node.read()?.find(&ObjectSelector::LoginName(name))?;
         let app = found.ok().filter(|it| is_app(it) && self.may_log_in(it));
-        Ok(app.map(|app| registered(&app)))
+        Ok(app.map(|app| to_sso_app(&app)))
     }
 
     /// Whether an app has proved its identity with one of its client secrets.
     pub async fn is_client_secret(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         app: &SsoApp,
         secret: &str,
     ) -> Result<bool, ServiceError> {
@@ -251,11 +249,7 @@ impl DirectoryService {
 
     /// Whether the directory is open and a stranger may hold the account. The rules know only the accounts that were
     /// marked since feature level 13.
-    fn distrusts(
-        &self,
-        view: &DirectoryReadView,
-        account: &DirectoryObject,
-    ) -> Result<bool, Fault> {
+    fn distrusts(&self, view: &ReadView, account: &DirectoryObject) -> Result<bool, Fault> {
         Ok(self.access.anonymous_can_write() && is_held_by_stranger(view, account)?)
     }
 
@@ -304,9 +298,9 @@ impl DirectoryService {
     /// stolen, so it ends the grant and returns none.
     pub async fn open_app(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         login: AuthorizationCodeRedemption,
-    ) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+    ) -> Result<Option<ActiveGrant>, ServiceError> {
         // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
         let asked = self.clock.now();
         let principal = Principal::Token {
@@ -345,7 +339,7 @@ impl DirectoryService {
 
     /// Finds an OAuth grant by its id. Returns none if the grant has ended, or if the person or the
     /// app may no longer log in. The caller must have passed a read barrier.
-    pub fn grant(&self, id: &TokenId) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+    pub fn grant(&self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
         self.active_grant(&self.node.read()?, id)
     }
 
@@ -353,11 +347,11 @@ impl DirectoryService {
     /// presented one.
     pub async fn refresh_grant(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         presented: &PresentedToken,
-        active: ActiveOauthGrant,
+        active: ActiveGrant,
         next: Option<&TokenSecret>,
-    ) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+    ) -> Result<Option<ActiveGrant>, ServiceError> {
         let Some(next) = next else {
             // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
             if presented.digest != active.token.digest {
@@ -385,11 +379,7 @@ impl DirectoryService {
 
     /// Records that an app has used its OAuth grant. This counts as activity of the person's
     /// session, so that the session does not expire while the app is in use.
-    pub fn grant_used(
-        &self,
-        caller: &RequestingClient,
-        active: &ActiveOauthGrant,
-    ) -> Result<(), Fault> {
+    pub fn grant_used(&self, caller: &Caller, active: &ActiveGrant) -> Result<(), Fault> {
         let session = self.node.read()?.token(&active.grant.session)?;
         let used = [Some(&active.token), session.as_ref()];
         let now = self.clock.now();
@@ -404,7 +394,7 @@ impl DirectoryService {
     /// Revokes a grant at the request of its app. Succeeds if the grant has ended already.
     pub async fn release_grant(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
         if !self.has_grant_states()? {
@@ -418,7 +408,7 @@ impl DirectoryService {
     /// holds the token.
     pub async fn end_login(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
         let tokens = TokenSelector::Id(token.id);
@@ -429,7 +419,7 @@ impl DirectoryService {
     /// Proposes an operation by which a token ends itself. Succeeds if it has ended already.
     async fn end_by(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         token: &AccountToken,
         operation: Operation,
     ) -> Result<(), ServiceError> {
@@ -457,12 +447,12 @@ impl DirectoryService {
     /// Returns the apps that have access to the data of the requesting person, each with its grants.
     pub async fn connected_apps(
         &self,
-        caller: &RequestingClient,
-    ) -> Result<Vec<(SsoApp, Vec<ActiveOauthGrant>)>, ServiceError> {
+        caller: &Caller,
+    ) -> Result<Vec<(SsoApp, Vec<ActiveGrant>)>, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let view = self.node.read()?;
-        let mut apps: Vec<(SsoApp, Vec<ActiveOauthGrant>)> = Vec::new();
+        let mut apps: Vec<(SsoApp, Vec<ActiveGrant>)> = Vec::new();
         for token in view.tokens_of(&account)? {
             let Some(active) = self.active_grant(&view, &token.id)? else {
                 continue;
@@ -471,7 +461,7 @@ impl DirectoryService {
                 Some((_, grants)) => grants.push(active),
                 None => {
                     let app = view.object(&active.grant.app)?;
-                    apps.extend(app.map(|app| (registered(&app), vec![active])));
+                    apps.extend(app.map(|app| (to_sso_app(&app), vec![active])));
                 }
             }
         }
@@ -485,7 +475,7 @@ impl DirectoryService {
         &self,
         after: Option<(TokenId, ObjectId)>,
         limit: usize,
-    ) -> Result<Vec<BackChannelLogoutNotice>, ServiceError> {
+    ) -> Result<Vec<LogoutNotice>, ServiceError> {
         self.node.check_leader()?;
         Ok(self.node.read()?.logout_notices(after, limit)?)
     }
@@ -494,7 +484,7 @@ impl DirectoryService {
     /// server yet.
     pub fn signed_logout_notice(
         &self,
-        notice: BackChannelLogoutNotice,
+        notice: LogoutNotice,
     ) -> Result<Option<SignedLogoutNotice>, ServiceError> {
         let SsoAvailability::Ready(sso) = self.sso()? else {
             return Ok(None);
@@ -541,7 +531,7 @@ impl DirectoryService {
     /// Returns the data of a person for the claims in tokens.
     fn user_claims(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         person: &DirectoryObject,
     ) -> Result<OidcUserClaims, Fault> {
         let text = |name: &str| {
@@ -565,9 +555,9 @@ impl DirectoryService {
 
     fn active_grant(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         id: &TokenId,
-    ) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+    ) -> Result<Option<ActiveGrant>, ServiceError> {
         let Some(token) = view.token(id)? else {
             return Ok(None);
         };
@@ -579,7 +569,7 @@ impl DirectoryService {
             return Ok(None);
         }
         let user = self.user_claims(view, &person)?;
-        Ok(Some(ActiveOauthGrant { token, grant, user }))
+        Ok(Some(ActiveGrant { token, grant, user }))
     }
 }
 
@@ -592,10 +582,7 @@ fn is_accepted<T>(proposed: Result<T, ServiceError>) -> Result<bool, ServiceErro
     }
 }
 
-fn decrypted(
-    stored: SsoConfiguration,
-    secret: Arc<ClusterSecret>,
-) -> Result<SsoIssuerWithKeys, String> {
+fn decrypt_issuer(stored: SsoConfiguration, secret: Arc<ClusterSecret>) -> Result<Issuer, String> {
     let signing_key = |algorithm: JwtSigningAlgorithm| {
         let key = stored.signing_key(algorithm.as_str()).map(|key| {
             let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
@@ -614,7 +601,7 @@ fn decrypted(
         let bytes = secret.unwrap_bytes(EARLIER_SECRET, bytes)?;
         Some(ClusterSecret::new(bytes.as_slice().try_into().ok()?))
     });
-    Ok(SsoIssuerWithKeys {
+    Ok(Issuer {
         earlier_secrets: earlier.collect(),
         issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(|error| error.to_string())?,
         rs256_key: rs256_key.ok_or("there is no signing key")?,
@@ -632,7 +619,7 @@ fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
         .unwrap_or_default()
 }
 
-fn registered(app: &DirectoryObject) -> SsoApp {
+fn to_sso_app(app: &DirectoryObject) -> SsoApp {
     let all = |attribute| {
         app.values(attribute)
             .iter()

@@ -4,17 +4,15 @@
 //! crash a server with little memory at every start.
 
 use quorid_directory::{
-    DirectoryLimit, DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel,
-    GroupMemberEdits, ObjectSelector, Operation, Principal, Rejection, RequestId, StagedChange,
-    StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
+    DirectoryLimit, FeatureLevel, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation,
+    Principal, Rejection, RequestId, StagedChange, StagedChangeCommit, StagedChangeId,
+    StagedChangePhase, StagedChangeStep, StateView as _,
 };
-use quorid_node::ForwardOrRefusePolicy;
+use quorid_node::IfNotLeader;
 use quorid_runtime::turns::{SEARCHES, turn};
 use tracing::{debug, info};
 
-use super::{
-    ClientViewOfObject, DirectoryService, RequestingClient, ResultWithRevision, ServiceError,
-};
+use super::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject};
 
 /// Maximum number of members that are added and removed without staging. Groups are never staged, so this is their
 /// limit too.
@@ -40,11 +38,11 @@ impl DirectoryService {
     /// Stages `members`, commits them with the creation or change of their group, and settles them.
     pub(super) async fn propose_staged(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         without_members: Operation,
         members: GroupMemberEdits,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let (accounts, subgroups) = split_by_kind(members);
         if subgroups.add.len() + subgroups.remove.len() > UNSTAGED_MEMBERS_MAX {
             let limit = DirectoryLimit::SubgroupsChangedAtOnce;
@@ -54,7 +52,7 @@ impl DirectoryService {
             ));
         }
         // A dry run finds the group, and refuses most invalid requests before anything is staged.
-        let dry_run = RequestingClient {
+        let dry_run = Caller {
             dry_run: true,
             ..caller.clone()
         };
@@ -78,7 +76,7 @@ impl DirectoryService {
         let (committed, view) = (committed?, self.node.read()?);
         match view.object(&step.group)? {
             Some(group) => {
-                ResultWithRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
+                AtRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
             }
             None => Ok(committed),
         }
@@ -86,11 +84,11 @@ impl DirectoryService {
 
     async fn stage_and_commit(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
         steps: Vec<GroupMemberEdits>,
         mut commit: StagedChangeCommit,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         for members in steps {
             turn(&SEARCHES, caller.source()).await;
             let step = commit.step;
@@ -110,11 +108,11 @@ impl DirectoryService {
     /// Proposes an operation that is refused while its group has members to settle. Settles them first if there are any.
     pub(super) async fn propose_when_settled(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
         operation: Operation,
-    ) -> Result<ResultWithRevision<ClientViewOfObject>, ServiceError> {
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         loop {
             match self
                 .propose(caller, principal.clone(), request, operation.clone())
@@ -132,7 +130,7 @@ impl DirectoryService {
     /// Settles all members of a committed change, or discards those of an open one.
     async fn finish_staged(
         &self,
-        if_not_leader: ForwardOrRefusePolicy,
+        if_not_leader: IfNotLeader,
         change: StagedChangeId,
     ) -> Result<(), ServiceError> {
         while self
@@ -165,8 +163,7 @@ impl DirectoryService {
                 }
                 info!(event = "staged_change_abandoned", %group, "discarding an interrupted change of the members of group {group}");
             }
-            self.finish_staged(ForwardOrRefusePolicy::Refuse, id)
-                .await?;
+            self.finish_staged(IfNotLeader::Refuse, id).await?;
         }
         Ok(())
     }

@@ -1,19 +1,18 @@
 //! Access tokens for programs, and client secrets: creating, listing and revoking them.
 
 use quorid_directory::{
-    AccountToken, AuthorizationAction, DirectoryObjectReader as _, DirectoryStateReader as _,
-    LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector,
-    Operation, Principal, Rejection, RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret, TokenSelector,
+    AccountToken, Action, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectSelector,
+    ObjectView as _, Operation, Principal, Rejection, RequestId, StateView as _, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
 };
-use quorid_state::{ApiTokenCursor, DirectoryReadView};
+use quorid_state::{ApiTokenCursor, ReadView};
 use quorid_storage::Fault;
 use tracing::info;
 use zeroize::Zeroizing;
 
 use super::{
-    DirectoryService, LOOKED_AT_MAX, ListPage, LoginCredentials, ReadConsistency, RequestingClient,
-    ResultWithRevision, ServiceError,
+    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, LoginCredentials,
+    ReadConsistency, ServiceError,
 };
 
 /// Request to create an access token for a program, a client secret, or the token of a password
@@ -77,7 +76,7 @@ pub struct TokenWithLoginName {
 }
 
 impl TokenWithLoginName {
-    fn of(view: &DirectoryReadView, token: AccountToken) -> Result<Self, Fault> {
+    fn of(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
         let name = view.text_of(&token.account, LOGIN_NAME)?;
         let login_name = name.unwrap_or_default();
         Ok(Self { token, login_name })
@@ -88,17 +87,17 @@ impl DirectoryService {
     /// Creates an access token. Only this response contains the token's secret.
     pub async fn create_token(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         new: TokenCreationRequest,
-    ) -> Result<ResultWithRevision<NewTokenWithSecret>, ServiceError> {
+    ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
         let what = "creating a token";
         self.update_rights(caller).await?;
         let found = self.node.read()?.find(&new.account)?;
         let action = match &found {
-            Ok(account) => AuthorizationAction::CreateToken(account, new.purpose),
+            Ok(account) => Action::CreateToken(account, new.purpose),
             // The error that an account does not exist is shown only to clients that would have the
             // right to manage it.
-            Err(_) => AuthorizationAction::Create(ObjectKind::Service, &[]),
+            Err(_) => Action::Create(ObjectKind::Service, &[]),
         };
         // Accounts with the help desk role may also create password links. If the login name in the
         // request is mistyped, they get the error that there is no such account.
@@ -115,7 +114,7 @@ impl DirectoryService {
         let operation = new.operation(id, &secret);
         let proposed = self.propose_any(caller, principal, request, operation);
         let created = proposed.await?;
-        let ObjectOrDirectoryChangeSummary::Object(change) = created.effect else {
+        let Effect::Object(change) = created.effect else {
             let why = "the outcome names no object";
             return Err(Fault::new(what, why).into());
         };
@@ -148,14 +147,13 @@ impl DirectoryService {
     /// account or for all accounts. A page may have fewer tokens than `limit` although more follow.
     pub async fn tokens(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         purpose: TokenPurpose,
         of: Option<&ObjectSelector>,
         after: Option<ApiTokenCursor>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<ResultWithRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError>
-    {
+    ) -> Result<AtRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError> {
         self.wait_until_fresh(caller, consistency).await?;
         let found = match of {
             Some(named) => Some(self.node.read()?.find(named)?),
@@ -163,7 +161,7 @@ impl DirectoryService {
         };
         // Clients that may read the change history of an account may also list its access tokens.
         let account = found.as_ref().and_then(|found| found.as_ref().ok());
-        let action = AuthorizationAction::ReadHistory(account.map(|account| account.id));
+        let action = Action::ReadHistory(account.map(|account| account.id));
         self.authorize(caller, action, "reading tokens").await?;
         let view = self.node.read()?;
         let revision = view.revision()?;
@@ -182,17 +180,17 @@ impl DirectoryService {
             .into_iter()
             .map(|token| TokenWithLoginName::of(&view, token));
         let items = shown.collect::<Result<_, _>>()?;
-        ResultWithRevision::read_from(&view, ListPage { items, next })
+        AtRevision::read_from(&view, ListPage { items, next })
     }
 
     /// Revokes one token, or all tokens and sessions of an account. After the response, no server
     /// accepts the revoked tokens.
     pub async fn revoke_tokens(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         tokens: TokenSelector,
         request: Option<RequestId>,
-    ) -> Result<ResultWithRevision<()>, ServiceError> {
+    ) -> Result<AtRevision<()>, ServiceError> {
         self.update_rights(caller).await?;
         let principal = match self.has_revoked_itself(caller, request)? {
             Some(principal) => principal,
@@ -216,7 +214,7 @@ impl DirectoryService {
     /// again.
     fn has_revoked_itself(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<Option<Principal>, ServiceError> {
         let (Some(LoginCredentials::Token { token, .. }), Some(request)) = (&caller.login, request)
@@ -229,17 +227,17 @@ impl DirectoryService {
         }
         let outcome = view.outcome(&request)?;
         Ok(match outcome.map(|outcome| outcome.result) {
-            Some(Ok(ObjectOrDirectoryChangeSummary::Object(change))) => Some(Principal::Token {
+            Some(Ok(Effect::Object(change))) => Some(Principal::Token {
                 id: token.id,
                 account: change.id,
             }),
-            Some(Ok(ObjectOrDirectoryChangeSummary::Directory) | Err(_)) | None => None,
+            Some(Ok(Effect::Directory) | Err(_)) | None => None,
         })
     }
 
     async fn who_revokes(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         tokens: &TokenSelector,
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "revoking a token";
@@ -253,13 +251,13 @@ impl DirectoryService {
         };
         drop(view);
         let action = match (&account, tokens) {
-            (Some(account), _) => AuthorizationAction::RevokeTokens(account),
+            (Some(account), _) => Action::RevokeTokens(account),
             // The command is proposed although the token does not exist, because an earlier attempt
             // may have revoked it. Token ids are random, so the response reveals nothing.
             (None, TokenSelector::Id(_)) if caller.has_login() => {
                 return self.authenticate(caller).await;
             }
-            (None, _) => AuthorizationAction::Create(ObjectKind::Service, &[]),
+            (None, _) => Action::Create(ObjectKind::Service, &[]),
         };
         self.authorize(caller, action, WHAT).await
     }

@@ -1,7 +1,7 @@
 //! Deletes the accounts of links for new operators that nobody has used.
 
 use quorid_directory::{
-    DirectoryObjectReader as _, INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, Operation,
+    INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation,
     is_unused_invitation,
 };
 use tracing::info;

@@ -5,14 +5,14 @@ mod reach;
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, DirectoryObject, DirectoryObjectReader as _,
-    DirectorySetting, GROUP_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection, Role, Schema,
-    SearchFilter, Time, VisibleAttributes,
+    AttributeNumber, DirectoryObject, DirectorySetting, GROUP_NAME, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, ReadAccess, Rejection, Role, Schema, SearchFilter, Time,
+    VisibleAttributes,
 };
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::ClientViewOfObject;
+use super::VisibleObject;
 
 /// The part of the directory that a client may see. A client always sees all of its own account.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ impl Visibility {
     /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only persons
     /// without a role: a service reads the directory in order to log others in.
     pub(super) fn of_account(
-        view: &DirectoryReadView,
+        view: &ReadView,
         own: Option<ObjectId>,
         roles: &BTreeSet<Role>,
     ) -> Result<Self, Fault> {
@@ -71,7 +71,7 @@ impl Visibility {
     }
 
     /// Returns the id of the client's account, if the client has one.
-    pub(super) fn own(&self) -> Option<ObjectId> {
+    pub(super) fn own_id(&self) -> Option<ObjectId> {
         self.own
     }
 
@@ -97,7 +97,7 @@ impl Visibility {
     pub(super) fn shows_of_kind(&self, kind: ObjectKind, attribute: AttributeNumber) -> bool {
         self.is_staff
             || self.schema.by_number(attribute).is_some_and(|row| {
-                row.read_by == AttributeReadAccessLevel::Everyone
+                row.read_by == ReadAccess::Everyone
                     && (kind != ObjectKind::Person || self.of_persons.includes(row))
             })
     }
@@ -125,13 +125,13 @@ impl Visibility {
         Cow::Owned(seen)
     }
 
-    pub(super) fn show(&self, object: DirectoryObject) -> ClientViewOfObject {
+    pub(super) fn show(&self, object: DirectoryObject) -> VisibleObject {
         let addresses = self.addresses || self.own == Some(object.id);
         let object = match self.of(&object) {
             Cow::Borrowed(_) => object,
             Cow::Owned(seen) => seen,
         };
-        ClientViewOfObject {
+        VisibleObject {
             object,
             addresses,
             schema: self.schema.clone(),
@@ -144,7 +144,7 @@ impl Visibility {
     /// Finds an object with all its attributes. A hidden group is not found, like one that does not exist.
     pub(super) fn find(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         named: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
         let visible =
@@ -156,7 +156,7 @@ impl Visibility {
     /// groups are first.
     pub(super) fn groups_of(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         member: &ObjectId,
     ) -> Result<Vec<(ObjectId, String)>, Fault> {
         let mut groups = Vec::new();
@@ -171,7 +171,7 @@ impl Visibility {
     /// The day of an account's last login. In a closed directory, only staff and the account itself see it.
     pub(super) fn last_login(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         account: &ObjectId,
     ) -> Result<Option<Time>, Fault> {
         match self.is_staff || self.own == Some(*account) {
@@ -183,7 +183,7 @@ impl Visibility {
     /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides nothing about hidden data.
     pub(super) fn restrict(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         filter: SearchFilter,
     ) -> Result<SearchFilter, Fault> {
         let all = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeValuesChange, DeletedObjectCreationAndChange, DirectoryWideChange,
+    AttributeNumber, AttributeValuesChange, ChangeRecord, DirectoryWideChange,
     DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord,
-    HistoryRecordSummary, ObjectChangeRecord, ObjectId, PasswordChangeInHistory, Revision,
-    SettingValueBeforeAndAfter,
+    HistoryRecordSummary, ObjectId, ObjectStamps, PasswordEffect, Revision, SettingDiff,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -24,7 +23,7 @@ use super::{
 };
 
 /// Table of the history: records of changes. Key: revision (8 bytes, big-endian). Value:
-/// `ObjectChangeRecord`, for a change of an object or of the directory as a whole.
+/// `ChangeRecord`, for a change of an object or of the directory as a whole.
 pub(super) const TABLE: StateTable = StateTable {
     check_whole,
     ..table(13, "changes", check_row)
@@ -277,7 +276,7 @@ pub(super) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
     .encode_to_vec()
 }
 
-fn message(record: &ObjectChangeRecord) -> proto::ChangeRecord {
+fn message(record: &ChangeRecord) -> proto::ChangeRecord {
     let origin = record.origin.as_deref();
     let attributes = record.attributes.iter();
     let attributes = attributes.map(|(number, change)| proto::ValuesChange {
@@ -319,7 +318,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
         let change = AttributeValuesChange { before, after };
         attributes.insert(AttributeNumber(it.number), change);
     }
-    Ok(HistoryRecord::Object(ObjectChangeRecord {
+    Ok(HistoryRecord::Object(ChangeRecord {
         stamp,
         done: load(message.done)?,
         id: load(message.id)?,
@@ -333,7 +332,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
         tokens: load(message.tokens)?,
         origin: match (message.created, message.changed) {
             (None, None) => None,
-            (created, changed) => Some(Box::new(DeletedObjectCreationAndChange {
+            (created, changed) => Some(Box::new(ObjectStamps {
                 created: load(created)?,
                 changed: load(changed)?,
             })),
@@ -354,13 +353,13 @@ stored_oneof! {
     }
 }
 
-stored_struct! { SettingValueBeforeAndAfter as SettingRecord { setting, before, after } }
+stored_struct! { SettingDiff as SettingRecord { setting, before, after } }
 
 stored_struct! { GroupMemberChange as MemberChange { kind, member, added } }
 
 stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous } }
 
-impl ProtobufFieldCodec<Option<proto::PasswordRecord>> for PasswordChangeInHistory {
+impl ProtobufFieldCodec<Option<proto::PasswordRecord>> for PasswordEffect {
     fn store(&self) -> Option<proto::PasswordRecord> {
         use proto::password_record::Password as Stored;
         let password = Some(match self {

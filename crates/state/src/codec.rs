@@ -9,8 +9,8 @@
 
 use quorid_directory::{
     AttributeNumber, ClientAddress, CommonName, DirectoryLimit, DirectorySetting, FeatureLevel,
-    IrreversibleChangeReason, LoginName, ObjectChangeKind, ObjectId, ObjectKind, RequestId,
-    Revision, Role, StoredPasswordHash, Time, ValidatedGroupName,
+    GroupName, Irreversible, LoginName, ObjectChangeKind, ObjectId, ObjectKind, RequestId,
+    Revision, Role, StoredHash, Time,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -161,15 +161,15 @@ stored! {
     CommonName as String: |it| it.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
     LoginName as String:
         |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored login name");
-    ValidatedGroupName as String:
+    GroupName as String:
         |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored name of a group");
     ClientAddress as String:
         |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
-    StoredPasswordHash as String:
+    StoredHash as String:
         |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored verifier");
     // A missing password hash is stored as an empty text.
-    Option<StoredPasswordHash> as String:
-        |it| it.as_ref().map_or_else(String::new, StoredPasswordHash::store),
+    Option<StoredHash> as String:
+        |it| it.as_ref().map_or_else(String::new, StoredHash::store),
         |field| (!field.is_empty()).then(|| load(field)).transpose();
 }
 
@@ -206,6 +206,6 @@ stored_enum! {
         History HistoryBytes Tombstones ReservedNames Lockout LockoutFailures SessionIdle
         SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
         VisibleAttributes Confirmations;
-    IrreversibleChangeReason as proto::not_reversible::Why, "reason why a change stays":
+    Irreversible as proto::not_reversible::Why, "reason why a change stays":
         Password Deletion Erased Directory Token;
 }

@@ -2,8 +2,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, Command, FeatureLevel, GroupMemberEdits, Operation,
-    PasswordHashChange, Principal, SettingChange, Time, TokenSelector,
+    AttributeEdit, Command, EditAction, FeatureLevel, GroupMemberEdits, HashChange, Operation,
+    Principal, SettingChange, Time, TokenSelector,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -132,7 +132,7 @@ stored_oneof! {
             target: load(it.group)?,
             expected_version: load(it.expected_version)?,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(GroupMemberEdits { add: load(it.add)?, remove: load(it.remove)? }),
         },
     }
@@ -155,7 +155,7 @@ stored! {
         |field| Self::new(load(field.setting)?, field.value).or_fault("reading a stored change of settings");
 }
 
-impl ProtobufFieldCodec<Option<proto::VerifierChange>> for PasswordHashChange {
+impl ProtobufFieldCodec<Option<proto::VerifierChange>> for HashChange {
     fn store(&self) -> Option<proto::VerifierChange> {
         use proto::verifier_change::Change as Stored;
         let change = Some(match self {
@@ -178,15 +178,15 @@ impl ProtobufFieldCodec<Option<proto::VerifierChange>> for PasswordHashChange {
     }
 }
 
-impl ProtobufFieldCodec<proto::Edit> for AttributeValuesEdit {
+impl ProtobufFieldCodec<proto::Edit> for AttributeEdit {
     fn store(&self) -> proto::Edit {
         use proto::edit::Action;
         let (action, values) = match &self.action {
-            AttributeEditAction::Add(values) => (Action::Add, values.store()),
-            AttributeEditAction::Remove(values) => (Action::Remove, values.store()),
-            AttributeEditAction::Replace(values) => (Action::Replace, values.store()),
-            AttributeEditAction::Clear => (Action::Clear, Vec::new()),
-            AttributeEditAction::Assign => (Action::Assign, Vec::new()),
+            EditAction::Add(values) => (Action::Add, values.store()),
+            EditAction::Remove(values) => (Action::Remove, values.store()),
+            EditAction::Replace(values) => (Action::Replace, values.store()),
+            EditAction::Clear => (Action::Clear, Vec::new()),
+            EditAction::Assign => (Action::Assign, Vec::new()),
         };
         proto::Edit {
             attribute: self.attribute.store(),
@@ -199,11 +199,11 @@ impl ProtobufFieldCodec<proto::Edit> for AttributeValuesEdit {
         use proto::edit::Action;
         const READING: &str = "reading a stored edit";
         let action = match Action::try_from(message.action).or_fault(READING)? {
-            Action::Add => AttributeEditAction::Add(load(message.values)?),
-            Action::Remove => AttributeEditAction::Remove(load(message.values)?),
-            Action::Replace => AttributeEditAction::Replace(load(message.values)?),
-            Action::Clear if message.values.is_empty() => AttributeEditAction::Clear,
-            Action::Assign if message.values.is_empty() => AttributeEditAction::Assign,
+            Action::Add => EditAction::Add(load(message.values)?),
+            Action::Remove => EditAction::Remove(load(message.values)?),
+            Action::Replace => EditAction::Replace(load(message.values)?),
+            Action::Clear if message.values.is_empty() => EditAction::Clear,
+            Action::Assign if message.values.is_empty() => EditAction::Assign,
             Action::Clear | Action::Assign => {
                 let why = "it has values, but its action takes none";
                 return Err(Fault::new(READING, why));

@@ -1,23 +1,18 @@
 //! Comparison of the stored state with the in-memory model of `quorid_directory`, for tests and simulations.
 
 use quorid_directory::{
-    DirectoryHistoryReader as _, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, InMemoryDirectoryState,
+    DirectoryHistoryReader as _, DirectorySetting, MemoryState, ObjectView as _, StateView as _,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    DirectoryReadView, change, expirations, index, last_login, member, redaction, staged, token,
-    tombstone,
+    ReadView, change, expirations, index, last_login, member, redaction, staged, token, tombstone,
 };
 
-impl DirectoryReadView {
+impl ReadView {
     /// Describes the first difference between the stored state and the in-memory model; `None` if
     /// they are equal. If a table has another number of rows, the description is its name.
-    pub fn difference(
-        &self,
-        model: &InMemoryDirectoryState,
-    ) -> Result<Option<&'static str>, Fault> {
+    pub fn difference(&self, model: &MemoryState) -> Result<Option<&'static str>, Fault> {
         let (accounts, groups) = self.count_accounts_and_groups()?;
         if accounts + groups != model.objects().len() as u64 {
             return Ok(Some("the number of objects differs"));
@@ -141,10 +136,7 @@ impl DirectoryReadView {
         self.difference_of_history(model)
     }
 
-    fn difference_of_deleted(
-        &self,
-        model: &InMemoryDirectoryState,
-    ) -> Result<Option<&'static str>, Fault> {
+    fn difference_of_deleted(&self, model: &MemoryState) -> Result<Option<&'static str>, Fault> {
         let Ok(suspended) = model.suspended_groups();
         if self.suspended_groups()? != suspended {
             return Ok(Some("the groups with suspended memberships differ"));
@@ -172,10 +164,7 @@ impl DirectoryReadView {
         Ok(None)
     }
 
-    fn difference_of_history(
-        &self,
-        model: &InMemoryDirectoryState,
-    ) -> Result<Option<&'static str>, Fault> {
+    fn difference_of_history(&self, model: &MemoryState) -> Result<Option<&'static str>, Fault> {
         let Ok(bytes) = model.changes_bytes();
         if self.count_changes()? != (model.changes().len() as u64, bytes) {
             return Ok(Some("the number or the size of the changes differs"));

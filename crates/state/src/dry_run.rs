@@ -1,11 +1,10 @@
 //! Dry run of commands: computes the result of a command on a read transaction, and stores nothing.
 
 use quorid_directory::{
-    AccountToken, CertificateHolderName, Command, CommandOutcome, CommandOutcomeAndEvents,
-    DirectoryStateReader, FeatureLevel, GroupMemberChange, GroupMembership, HistoryRecordSummary,
-    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, SsoConfiguration,
-    StagedChange, StagedChangeId, StoredPasswordHash, Time, TokenId, TombstoneOrReservationExpiry,
-    UniqueValueKey, decide,
+    AccountToken, Command, CommandOutcome, Decision, Expiry, FeatureLevel, GroupMemberChange,
+    GroupMembership, HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind,
+    RequestId, Revision, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash,
+    Time, TokenId, UniqueValueKey, decide,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
@@ -13,28 +12,28 @@ use super::{
     change, expirations,
     lookups::uncached_lookups,
     member, outcome,
-    read_view::DirectoryReadView,
+    read_view::ReadView,
     revocation,
     single_values::{self, CHANGES_BYTES, CLOCK, NEXT_NUMBER, TIMED_REQUESTS_FLOOR},
     sso, staged, token, verifier,
 };
 
-impl DirectoryReadView {
+impl ReadView {
     /// Computes the result that a command would have if it were the next one in the log. Stores
     /// nothing.
-    pub fn dry_run(&self, command: &Command) -> Result<CommandOutcomeAndEvents, Fault> {
+    pub fn dry_run(&self, command: &Command) -> Result<Decision, Fault> {
         decide(self, Revision(self.revision()?.0 + 1), command)
     }
 }
 
-impl DirectoryStateReader for DirectoryReadView {
+impl StateView for ReadView {
     uncached_lookups!();
 
     fn next_number(&self) -> Result<u64, Fault> {
         self.rows().number(NEXT_NUMBER)
     }
 
-    fn next_expirations(&self, limit: usize) -> Result<Vec<TombstoneOrReservationExpiry>, Fault> {
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
         expirations::first(self.rows(), limit)
     }
 

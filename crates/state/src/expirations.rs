@@ -2,8 +2,7 @@
 //! time.
 
 use quorid_directory::{
-    LoginNameReservation, ObjectId, Time, TombstoneOrReservation, TombstoneOrReservationExpiry,
-    UniqueValueKey,
+    ExpiringItem, Expiry, LoginNameReservation, ObjectId, Time, UniqueValueKey,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -58,8 +57,8 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let due = due_of(key)?;
     let ends = match &due.item {
-        TombstoneOrReservation::Tombstone(id) => tombstone::find(batch, id)?.map(|it| it.until),
-        TombstoneOrReservation::Reservation(reserved) => reserved_until(batch, reserved)?,
+        ExpiringItem::Tombstone(id) => tombstone::find(batch, id)?.map(|it| it.until),
+        ExpiringItem::Reservation(reserved) => reserved_until(batch, reserved)?,
     };
     if ends != Some(due.time) || !value.is_empty() {
         return invalid_row(
@@ -119,11 +118,7 @@ pub(super) fn reserve(
     until: Time,
 ) -> Result<(), Fault> {
     batch.insert(&RESERVED, &reserved_key(reserved), &until.0.to_be_bytes())?;
-    put(
-        batch,
-        until,
-        &TombstoneOrReservation::Reservation(reserved.clone()),
-    )
+    put(batch, until, &ExpiringItem::Reservation(reserved.clone()))
 }
 
 pub(super) fn end_reservation(
@@ -132,17 +127,13 @@ pub(super) fn end_reservation(
 ) -> Result<(), Fault> {
     let until = reserved_until(batch, reserved)?.ok_or_else(|| missing("reservation"))?;
     batch.remove(&RESERVED, &reserved_key(reserved))?;
-    remove(
-        batch,
-        until,
-        &TombstoneOrReservation::Reservation(reserved.clone()),
-    )
+    remove(batch, until, &ExpiringItem::Reservation(reserved.clone()))
 }
 
 pub(super) fn put(
     batch: &mut TableWriteBatch<'_>,
     time: Time,
-    ends: &TombstoneOrReservation,
+    ends: &ExpiringItem,
 ) -> Result<(), Fault> {
     batch.insert(&TABLE, &due_key(time, ends), &[])
 }
@@ -150,16 +141,13 @@ pub(super) fn put(
 pub(super) fn remove(
     batch: &mut TableWriteBatch<'_>,
     time: Time,
-    ends: &TombstoneOrReservation,
+    ends: &ExpiringItem,
 ) -> Result<(), Fault> {
     batch.remove(&TABLE, &due_key(time, ends))
 }
 
 /// The tombstones and reserved values that expire first, at most `limit`.
-pub(super) fn first(
-    rows: &impl StateTableReader,
-    limit: usize,
-) -> Result<Vec<TombstoneOrReservationExpiry>, Fault> {
+pub(super) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<Expiry>, Fault> {
     first_rows(rows, &TABLE, None, limit, |key, _| due_of(key))
 }
 
@@ -176,23 +164,23 @@ fn reserved_of_key(key: &[u8]) -> Result<LoginNameReservation, Fault> {
     })
 }
 
-fn due_key(time: Time, ends: &TombstoneOrReservation) -> Vec<u8> {
+fn due_key(time: Time, ends: &ExpiringItem) -> Vec<u8> {
     let (tag, rest) = match ends {
-        TombstoneOrReservation::Tombstone(id) => (TOMBSTONE, id.as_bytes().to_vec()),
-        TombstoneOrReservation::Reservation(reserved) => (RESERVATION, reserved_key(reserved)),
+        ExpiringItem::Tombstone(id) => (TOMBSTONE, id.as_bytes().to_vec()),
+        ExpiringItem::Reservation(reserved) => (RESERVATION, reserved_key(reserved)),
     };
     [time.0.to_be_bytes().as_slice(), &[tag], &rest].concat()
 }
 
-fn due_of(key: &[u8]) -> Result<TombstoneOrReservationExpiry, Fault> {
+fn due_of(key: &[u8]) -> Result<Expiry, Fault> {
     let (at, rest) = key.split_at_checked(8).unwrap_or_default();
     let ends = match rest.split_first() {
-        Some((&TOMBSTONE, id)) => TombstoneOrReservation::Tombstone(object_id(id)?),
-        Some((&RESERVATION, key)) => TombstoneOrReservation::Reservation(reserved_of_key(key)?),
+        Some((&TOMBSTONE, id)) => ExpiringItem::Tombstone(object_id(id)?),
+        Some((&RESERVATION, key)) => ExpiringItem::Reservation(reserved_of_key(key)?),
         Some(_) | None => return Err(missing("expiring tombstone or reservation")),
     };
     let time = time(at)?;
-    Ok(TombstoneOrReservationExpiry { time, item: ends })
+    Ok(Expiry { time, item: ends })
 }
 
 fn time(bytes: &[u8]) -> Result<Time, Fault> {

@@ -1,7 +1,7 @@
 //! Encodes and decodes second factors, for the table of tokens and for commands.
 
 use quorid_directory::{
-    LoginMethod, NewSecondFactor, SecondFactorCredential, SecondFactorKind, SecondFactorLogin,
+    FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, SecondFactorLogin,
     SecondFactorProof, TokenPurpose,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
@@ -41,7 +41,7 @@ impl ProtobufFieldCodec<i32> for LoginMethod {
     }
 }
 
-impl ProtobufFieldCodec<proto::FactorCredential> for SecondFactorCredential {
+impl ProtobufFieldCodec<proto::FactorCredential> for FactorCredential {
     fn store(&self) -> proto::FactorCredential {
         proto::FactorCredential {
             verifier: self.verifier.store(),
@@ -73,7 +73,7 @@ impl ProtobufFieldCodec<proto::FactorCredential> for SecondFactorCredential {
 stored_struct! { NewSecondFactor as NewFactor { kind as purpose, id, label, digest, credential } }
 
 stored! {
-    SecondFactorCredential as Option<proto::FactorCredential>:
+    FactorCredential as Option<proto::FactorCredential>:
         |it| Some(it.store()), |field| load(field.unwrap_or_default());
     // The kind of a second factor is stored as the purpose of its token.
     SecondFactorKind as i32:

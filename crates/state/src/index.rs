@@ -4,9 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_directory::{
-    AttributeNumber, AttributeSearchIndexKey, DirectoryObject, ObjectId, Schema,
-};
+use quorid_directory::{AttributeNumber, DirectoryObject, ObjectId, Schema, SearchKey};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
 use super::{
@@ -63,7 +61,7 @@ pub(super) fn keep(
     id: &ObjectId,
     after: Option<&DirectoryObject>,
 ) -> Result<(), Fault> {
-    let keys = |object: Option<&DirectoryObject>| -> BTreeSet<AttributeSearchIndexKey> {
+    let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
         object.map(|it| it.index_keys(schema)).unwrap_or_default()
     };
     let before = keys(object::find(batch, id)?.as_ref());
@@ -78,10 +76,7 @@ pub(super) fn keep(
 }
 
 /// All objects that have this attribute value, in the order of their ids.
-pub(super) fn all(
-    rows: &impl StateTableReader,
-    key: &AttributeSearchIndexKey,
-) -> Result<Vec<ObjectId>, Fault> {
+pub(super) fn all(rows: &impl StateTableReader, key: &SearchKey) -> Result<Vec<ObjectId>, Fault> {
     let prefix = prefix(key);
     rows_with_prefix(rows, &TABLE, &prefix, |key, _| {
         object_id(&key[prefix.len()..])
@@ -119,7 +114,7 @@ pub(super) fn all_with(
 /// and an object occurs once for each such value.
 pub(super) fn holders_with_prefix(
     rows: &impl StateTableReader,
-    begins: &AttributeSearchIndexKey,
+    begins: &SearchKey,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
     let attribute = begins.attribute.0.to_be_bytes();
@@ -149,7 +144,7 @@ pub(super) fn holders_with_prefix(
 /// `holder` returns false. Begins after the id `after`.
 pub(super) fn scan(
     rows: &impl StateTableReader,
-    key: &AttributeSearchIndexKey,
+    key: &SearchKey,
     after: Option<ObjectId>,
     mut holder: impl FnMut(ObjectId) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
@@ -163,13 +158,13 @@ pub(super) fn scan(
     })
 }
 
-fn row_key(key: &AttributeSearchIndexKey, id: ObjectId) -> Vec<u8> {
+fn row_key(key: &SearchKey, id: ObjectId) -> Vec<u8> {
     [prefix(key).as_slice(), id.as_bytes()].concat()
 }
 
 /// First part of the keys of all index rows for an attribute value. The length in it separates the
 /// rows of this value from those of longer values that begin with the same bytes.
-fn prefix(key: &AttributeSearchIndexKey) -> Vec<u8> {
+fn prefix(key: &SearchKey) -> Vec<u8> {
     let length = u16::try_from(key.key.len()).expect("indexed values have 1,024 bytes at most");
     let attribute = key.attribute.0.to_be_bytes();
     [&attribute[..], &length.to_be_bytes(), &key.key].concat()

@@ -46,12 +46,11 @@ use std::{
 
 use parking_lot::RwLock;
 use quorid_directory::{FeatureLevel, Revision, Schema};
-use quorid_runtime::revoked::CertificateRevocationList;
+use quorid_runtime::revoked::RevocationList;
 use quorid_storage::{
-    AppliedPositionAndMembership, Fault, ServerStorageBackend, SnapshotReader,
-    SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier, StateStore,
-    StateStoreOptions, StateTable, StateTableDefinitions, StateTableReader, TableDigestCoverage,
-    TableKeyValueTypes,
+    Disk, Fault, SnapshotReader, SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier,
+    StatePosition, StateStore, StateStoreOptions, StateTable, StateTableDefinitions,
+    StateTableReader, TableDigestCoverage, TableKeyValueTypes,
 };
 use tokio::sync::watch;
 
@@ -65,7 +64,7 @@ pub use member::GroupMembersStep;
 pub use membership::MembershipServerIds;
 pub use object::SearchPageLimits;
 pub use outcome::{decode_reply, encode_reply};
-pub use read_view::{ApiTokenCursor, DirectoryReadView, ObjectHistoryCursor, ObjectHistoryPage};
+pub use read_view::{ApiTokenCursor, ObjectHistoryCursor, ObjectHistoryPage, ReadView};
 pub use search_source::SearchCandidateSource;
 pub use settle::settle_committed_changes;
 pub use write_batch::StateWriteBatch;
@@ -128,24 +127,21 @@ pub mod proto {
 
 /// The directory's state on disk. The methods for checkpoints and snapshots are on `StateStore`.
 #[derive(Debug)]
-pub struct DirectoryStateStore {
+pub struct DirectoryStore {
     store: StateStore,
     /// The schema (all attribute definitions) after the last change, cached for read transactions
     /// and write batches.
     schema: RwLock<Schema>,
     /// The list of revoked certificates that the TLS listeners use, if one was registered.
-    revoked: OnceLock<CertificateRevocationList>,
+    revoked: OnceLock<RevocationList>,
     /// Fingerprint of the cluster secret that single sign-on uses, after the last change.
     current_secret: watch::Sender<Option<[u8; 16]>>,
 }
 
-impl DirectoryStateStore {
+impl DirectoryStore {
     /// Opens the directory's state on disk, or creates an empty one. After a crash, the opened state is that of the
     /// last checkpoint.
-    pub fn open(
-        disk: Arc<dyn ServerStorageBackend>,
-        options: StateStoreOptions,
-    ) -> Result<Self, Fault> {
+    pub fn open(disk: Arc<dyn Disk>, options: StateStoreOptions) -> Result<Self, Fault> {
         let store = StateStore::open(disk, TABLES, options)?;
         let view = store.view()?;
         let schema = RwLock::new(schema::read(&*view)?);
@@ -161,10 +157,10 @@ impl DirectoryStateStore {
 
     /// Opens a read transaction on the current state of the directory. The caller should drop it
     /// soon: the database cannot reuse old pages while a reader may need them.
-    pub fn read(&self) -> Result<DirectoryReadView, Fault> {
+    pub fn read(&self) -> Result<ReadView, Fault> {
         let view = self.store.view()?;
         let schema = schema::as_of(&*view, self.schema())?;
-        Ok(DirectoryReadView::of(view, schema))
+        Ok(ReadView::of(view, schema))
     }
 
     /// The current schema: built-in attributes and the attributes that operators have added.
@@ -175,7 +171,7 @@ impl DirectoryStateStore {
 
     /// Registers a list of revoked certificates for the TLS listeners. Each later revocation
     /// updates the list.
-    pub fn register_revocations(&self, to: &CertificateRevocationList) -> Result<(), Fault> {
+    pub fn register_revocations(&self, to: &RevocationList) -> Result<(), Fault> {
         let told = self.revoked.get_or_init(|| to.clone());
         told.set(revocation::all(&*self.store.view()?)?);
         Ok(())
@@ -200,10 +196,7 @@ impl DirectoryStateStore {
     }
 
     /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read the old state.
-    pub fn install(
-        &self,
-        loaded: SnapshotReadyToInstall,
-    ) -> Result<AppliedPositionAndMembership, Fault> {
+    pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
         let position = self.store.install(loaded)?;
         let view = self.store.view()?;
         self.keep_schema(schema::read(&*view)?);
@@ -286,7 +279,7 @@ fn current_secret(rows: &impl StateTableReader) -> Result<Option<[u8; 16]>, Faul
     Ok(sso.map(|sso| sso.secret))
 }
 
-impl Deref for DirectoryStateStore {
+impl Deref for DirectoryStore {
     type Target = StateStore;
 
     fn deref(&self) -> &StateStore {

@@ -1,21 +1,21 @@
 //! Lookups of objects and of their history, which are the same in a read view and in a write batch.
 
 use quorid_directory::{
-    AccountToken, AttributeSearchIndexKey, DirectoryHistoryReader, DirectoryObject,
-    DirectoryObjectReader, DirectorySetting, GroupMembership, HistoryRecord, ObjectId, ObjectKind,
-    Revision, Schema, Time, TokenId, Tombstone, UniqueValueKey,
+    AccountToken, DirectoryHistoryReader, DirectoryObject, DirectorySetting, GroupMembership,
+    HistoryRecord, ObjectId, ObjectKind, ObjectView, Revision, Schema, SearchKey, Time, TokenId,
+    Tombstone, UniqueValueKey,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    DirectoryReadView, StateWriteBatch, change, index, last_login, member, object, single_values,
-    token, tombstone, unique,
+    ReadView, StateWriteBatch, change, index, last_login, member, object, single_values, token,
+    tombstone, unique,
 };
 
 /// Implements the readers for a type that has a field `schema` and a method `rows`.
 macro_rules! implement_readers {
     ($Type:ty) => {
-        impl DirectoryObjectReader for $Type {
+        impl ObjectView for $Type {
             type Error = Fault;
 
             fn schema(&self) -> &Schema {
@@ -46,7 +46,7 @@ macro_rules! implement_readers {
                 member::of_kind(self.rows(), group, ObjectKind::Group, usize::MAX)
             }
 
-            fn indexed(&self, key: &AttributeSearchIndexKey) -> Result<Vec<ObjectId>, Fault> {
+            fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Fault> {
                 index::all(self.rows(), key)
             }
 
@@ -86,10 +86,10 @@ macro_rules! implement_readers {
     };
 }
 
-implement_readers!(DirectoryReadView);
+implement_readers!(ReadView);
 implement_readers!(StateWriteBatch<'_, '_>);
 
-/// The methods of `DirectoryStateReader` that only read tables, for a type with a method `rows`. The other methods
+/// The methods of `StateView` that only read tables, for a type with a method `rows`. The other methods
 /// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
@@ -104,7 +104,7 @@ macro_rules! uncached_lookups {
         fn stored_change(
             &self,
             revision: Revision,
-        ) -> Result<Option<quorid_directory::ObjectChangeRecord>, Fault> {
+        ) -> Result<Option<quorid_directory::ChangeRecord>, Fault> {
             Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
         }
 
@@ -142,7 +142,7 @@ macro_rules! uncached_lookups {
             member::of_kind(self.rows(), group, kind, limit)
         }
 
-        fn verifier(&self, id: &ObjectId) -> Result<Option<StoredPasswordHash>, Fault> {
+        fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Fault> {
             verifier::find(self.rows(), id)
         }
 
@@ -162,7 +162,7 @@ macro_rules! uncached_lookups {
             expirations::reserved_of(self.rows(), owner)
         }
 
-        fn revoked_until(&self, holder: &CertificateHolderName) -> Result<Option<Time>, Fault> {
+        fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Fault> {
             revocation::until(self.rows(), holder)
         }
 

@@ -5,8 +5,8 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeNumberAndName, AttributeValue, ChangeAuthor, ChangeMetadata,
-    DirectoryObject, ObjectId, ObjectSelector, Schema,
+    AttributeLabel, AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject,
+    ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -263,7 +263,7 @@ stored_oneof! {
     }
 }
 
-stored_struct! { AttributeNumberAndName as AttributeName, required as "attribute" { number, name } }
+stored_struct! { AttributeLabel as AttributeName, required as "attribute" { number, name } }
 
 stored! { Cow<'static, str> as String: |it| it.to_string(), |field| Ok(field.into()); }
 

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 
 use prost::Message as _;
 use quorid_directory::{
-    CommandOutcome, CommandOutcomeWithObject, ObjectChangeSummary, ObjectOrDirectoryChangeSummary,
-    Rejection, RequestFingerprint, RequestId,
+    CommandOutcome, CommandReply, Effect, ObjectChangeSummary, Rejection, RequestFingerprint,
+    RequestId,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -80,15 +80,15 @@ pub(super) fn decode(bytes: &[u8]) -> Result<CommandOutcome, Fault> {
 
 /// Encodes the reply to a forwarded command for another server: the outcome, and the changed object. The object is
 /// empty if the reply has none.
-pub fn encode_reply(reply: &CommandOutcomeWithObject) -> (Vec<u8>, Vec<u8>) {
+pub fn encode_reply(reply: &CommandReply) -> (Vec<u8>, Vec<u8>) {
     let object = reply.object.as_ref().map(object::encode);
     (encode(&reply.outcome), object.unwrap_or_default())
 }
 
 /// Decodes the reply to a forwarded command, as [`encode_reply`] encoded it.
-pub fn decode_reply(outcome: &[u8], object: &[u8]) -> Result<CommandOutcomeWithObject, Fault> {
+pub fn decode_reply(outcome: &[u8], object: &[u8]) -> Result<CommandReply, Fault> {
     let object = (!object.is_empty()).then(|| object::decode(object));
-    Ok(CommandOutcomeWithObject {
+    Ok(CommandReply {
         outcome: decode(outcome)?,
         object: object.transpose()?,
     })
@@ -103,14 +103,12 @@ stored! {
         |it| it.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
 }
 
-impl ProtobufFieldCodec<Option<proto::outcome::Result>>
-    for Result<ObjectOrDirectoryChangeSummary, Rejection>
-{
+impl ProtobufFieldCodec<Option<proto::outcome::Result>> for Result<Effect, Rejection> {
     fn store(&self) -> Option<proto::outcome::Result> {
         use proto::outcome::Result as Stored;
         Some(match self {
-            Ok(ObjectOrDirectoryChangeSummary::Object(change)) => Stored::Change(change.store()),
-            Ok(ObjectOrDirectoryChangeSummary::Directory) => Stored::Directory(proto::Nothing {}),
+            Ok(Effect::Object(change)) => Stored::Change(change.store()),
+            Ok(Effect::Directory) => Stored::Directory(proto::Nothing {}),
             Err(rejection) => Stored::Rejection(rejection.store()),
         })
     }
@@ -118,8 +116,8 @@ impl ProtobufFieldCodec<Option<proto::outcome::Result>>
     fn load(field: Option<proto::outcome::Result>) -> Result<Self, Fault> {
         use proto::outcome::Result as Stored;
         Ok(match field.ok_or_else(|| missing("outcome.result"))? {
-            Stored::Change(change) => Ok(ObjectOrDirectoryChangeSummary::Object(load(change)?)),
-            Stored::Directory(_) => Ok(ObjectOrDirectoryChangeSummary::Directory),
+            Stored::Change(change) => Ok(Effect::Object(load(change)?)),
+            Stored::Directory(_) => Ok(Effect::Directory),
             Stored::Rejection(rejection) => Err(load(rejection)?),
         })
     }

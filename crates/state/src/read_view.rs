@@ -6,15 +6,14 @@ use std::{
 };
 
 use quorid_directory::{
-    AccountToken, AttributeNumber, AttributeSearchIndexKey, BackChannelLogoutNotice,
-    CertificateHolderName, DirectoryHistoryReader as _, DirectoryObject,
-    DirectoryObjectReader as _, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership,
-    HistoryRecord, LOGIN_NAME, LoginNameReservation, ObjectChangeRecord, ObjectChangeSummary,
-    ObjectId, ObjectKind, ObjectSelector, Rejection, Revision, Schema, Time, TokenId, Tombstone,
-    UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
+    AccountToken, AttributeNumber, ChangeRecord, DirectoryHistoryReader as _, DirectoryObject,
+    DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord, HolderName,
+    LOGIN_NAME, LoginNameReservation, LogoutNotice, ObjectChangeSummary, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Rejection, Revision, Schema, SearchKey, Time, TokenId,
+    Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
 };
 use quorid_runtime::hex;
-use quorid_storage::{AppliedPositionAndMembership, Fault, StateReadView, StateTableReader};
+use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
 
 use super::{
     change, expirations, index,
@@ -29,7 +28,7 @@ use super::{
 /// A read transaction on the directory's state. Shows the accounts, groups and other records as
 /// they were at one revision.
 #[derive(Clone)]
-pub struct DirectoryReadView {
+pub struct ReadView {
     rows: Arc<StateReadView>,
     pub(super) schema: Schema,
 }
@@ -52,7 +51,7 @@ pub struct ObjectHistoryCursor {
 #[derive(Debug)]
 pub struct ObjectHistoryPage {
     /// The changes in this page of the history, with their revisions. The newest change is first.
-    pub changes: Vec<(Revision, ObjectChangeRecord)>,
+    pub changes: Vec<(Revision, ChangeRecord)>,
     /// The position at which the next page of the history begins; none if this page is the last
     /// one.
     pub next: Option<ObjectHistoryCursor>,
@@ -60,7 +59,7 @@ pub struct ObjectHistoryPage {
     pub is_truncated: bool,
 }
 
-impl DirectoryReadView {
+impl ReadView {
     pub(super) fn of(rows: Arc<StateReadView>, schema: Schema) -> Self {
         Self { rows, schema }
     }
@@ -147,7 +146,7 @@ impl DirectoryReadView {
             if at.mention == Some(revision) {
                 at.mention = self.mentions(id, Some(revision), 1)?.pop();
             }
-            bytes += record.as_ref().map_or(0, ObjectChangeRecord::bytes);
+            bytes += record.as_ref().map_or(0, ChangeRecord::bytes);
             changes.extend(record.map(|record| (revision, record)));
         }
         let more = at.own.is_some() || at.mention.is_some();
@@ -257,9 +256,7 @@ impl DirectoryReadView {
             .is_some_and(|row| row.unique)
         {
             true => unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit),
-            false => {
-                index::holders_with_prefix(rows, &AttributeSearchIndexKey { attribute, key }, limit)
-            }
+            false => index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit),
         }
     }
 
@@ -390,7 +387,7 @@ impl DirectoryReadView {
 
     /// Revoked certificates: for each holder, the time up to which all issued certificates are
     /// revoked.
-    pub fn revoked(&self) -> Result<BTreeMap<CertificateHolderName, Time>, Fault> {
+    pub fn revoked(&self) -> Result<BTreeMap<HolderName, Time>, Fault> {
         revocation::all(&*self.rows)
     }
 
@@ -399,7 +396,7 @@ impl DirectoryReadView {
         &self,
         after: Option<(TokenId, ObjectId)>,
         limit: usize,
-    ) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
+    ) -> Result<Vec<LogoutNotice>, Fault> {
         sso::notices(&*self.rows, after, limit)
     }
 
@@ -437,7 +434,7 @@ impl DirectoryReadView {
     }
 
     /// The log position and the cluster membership at this read transaction.
-    pub fn position(&self) -> Result<AppliedPositionAndMembership, Fault> {
+    pub fn position(&self) -> Result<StatePosition, Fault> {
         self.rows.position()
     }
 }

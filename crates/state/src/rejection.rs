@@ -1,7 +1,7 @@
 //! Encodes and decodes rejections: errors of commands that break a rule. They are stored in the
 //! outcomes of the commands.
 
-use quorid_directory::{Rejection, SchemaViolation, Time, UniqueValueOwnershipReason};
+use quorid_directory::{OwnershipReason, Rejection, SchemaViolation, Time};
 use quorid_storage::Fault;
 
 use super::{
@@ -66,7 +66,7 @@ stored_oneof! {
     }
 }
 
-impl ProtobufFieldCodec<Option<proto::value_taken::Held>> for UniqueValueOwnershipReason {
+impl ProtobufFieldCodec<Option<proto::value_taken::Held>> for OwnershipReason {
     fn store(&self) -> Option<proto::value_taken::Held> {
         use proto::value_taken::Held as Kind;
         match self {

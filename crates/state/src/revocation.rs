@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorid_directory::{CertificateHolderName, CertificateRevocationByHolder, CommonName, Time};
+use quorid_directory::{CommonName, HolderName, HolderRevocation, Time};
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
@@ -21,20 +21,18 @@ pub(super) const TABLE: StateTable = StateTable {
 
 const READING: &str = "reading which certificates were revoked";
 
-fn key(holder: &CertificateHolderName) -> String {
+fn key(holder: &HolderName) -> String {
     match holder {
-        CertificateHolderName::Server(name) => format!("server/{name}"),
-        CertificateHolderName::Operator(name) => format!("operator/{name}"),
+        HolderName::Server(name) => format!("server/{name}"),
+        HolderName::Operator(name) => format!("operator/{name}"),
     }
 }
 
-fn decode(key: &[u8], value: &[u8]) -> Result<(CertificateHolderName, Time), Fault> {
+fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
     let key = str::from_utf8(key).or_fault(READING)?;
     let holder = match key.split_once('/') {
-        Some(("server", name)) => CertificateHolderName::Server(CommonName::of_certificate(name)),
-        Some(("operator", name)) => {
-            CertificateHolderName::Operator(CommonName::of_certificate(name))
-        }
+        Some(("server", name)) => HolderName::Server(CommonName::of_certificate(name)),
+        Some(("operator", name)) => HolderName::Operator(CommonName::of_certificate(name)),
         Some(_) | None => {
             return Err(Fault::new(
                 READING,
@@ -53,7 +51,7 @@ fn time(value: &[u8]) -> Result<Time, Fault> {
 
 pub(super) fn put(
     batch: &mut TableWriteBatch<'_>,
-    revocation: &CertificateRevocationByHolder,
+    revocation: &HolderRevocation,
 ) -> Result<(), Fault> {
     let until = revocation.issued_until.0.to_be_bytes();
     batch.insert(&TABLE, key(&revocation.holder).as_bytes(), &until)
@@ -62,15 +60,13 @@ pub(super) fn put(
 /// The issue time up to which all certificates of this holder are revoked; `None` if no certificate is revoked.
 pub(super) fn until(
     rows: &impl StateTableReader,
-    holder: &CertificateHolderName,
+    holder: &HolderName,
 ) -> Result<Option<Time>, Fault> {
     rows.get(&TABLE, key(holder).as_bytes(), time)
 }
 
 /// All revoked certificates: for each holder, the issue time up to which certificates are revoked.
-pub(super) fn all(
-    rows: &impl StateTableReader,
-) -> Result<BTreeMap<CertificateHolderName, Time>, Fault> {
+pub(super) fn all(rows: &impl StateTableReader) -> Result<BTreeMap<HolderName, Time>, Fault> {
     let mut all = BTreeMap::new();
     rows.scan(&TABLE, None, |key, value| {
         let (holder, until) = decode(key, value)?;
@@ -80,10 +76,10 @@ pub(super) fn all(
     Ok(all)
 }
 
-stored_struct! { CertificateRevocationByHolder as Revocation { holder, issued_until as issued_until_ms } }
+stored_struct! { HolderRevocation as Revocation { holder, issued_until as issued_until_ms } }
 
 stored_oneof! {
-    CertificateHolderName as revocation::Holder, required as "holder" {
+    HolderName as revocation::Holder, required as "holder" {
         Server(name) => Server(name),
         Operator(name) => Operator(name),
     }

@@ -3,9 +3,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, AttributeWriteAccessLevel,
-    CustomAttributeDefinition, CustomAttributeProperties, DirectoryLimit, DirectoryObject, Schema,
-    SchemaAttribute,
+    AttributeNumber, AttributeProperties, Definition, DirectoryLimit, DirectoryObject, ReadAccess,
+    Schema, SchemaAttribute, WriteAccess,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -75,7 +74,7 @@ pub(super) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Resu
 }
 
 pub(super) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Result<(), Fault> {
-    let value = encode_as::<proto::AttributeRow>(&CustomAttributeProperties::of(row));
+    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::of(row));
     batch.insert(&TABLE, &row.number.0.to_be_bytes(), &value)
 }
 
@@ -89,20 +88,20 @@ fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
         ));
     }
     let message = proto::AttributeRow::decode(value).or_fault(READING)?;
-    Ok(CustomAttributeDefinition::load(message)?.numbered(number))
+    Ok(Definition::load(message)?.numbered(number))
 }
 
 stored_struct! {
-    CustomAttributeProperties as AttributeRow {
+    AttributeProperties as AttributeRow {
         name, accounts, groups, syntax, values_max, unique, indexed, changed_by, read_by,
     }
 }
 
 stored! {
-    CustomAttributeDefinition as proto::AttributeRow:
+    Definition as proto::AttributeRow:
         |it| it.properties().store(), |field| Self::new(load(field)?).or_fault(READING);
-    AttributeWriteAccessLevel as String:
+    WriteAccess as String:
         |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("changed_by"));
-    AttributeReadAccessLevel as String:
+    ReadAccess as String:
         |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("read_by"));
 }

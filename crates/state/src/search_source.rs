@@ -1,12 +1,11 @@
 //! Selects the objects that a search has to read, by the indexes.
 
 use quorid_directory::{
-    AttributeNumber, AttributeSearchIndexKey, DirectoryObjectReader as _, GROUP_NAME, ObjectId,
-    ObjectKind, SearchFilter,
+    AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, SearchFilter, SearchKey,
 };
 use quorid_storage::Fault;
 
-use super::{index, read_view::DirectoryReadView, unique};
+use super::{index, read_view::ReadView, unique};
 
 /// Maximum number of ids that are collected for a search. If more objects may match, the search
 /// reads all objects, page by page.
@@ -23,13 +22,13 @@ pub enum SearchCandidateSource {
     /// The search reads all objects.
     All,
     /// The search reads the objects that have this value of an indexed attribute.
-    Indexed(AttributeSearchIndexKey),
+    Indexed(SearchKey),
     /// The search reads the objects with these ids, which are sorted and unique. Ids without an
     /// object are skipped.
     Ids(Vec<ObjectId>),
 }
 
-impl DirectoryReadView {
+impl ReadView {
     /// Finds a set of objects that contains every match of a search filter, by the indexes. The
     /// filter must be [resolved](SearchFilter::resolved).
     ///
@@ -69,13 +68,13 @@ impl DirectoryReadView {
             && is_visible(attribute)
             && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*left))?
         {
-            return Ok(SearchCandidateSource::Ids(taken(ids, left)));
+            return Ok(SearchCandidateSource::Ids(charge_budget(ids, left)));
         }
         if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
             && is_visible(attribute)
         {
             let limit = HOLDERS_MAX.min(*left);
-            let mut ids = taken(
+            let mut ids = charge_budget(
                 self.holders_with_prefix(attribute, prefix, limit + 1)?,
                 left,
             );
@@ -100,7 +99,7 @@ impl DirectoryReadView {
                 for filter in filters {
                     match self.source_within(filter, is_visible, left)? {
                         SearchCandidateSource::Indexed(key) if *left > 0 => {
-                            all.append(&mut taken(self.indexed(&key)?, left));
+                            all.append(&mut charge_budget(self.indexed(&key)?, left));
                         }
                         SearchCandidateSource::All | SearchCandidateSource::Indexed(_) => {
                             return Ok(SearchCandidateSource::All);
@@ -158,7 +157,7 @@ impl DirectoryReadView {
 /// The search reads these ids. With `None` there were too many, so the search reads all objects and collects no more ids.
 fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidateSource {
     match ids {
-        Some(ids) => SearchCandidateSource::Ids(taken(ids, left)),
+        Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, left)),
         None => {
             *left = 0;
             SearchCandidateSource::All
@@ -168,7 +167,7 @@ fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidat
 
 /// Returns the ids that were found, and subtracts their number from `left`, the number of ids that
 /// the search may still collect.
-fn taken<T>(ids: Vec<T>, left: &mut usize) -> Vec<T> {
+fn charge_budget<T>(ids: Vec<T>, left: &mut usize) -> Vec<T> {
     *left = left.saturating_sub(ids.len());
     ids
 }

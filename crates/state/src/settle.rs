@@ -1,16 +1,15 @@
 //! Completion of staged changes in a copy of the state, which has no leader to do it.
 
 use quorid_directory::{
-    Command, DirectoryStateReader as _, Operation, Principal, RequestId, Revision,
-    StagedChangePhase,
+    Command, Operation, Principal, RequestId, Revision, StagedChangePhase, StateView as _,
 };
 use quorid_storage::{Fault, IntoStorageFault as _, RaftLogPosition};
 
-use super::{DirectoryStateStore, encode_command};
+use super::{DirectoryStore, encode_command};
 
 /// Writes, in memory, the history records that committed large changes of a group's members still lack. Otherwise
 /// `quorid salvage` would redo only a part of such a change.
-pub fn settle_committed_changes(state: &DirectoryStateStore) -> Result<(), Fault> {
+pub fn settle_committed_changes(state: &DirectoryStore) -> Result<(), Fault> {
     loop {
         let view = state.read()?;
         let mut changes = view.staged_changes()?.into_iter();

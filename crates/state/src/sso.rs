@@ -2,8 +2,7 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    BackChannelLogoutNotice, LoginPageAppearance, ObjectId, SsoConfiguration, SsoSigningKey, Time,
-    TokenId,
+    LoginPageAppearance, LogoutNotice, ObjectId, SsoConfiguration, SsoSigningKey, Time, TokenId,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -61,10 +60,10 @@ fn session_and_app(key: &[u8]) -> Result<(TokenId, ObjectId), Fault> {
     Ok((token::token_id(session)?, object_id(app)?))
 }
 
-fn notice(key: &[u8], value: &[u8]) -> Result<BackChannelLogoutNotice, Fault> {
+fn notice(key: &[u8], value: &[u8]) -> Result<LogoutNotice, Fault> {
     let (session, app) = session_and_app(key)?;
     let message = proto::LogoutNotice::decode(value).or_fault(READING)?;
-    Ok(BackChannelLogoutNotice {
+    Ok(LogoutNotice {
         session,
         app,
         account: object_id(&message.account)?,
@@ -74,7 +73,7 @@ fn notice(key: &[u8], value: &[u8]) -> Result<BackChannelLogoutNotice, Fault> {
 
 pub(super) fn put_notice(
     batch: &mut TableWriteBatch<'_>,
-    notice: &BackChannelLogoutNotice,
+    notice: &LogoutNotice,
 ) -> Result<(), Fault> {
     let value = proto::LogoutNotice {
         account: notice.account.as_bytes().to_vec(),
@@ -89,7 +88,7 @@ pub(super) fn notices(
     rows: &impl StateTableReader,
     after: Option<(TokenId, ObjectId)>,
     limit: usize,
-) -> Result<Vec<BackChannelLogoutNotice>, Fault> {
+) -> Result<Vec<LogoutNotice>, Fault> {
     let after = after.map(|(session, app)| notice_key(&session, &app));
     first_rows(rows, &NOTICES, after.as_deref(), limit, notice)
 }

@@ -9,17 +9,15 @@ use std::{fs, os::unix::fs::MetadataExt as _, sync::Arc};
 
 use proptest::prelude::*;
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeReadAccessLevel, AttributeValue,
-    AttributeValuesEdit, AttributeWriteAccessLevel, CertificateHolderName,
-    CertificateRevocationByHolder, ClientAddress, Command, CommonName, CustomAttributeDefinition,
-    CustomAttributeProperties, DirectoryObjectReader as _, DirectorySetting, GroupMemberEdits,
-    InMemoryDirectoryState, LoginName, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector,
-    Operation, PasswordHashChange, Principal, RealName, RequestId, Revision, Schema, SearchFilter,
-    SettingChange, StoredPasswordHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecretDigest, TokenSelector, ValidatedGroupName,
+    AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue, ClientAddress, Command,
+    CommonName, Definition, DirectorySetting, EditAction, GroupMemberEdits, GroupName, HashChange,
+    HolderName, HolderRevocation, LoginName, MemoryState, NewTokenSpec, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, ReadAccess, RealName, RequestId,
+    Revision, Schema, SearchFilter, SettingChange, StoredHash, Time, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, WriteAccess,
 };
 use quorid_storage::{
-    DataDirectory, RaftLogPosition, ServerStorageBackend, StateStoreOptions, StateTableReader as _,
+    DataDirectory, Disk, RaftLogPosition, StateStoreOptions, StateTableReader as _,
 };
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -28,12 +26,12 @@ use super::*;
 
 const NOW_MS: u64 = 1_800_000_000_000;
 
-fn disk(folder: &TempDir) -> Arc<dyn ServerStorageBackend> {
+fn disk(folder: &TempDir) -> Arc<dyn Disk> {
     Arc::new(DataDirectory::open(&folder.path().join("data")).expect("a data directory"))
 }
 
-fn store(folder: &TempDir) -> DirectoryStateStore {
-    DirectoryStateStore::open(disk(folder), StateStoreOptions::default()).expect("a state")
+fn store(folder: &TempDir) -> DirectoryStore {
+    DirectoryStore::open(disk(folder), StateStoreOptions::default()).expect("a state")
 }
 
 fn request(number: u64) -> RequestId {
@@ -67,30 +65,30 @@ fn create(id: u8, name: u8, verifier: bool) -> Operation {
         id: object_id(id),
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&login_name(name)),
-            AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("valid")),
+            AttributeEdit::login_name(&login_name(name)),
+            AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
         ],
-        verifier: verifier.then(|| StoredPasswordHash::parse("$argon2id$v=19$x$y").expect("valid")),
+        verifier: verifier.then(|| StoredHash::parse("$argon2id$v=19$x$y").expect("valid")),
         members: Vec::new(),
     }
 }
 
-fn group_name(name: u8) -> ValidatedGroupName {
-    ValidatedGroupName::parse(&format!("group {name}")).expect("valid")
+fn group_name(name: u8) -> GroupName {
+    GroupName::parse(&format!("group {name}")).expect("valid")
 }
 
 fn create_group(id: u8, name: u8) -> Operation {
     Operation::Create {
         id: object_id(id),
         kind: ObjectKind::Group,
-        edits: vec![AttributeValuesEdit::group_name(&group_name(name))],
+        edits: vec![AttributeEdit::group_name(&group_name(name))],
         verifier: None,
         members: Vec::new(),
     }
 }
 
-fn definition(number: u32) -> CustomAttributeDefinition {
-    let definition = CustomAttributeDefinition::new(CustomAttributeProperties {
+fn definition(number: u32) -> Definition {
+    let definition = Definition::new(AttributeProperties {
         name: format!("site_{number}"),
         accounts: true,
         groups: number.is_multiple_of(2),
@@ -98,8 +96,8 @@ fn definition(number: u32) -> CustomAttributeDefinition {
         values_max: 2,
         unique: number == 0,
         indexed: number == 1,
-        changed_by: AttributeWriteAccessLevel::Manager,
-        read_by: AttributeReadAccessLevel::Everyone,
+        changed_by: WriteAccess::Manager,
+        read_by: ReadAccess::Everyone,
     });
     definition.expect("a site may add it")
 }
@@ -135,7 +133,7 @@ fn some(
 }
 
 /// Random edits of attributes that are unique, have several values, or refer to other objects.
-fn edits() -> impl Strategy<Value = Vec<AttributeValuesEdit>> {
+fn edits() -> impl Strategy<Value = Vec<AttributeEdit>> {
     let number = |name| {
         Schema::builtin()
             .by_name(name)
@@ -144,30 +142,30 @@ fn edits() -> impl Strategy<Value = Vec<AttributeValuesEdit>> {
     };
     let mail = |n: u8| AttributeValue::Text(format!("{n}@example.org"));
     let edit = prop_oneof![
-        (0_u8..6).prop_map(|name| AttributeValuesEdit::login_name(&login_name(name))),
+        (0_u8..6).prop_map(|name| AttributeEdit::login_name(&login_name(name))),
         (0_u8..4, 0_u8..4, 0_u8..4).prop_map(move |(action, one, other)| {
             let values = vec![mail(one), mail(other)];
             let action = match action {
-                0 => AttributeEditAction::Add(values),
-                1 => AttributeEditAction::Remove(values),
-                2 => AttributeEditAction::Replace(values),
-                _ => AttributeEditAction::Clear,
+                0 => EditAction::Add(values),
+                1 => EditAction::Remove(values),
+                2 => EditAction::Replace(values),
+                _ => EditAction::Clear,
             };
             let attribute = number("mail");
-            AttributeValuesEdit { attribute, action }
+            AttributeEdit { attribute, action }
         }),
         (0_u8..6).prop_map(move |name| {
             let name = login_name(name).as_str().to_owned();
-            AttributeValuesEdit::set(number("manager"), AttributeValue::Text(name))
+            AttributeEdit::set(number("manager"), AttributeValue::Text(name))
         }),
         (0_u8..3).prop_map(move |value| {
-            AttributeValuesEdit::set(
+            AttributeEdit::set(
                 number("title"),
                 AttributeValue::Text(format!("Title {value}")),
             )
         }),
         (1000_u32..1003, 0_u8..3).prop_map(|(number, value)| {
-            AttributeValuesEdit::set(
+            AttributeEdit::set(
                 AttributeNumber(number),
                 AttributeValue::Text(format!("value {value}")),
             )
@@ -205,10 +203,10 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
                     expected_version,
                     edits,
                     verifier: match verifier {
-                        0 => PasswordHashChange::Keep,
-                        1 => PasswordHashChange::Remove,
-                        2 => PasswordHashChange::Rehash(StoredPasswordHash::parse("$argon2id$v=19$y$y").expect("ok")),
-                        _ => PasswordHashChange::Set(StoredPasswordHash::parse("$argon2id$v=19$z$z").expect("ok")),
+                        0 => HashChange::Keep,
+                        1 => HashChange::Remove,
+                        2 => HashChange::Rehash(StoredHash::parse("$argon2id$v=19$y$y").expect("ok")),
+                        _ => HashChange::Set(StoredHash::parse("$argon2id$v=19$z$z").expect("ok")),
                     }, members: None,
     }),
             1 => (selector.clone(), version.clone())
@@ -224,8 +222,8 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
                 let which = [DirectorySetting::Tombstones, DirectorySetting::ReservedNames][which];
                 Operation::Configure(vec![SettingChange::new(which, Some(ms)).expect("taken")])
             }),
-            1 => (0_u64..9).prop_map(|until| Operation::Revoke(CertificateRevocationByHolder {
-                holder: CertificateHolderName::Server(CommonName::of_certificate("n1")),
+            1 => (0_u64..9).prop_map(|until| Operation::Revoke(HolderRevocation {
+                holder: HolderName::Server(CommonName::of_certificate("n1")),
                 issued_until: Time(until),
             })),
             1 => (0_u8..6, 0_u64..9).prop_map(|(id, seconds)| Operation::Lock {
@@ -250,7 +248,7 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
                 |(name, expected_version, add, remove)| Operation::Change {
                     target: ObjectSelector::GroupName(group_name(name)),
                     expected_version,
-                    edits: Vec::new(), verifier: PasswordHashChange::Keep, members: Some(GroupMemberEdits { add, remove }),},
+                    edits: Vec::new(), verifier: HashChange::Keep, members: Some(GroupMemberEdits { add, remove }),},
             ),
         ];
     // The request id is derived from a number below 30, so that some requests are repeated.
@@ -267,7 +265,7 @@ proptest! {
     ) {
         let folder = TempDir::new().expect("a temporary folder");
         let store = store(&folder);
-        let mut memory = InMemoryDirectoryState::new();
+        let mut memory = MemoryState::new();
         let mut commands = (1..).zip(operations).map(|(index, (number, principal, operation))| {
             let command = Command {
                 principal,
@@ -313,13 +311,13 @@ proptest! {
     }
 }
 
-fn unique_rows(store: &DirectoryStateStore) -> u64 {
+fn unique_rows(store: &DirectoryStore) -> u64 {
     let view = store.view().expect("a view");
     view.count(&unique::TABLE).expect("counted")
 }
 
 /// Creates a directory state with this number of accounts. Every second account has a password.
-fn filled(folder: &TempDir, accounts: u8) -> DirectoryStateStore {
+fn filled(folder: &TempDir, accounts: u8) -> DirectoryStore {
     let store = store(folder);
     store
         .write(|state| {
@@ -348,11 +346,11 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
     let titled = |id: u8, text: &str| Operation::Change {
         target: ObjectSelector::AccountId(object_id(id)),
         expected_version: None,
-        edits: vec![AttributeValuesEdit::set(
+        edits: vec![AttributeEdit::set(
             title,
             AttributeValue::Text(text.to_owned()),
         )],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: None,
     };
     let accounts = (0..60).map(|number| create(number, number, false));
@@ -460,11 +458,11 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
         let named = Operation::Change {
             target: ObjectSelector::AccountId(object_id(number)),
             expected_version: None,
-            edits: vec![AttributeValuesEdit::set(
+            edits: vec![AttributeEdit::set(
                 family_name,
                 AttributeValue::Text(name.to_owned()),
             )],
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: None,
         };
         [create(number, number, false), named]
@@ -515,7 +513,7 @@ fn a_read_transaction_has_the_schema_of_its_revision() {
         let rows = schema.site_attributes().iter();
         rows.map(|row| row.name.to_string()).collect()
     };
-    let run = |store: &DirectoryStateStore, index: u64, operation| {
+    let run = |store: &DirectoryStore, index: u64, operation| {
         let at = RaftLogPosition { term: 1, index };
         store.write(|state| state.command(at, &encode_command(&command(index, operation))))
     };
@@ -571,8 +569,8 @@ fn a_new_state_file_gets_its_name_when_it_is_complete() {
     drop(disk.open_state("state.redb", false).expect("a file"));
     let inode = |name| fs::metadata(folder.path().join("data").join(name)).map(|it| it.ino());
     let empty = inode("state.redb").expect("a file");
-    let store = DirectoryStateStore::open(Arc::clone(&disk), StateStoreOptions::default())
-        .expect("a state");
+    let store =
+        DirectoryStore::open(Arc::clone(&disk), StateStoreOptions::default()).expect("a state");
     assert_ne!(
         inode("state.redb").expect("a file"),
         empty,

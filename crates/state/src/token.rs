@@ -2,8 +2,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AccountToken, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
-    TokenCreationOrRevocation, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+    AccountToken, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind, TokenEffect,
+    TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -155,7 +155,7 @@ stored_struct! {
     }
 }
 
-stored_struct! { TokenCreationOrRevocation as TokenChange { id, purpose, label, created } }
+stored_struct! { TokenEffect as TokenChange { id, purpose, label, created } }
 
 stored! {
     TokenId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| token_id(&field);

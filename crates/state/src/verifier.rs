@@ -1,7 +1,7 @@
 //! Table of password hashes, by account id. The hashes are not part of the objects, so that code that reads accounts
 //! never reads them.
 
-use quorid_directory::{ObjectId, StoredPasswordHash};
+use quorid_directory::{ObjectId, StoredHash};
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
     TableWriteBatch,
@@ -49,14 +49,14 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 pub(super) fn find(
     rows: &impl StateTableReader,
     id: &ObjectId,
-) -> Result<Option<StoredPasswordHash>, Fault> {
+) -> Result<Option<StoredHash>, Fault> {
     rows.get(&TABLE, id.as_bytes(), decode)
 }
 
 pub(super) fn put(
     batch: &mut TableWriteBatch<'_>,
     id: &ObjectId,
-    verifier: &StoredPasswordHash,
+    verifier: &StoredHash,
 ) -> Result<(), Fault> {
     batch.insert(&TABLE, id.as_bytes(), verifier.as_str().as_bytes())
 }
@@ -65,7 +65,7 @@ pub(super) fn remove(batch: &mut TableWriteBatch<'_>, id: &ObjectId) -> Result<(
     batch.remove(&TABLE, id.as_bytes())
 }
 
-fn decode(bytes: &[u8]) -> Result<StoredPasswordHash, Fault> {
+fn decode(bytes: &[u8]) -> Result<StoredHash, Fault> {
     let text = str::from_utf8(bytes).or_fault("reading a stored verifier")?;
-    StoredPasswordHash::parse(text).or_fault("reading a stored verifier")
+    StoredHash::parse(text).or_fault("reading a stored verifier")
 }

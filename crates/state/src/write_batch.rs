@@ -4,12 +4,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorid_directory::{
-    AccountToken, CertificateHolderName, CommandOutcome, CommandOutcomeWithObject,
-    DirectoryStateReader, FeatureLevel, GroupMemberChange, GroupMembership, HistoryRecord,
-    HistoryRecordSummary, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema,
-    SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StoredPasswordHash, Time,
-    TokenId, TombstoneOrReservation, TombstoneOrReservationExpiry, UniqueValueKey, decide,
-    reject_above_level,
+    AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName,
+    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema, SsoConfiguration,
+    StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time, TokenId,
+    UniqueValueKey, decide, reject_above_level,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, RaftLogPosition, StateTableReader as _, TableWriteBatch,
@@ -51,14 +50,14 @@ pub struct StateWriteBatch<'b, 't> {
     /// Number of outcomes that the next prefetch reads. The first one is small, because many batches have one command.
     outcomes_ahead: usize,
     outcome_count: u64,
-    recorded: PendingHistorySizeAndStart,
+    recorded: HistoryExtent,
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read, `Some(None)` if
     /// there is none.
-    first_due: Option<Option<TombstoneOrReservationExpiry>>,
+    first_due: Option<Option<Expiry>>,
 }
 
 /// The size and the start of the change history, as a write batch has changed them.
-struct PendingHistorySizeAndStart {
+struct HistoryExtent {
     bytes: u64,
     floor: Revision,
     /// True if the write batch has changed the total size of the history, or the revision up to
@@ -80,7 +79,7 @@ const OUTCOMES_AHEAD_MIN: usize = 8;
 /// state.
 pub(super) struct StateCacheUpdates {
     pub(super) schema: Option<Schema>,
-    pub(super) revoked: Option<BTreeMap<CertificateHolderName, Time>>,
+    pub(super) revoked: Option<BTreeMap<HolderName, Time>>,
     pub(super) current_secret: Option<[u8; 16]>,
 }
 
@@ -100,7 +99,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             outcomes_ahead: OUTCOMES_AHEAD_MIN,
             first_due: None,
             outcome_count: batch.count(&outcome::TABLE)?,
-            recorded: PendingHistorySizeAndStart {
+            recorded: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
                 floor: Revision(batch.number(CHANGES_FLOOR)?),
                 changed: false,
@@ -123,11 +122,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
     /// Executes an encoded command of the Raft log entry at this position, and stores its effects.
     /// If the request was already executed, returns the outcome of the first execution.
-    pub fn command(
-        &mut self,
-        at: RaftLogPosition,
-        command: &[u8],
-    ) -> Result<CommandOutcomeWithObject, Fault> {
+    pub fn command(&mut self, at: RaftLogPosition, command: &[u8]) -> Result<CommandReply, Fault> {
         self.batch.command_bytes(command.len() as u64);
         self.read_ahead()?;
         let command = PartlyDecodedLogCommand::read(command)?;
@@ -237,18 +232,14 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::TombstoneStored(tombstone) => {
                 self.first_due = None;
-                let ends = TombstoneOrReservation::Tombstone(tombstone.object.id);
+                let ends = ExpiringItem::Tombstone(tombstone.object.id);
                 expirations::put(self.batch, tombstone.until, &ends)?;
                 tombstone::put(self.batch, tombstone)
             }
             StateChangeEvent::TombstoneRemoved { id } => {
                 self.first_due = None;
                 let removed = tombstone::remove(self.batch, id)?;
-                expirations::remove(
-                    self.batch,
-                    removed.until,
-                    &TombstoneOrReservation::Tombstone(*id),
-                )
+                expirations::remove(self.batch, removed.until, &ExpiringItem::Tombstone(*id))
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
                 tombstone::put_former(self.batch, gone, membership)
@@ -400,7 +391,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             self.batch.set_value(LEVEL, &level)?;
         }
         if self.recorded.changed {
-            let PendingHistorySizeAndStart { bytes, floor, .. } = self.recorded;
+            let HistoryExtent { bytes, floor, .. } = self.recorded;
             self.batch.set_value(CHANGES_BYTES, &bytes.to_be_bytes())?;
             self.batch
                 .set_value(CHANGES_FLOOR, &floor.0.to_be_bytes())?;
@@ -416,14 +407,14 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     }
 }
 
-impl DirectoryStateReader for StateWriteBatch<'_, '_> {
+impl StateView for StateWriteBatch<'_, '_> {
     uncached_lookups!();
 
     fn next_number(&self) -> Result<u64, Fault> {
         Ok(self.next_number)
     }
 
-    fn next_expirations(&self, limit: usize) -> Result<Vec<TombstoneOrReservationExpiry>, Fault> {
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
         match &self.first_due {
             Some(None) => Ok(Vec::new()),
             Some(Some(first)) if limit == 1 => Ok(vec![first.clone()]),

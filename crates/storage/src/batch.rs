@@ -7,11 +7,11 @@ use redb::{AccessGuard, Key, WriteTransaction};
 use super::{
     Fault, IntoStorageFault as _,
     log::RaftLogPosition,
-    position::{self, APPLIED, AppliedPositionAndMembership, MEMBERSHIP, RECEIVED},
+    position::{self, APPLIED, MEMBERSHIP, RECEIVED, StatePosition},
     row_sum::{self, SUM, StateRowHashSum},
     rows::table_index,
     table::{
-        OpenRedbTable, RedbKeyOrValue, RedbWriteTable, StateTable, StateTableDefinitions,
+        Datum, OpenRedbTable, RedbWriteTable, StateTable, StateTableDefinitions,
         TableDigestCoverage, for_any, open_to_write,
     },
 };
@@ -123,10 +123,7 @@ impl<'t> TableWriteBatch<'t> {
     }
 
     /// Records the position at which the state was received from another server as a snapshot.
-    pub(super) fn record_received(
-        &mut self,
-        position: &AppliedPositionAndMembership,
-    ) -> Result<(), Fault> {
+    pub(super) fn record_received(&mut self, position: &StatePosition) -> Result<(), Fault> {
         match position.received {
             Some(at) => self.set_value(RECEIVED, &position::encode(at)),
             None => Ok(()),
@@ -162,7 +159,7 @@ pub(crate) fn counts_in_row_sum(table: &StateTable) -> bool {
 }
 
 /// Inserts a row. Returns the hash of the row that it replaced, if that row counted in the checksum over all rows.
-fn insert<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
+fn insert<K: Key + Datum, V: Datum>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
@@ -177,7 +174,7 @@ fn insert<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
 }
 
 /// Removes a row from a table. Returns the row's hash, if the row counted in the checksum over all rows.
-fn remove<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
+fn remove<K: Key + Datum, V: Datum>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
@@ -189,7 +186,7 @@ fn remove<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
     Ok(in_sum(table, key, removed))
 }
 
-fn in_sum<V: RedbKeyOrValue>(
+fn in_sum<V: Datum>(
     table: &StateTable,
     key: &[u8],
     row: Option<AccessGuard<'_, V>>,

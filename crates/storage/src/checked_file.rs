@@ -19,7 +19,7 @@ use parking_lot::{Mutex, RwLock};
 use rustix::io::Errno;
 
 use super::{
-    damage::StateFileCorruptionReporter,
+    damage::DamageReporter,
     planted::{PlantedStorageBug, is_planted},
     state_file::RandomAccessStateFile,
 };
@@ -42,7 +42,7 @@ const MAGIC: [u8; 16] = *b"quorid state   1";
 #[derive(Debug)]
 pub(crate) struct ChecksummedFile {
     file: Box<dyn RandomAccessStateFile>,
-    damage: StateFileCorruptionReporter,
+    damage: DamageReporter,
     head: Mutex<ChecksummedFileFirstBlock>,
     sums: RwLock<FileBlockChecksums>,
     /// Whether one version of the first content block is unreadable, so that the other version may be outdated.
@@ -74,7 +74,7 @@ impl ChecksummedFile {
     /// Opens a file of blocks with checksums. Reads the first block and all checksums. An empty file is treated as new.
     pub(crate) fn open(
         file: Box<dyn RandomAccessStateFile>,
-        damage: StateFileCorruptionReporter,
+        damage: DamageReporter,
     ) -> io::Result<Self> {
         let damaged = |why: &str| damage.found(format!("the state's file: {why}"));
         let size = file.size()?;

@@ -16,14 +16,14 @@ use super::Fault;
 /// Reports damage in one state file to the server. The current state file, and each received
 /// snapshot that may replace it, has its own reporter. Clones refer to the same reporter.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StateFileCorruptionReporter {
+pub(crate) struct DamageReporter {
     /// Description of the last damage that was found in the current state file.
     found: watch::Sender<Option<String>>,
     /// Whether the file whose damage this reporter reports is the file of the current state.
     in_use: Arc<AtomicBool>,
 }
 
-impl StateFileCorruptionReporter {
+impl DamageReporter {
     /// Creates a damage reporter for another state file, such as a received snapshot that may
     /// replace the current state.
     pub(crate) fn of_another_file(&self) -> Self {

@@ -8,7 +8,7 @@ use redb::{Builder, Database, ReadableDatabase as _, StorageBackend, StorageErro
 use super::{
     Fault, IntoStorageFault as _, RandomAccessStateFile, StateStoreOptions,
     checked_file::ChecksummedFile,
-    damage::{StateFileCorruptionReporter, storage_error},
+    damage::{DamageReporter, storage_error},
     table::{StateTableDefinitions, open_to_read, open_to_write},
     write_behind::WriteBehindFile,
 };
@@ -20,7 +20,7 @@ pub(super) struct StateDatabase {
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
     disk_error: LastDiskError,
-    pub(super) damage: StateFileCorruptionReporter,
+    pub(super) damage: DamageReporter,
 }
 
 /// The last disk error. It is the cause of all later refusals of `redb`: if `redb` recovers from an error, it refuses
@@ -50,7 +50,7 @@ impl StateDatabase {
         file: Box<dyn RandomAccessStateFile>,
         tables: StateTableDefinitions,
         options: &StateStoreOptions,
-        damage: StateFileCorruptionReporter,
+        damage: DamageReporter,
     ) -> Result<Self, Fault> {
         let file = WriteBehindFile::new(file);
         let checked = ChecksummedFile::open(Box::new(file.clone()), damage.clone())
@@ -210,8 +210,7 @@ mod tests {
         let file = Box::new(DiskFullTestFile(InMemoryBackend::new(), Arc::clone(&full)));
         let options = StateStoreOptions::default();
         let state =
-            StateDatabase::open(file, &[], &options, StateFileCorruptionReporter::default())
-                .expect("opened");
+            StateDatabase::open(file, &[], &options, DamageReporter::default()).expect("opened");
         let begin = || {
             let begun = state.begin_write().or_fault("beginning");
             state.with_disk_error(begun)
@@ -242,12 +241,7 @@ mod tests {
     fn a_state_with_only_older_first_blocks_is_refused_or_whole() {
         let open = |memory: InMemoryTestStateFile| {
             let options = StateStoreOptions::default();
-            StateDatabase::open(
-                Box::new(memory),
-                &[],
-                &options,
-                StateFileCorruptionReporter::default(),
-            )
+            StateDatabase::open(Box::new(memory), &[], &options, DamageReporter::default())
         };
         let memory = InMemoryTestStateFile::default();
         let state = open(memory.clone()).expect("opened");

@@ -1,4 +1,4 @@
-//! The data directory of a server, and the trait [`ServerStorageBackend`], which a simulation implements differently.
+//! The data directory of a server, and the trait [`Disk`], which a simulation implements differently.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError},
@@ -21,7 +21,7 @@ use super::{
     advice::remedy,
     cluster_secrets::{self, CLUSTER_SECRETS},
     format::DIRECTORY_FORMATS,
-    log::{DurableRaftLog, RaftLogStorageOptions},
+    log::{DurableRaftLog, LogOptions},
     page_cache, replacement,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
     store::{DAMAGED_STATE, DIFFERING_STATE, STATE},
@@ -31,7 +31,7 @@ use super::{
 /// Identity of this server in its cluster, as the file `identity.json` stores it. The server writes the file when it
 /// joins the cluster, and updates it at each start and when its knowledge of the members changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerIdentityFileContent {
+pub struct ServerIdentity {
     /// Format version of the data directory.
     pub format_version: u32,
     /// UUID of the cluster to which the server belongs.
@@ -70,7 +70,7 @@ pub struct ServerIdentityFileContent {
     pub members: Vec<IdentityFileClusterMember>,
 }
 
-impl ServerIdentityFileContent {
+impl ServerIdentity {
     /// Whether this server is known to be the only member of its cluster.
     #[must_use]
     pub fn is_alone(&self) -> bool {
@@ -105,7 +105,7 @@ pub struct IdentityFileClusterMember {
     /// Minimum start count, Raft term and log index that this member must have on its disk, because
     /// it has acknowledged them.
     #[serde(default)]
-    pub acknowledged: MinimumExpectedDiskProgress,
+    pub acknowledged: ExpectedProgress,
     /// Peer address of this member in the Raft log. It is set if an operator has changed the address while the servers
     /// were stopped and the log does not contain the new one yet.
     #[serde(default)]
@@ -116,7 +116,7 @@ pub struct IdentityFileClusterMember {
 /// acknowledged them. If the server later reports lower values, it has lost data or runs with an
 /// outdated copy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MinimumExpectedDiskProgress {
+pub struct ExpectedProgress {
     /// Number of times that the server has started.
     pub starts: u64,
     /// Random number that the server chose at its last start; 0 if unknown. Two servers that run with copies of the
@@ -137,7 +137,7 @@ pub struct MinimumExpectedDiskProgress {
 
 /// Reason why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum DataDirectoryError {
+pub enum DataDirError {
     /// Another process uses the data directory.
     #[error("data directory {path} is in use by another server")]
     Locked {
@@ -174,7 +174,7 @@ pub enum DataDirectoryError {
     },
 }
 
-impl DataDirectoryError {
+impl DataDirError {
     /// Creates the error for a failed `action` in the data directory at `path`.
     pub(super) fn io(
         path: &Path,
@@ -242,9 +242,9 @@ fn find_foreign_file(path: &Path, user: u32) -> Option<(PathBuf, u32)> {
 }
 
 /// The disk with the log, the state, the identity and the cluster secrets of a server. File names contain no folders.
-pub trait ServerStorageBackend: Send + Sync + 'static {
+pub trait Disk: Send + Sync + 'static {
     /// Opens the server's Raft log. Creates it if it does not exist.
-    fn open_log(&self, options: &RaftLogStorageOptions) -> io::Result<Arc<dyn DurableRaftLog>>;
+    fn open_log(&self, options: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>>;
     /// Opens a state file. Creates it if it does not exist. With `empty`, removes its content.
     fn open_state(&self, name: &str, empty: bool) -> io::Result<Box<dyn RandomAccessStateFile>>;
     /// Renames a file and replaces an existing file with the new name. The change is on disk when this returns.
@@ -254,9 +254,9 @@ pub trait ServerStorageBackend: Send + Sync + 'static {
     /// Removes all files of the data directory whose names begin with this text.
     fn remove_all(&self, beginning: &str) -> io::Result<()>;
     /// Reads the identity of the server; `None` if the server has not joined a cluster yet.
-    fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>>;
+    fn identity(&self) -> io::Result<Option<ServerIdentity>>;
     /// Stores the identity of the server. The identity is on disk when this returns.
-    fn save_identity(&self, identity: &ServerIdentityFileContent) -> io::Result<()>;
+    fn save_identity(&self, identity: &ServerIdentity) -> io::Result<()>;
     /// Reads the cluster secrets, the newest first; none if the server has none. An error states the path of the file.
     fn cluster_secrets(&self) -> io::Result<Vec<[u8; 32]>>;
     /// Replaces the stored cluster secrets by at most
@@ -298,7 +298,7 @@ pub(super) const LOG: &str = "log";
 
 impl DataDirectory {
     /// Opens and locks a data directory. Creates it if it does not exist. The directory gets the mode 0700.
-    pub fn open(path: &Path) -> Result<Self, DataDirectoryError> {
+    pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let lock = make_and_lock(path)?;
         DirBuilder::new()
             .recursive(true)
@@ -309,9 +309,9 @@ impl DataDirectory {
             path: path.to_owned(),
             lock,
         };
-        directory.check_room().map_err(|error| {
-            DataDirectoryError::io(path, "write to it", error, FULL_DISK_ADVICE)
-        })?;
+        directory
+            .check_room()
+            .map_err(|error| DataDirError::io(path, "write to it", error, FULL_DISK_ADVICE))?;
         check_identity(path)?;
         Ok(directory)
     }
@@ -358,13 +358,13 @@ pub(super) fn remove_file(path: &Path) -> io::Result<()> {
 }
 
 /// Converts the error of an action that needs access to the data directory itself.
-fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> DataDirectoryError {
-    move |error| DataDirectoryError::io(path, action, error, ACCESS_ADVICE)
+fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> DataDirError {
+    move |error| DataDirError::io(path, action, error, ACCESS_ADVICE)
 }
 
 /// Creates a data directory if it does not exist, and locks it. If an earlier process was interrupted while it replaced
 /// the directory's content, finishes the replacement.
-pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirectoryError> {
+pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -381,7 +381,7 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirectoryError> {
 
 /// Locks an existing data directory. If an earlier process was interrupted while it replaced the directory's content,
 /// finishes the replacement.
-pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
+pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
     // A copy of a data directory may lack the empty file.
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
         let made = private().create(true).truncate(false).open(path.join(LOCK));
@@ -396,7 +396,7 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
         )
     };
     let lock = lock.map_err(|error| match is_none(&error) {
-        true => DataDirectoryError::Foreign {
+        true => DataDirError::Foreign {
             path: path.display().to_string(),
         },
         false => inaccessible(path, "open its lock file")(error),
@@ -406,10 +406,10 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirectoryError> {
     Ok(lock)
 }
 
-pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirectoryError> {
+pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirError> {
     match lock.try_lock() {
         Ok(()) => Ok(()),
-        Err(TryLockError::WouldBlock) => Err(DataDirectoryError::Locked {
+        Err(TryLockError::WouldBlock) => Err(DataDirError::Locked {
             path: path.display().to_string(),
         }),
         Err(TryLockError::Error(error)) => Err(inaccessible(path, "lock it")(error)),
@@ -417,17 +417,17 @@ pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirecto
 }
 
 /// Fails if the identity in the data directory is damaged or has an unsupported format version.
-pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirectoryError> {
+pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirError> {
     let shown = directory.display().to_string();
     match read_identity(directory) {
         Ok(Some(identity)) if !DIRECTORY_FORMATS.read(identity.format_version) => {
-            Err(DataDirectoryError::Format {
+            Err(DataDirError::Format {
                 path: shown,
                 found: identity.format_version,
             })
         }
         Ok(Some(_) | None) => Ok(()),
-        Err(error) => Err(DataDirectoryError::Io {
+        Err(error) => Err(DataDirError::Io {
             path: shown,
             action: "read its identity",
             remedy: remedy(&error, false),
@@ -437,7 +437,7 @@ pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirectoryError>
 }
 
 /// Reads the server's identity from a data directory; `None` if the directory has no identity file.
-pub(super) fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentityFileContent>> {
+pub(super) fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     let text = match fs::read(directory.join(IDENTITY)) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -445,7 +445,7 @@ pub(super) fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentit
     };
     let mut value: serde_json::Value = serde_json::from_slice(&text)?;
     let noted = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
-    let identity: ServerIdentityFileContent = serde_json::from_value(value.clone())?;
+    let identity: ServerIdentity = serde_json::from_value(value.clone())?;
     let was_written_as = |version: u32| {
         let mut value = value.clone();
         if let Some(stored) = value.get_mut("format_version") {
@@ -521,8 +521,8 @@ pub(super) fn private() -> OpenOptions {
     options
 }
 
-impl ServerStorageBackend for DataDirectory {
-    fn open_log(&self, options: &RaftLogStorageOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
+impl Disk for DataDirectory {
+    fn open_log(&self, options: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
         let folder = self.path.join(LOG);
         let log = FileBackedRaftLog::open(&folder, options)
             .map_err(|error| with_cause(&folder, &error))?;
@@ -560,11 +560,11 @@ impl ServerStorageBackend for DataDirectory {
         Ok(())
     }
 
-    fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>> {
+    fn identity(&self) -> io::Result<Option<ServerIdentity>> {
         read_identity(&self.path)
     }
 
-    fn save_identity(&self, identity: &ServerIdentityFileContent) -> io::Result<()> {
+    fn save_identity(&self, identity: &ServerIdentity) -> io::Result<()> {
         let mut value = serde_json::to_value(identity)?;
         let checksum = checksum(&value);
         if let Some(map) = value.as_object_mut() {

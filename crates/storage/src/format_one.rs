@@ -14,9 +14,9 @@ use redb::{Builder, Database};
 use super::{
     Fault, IntoStorageFault as _,
     database::RedbFileBackend,
-    disk::{self, DataDirectoryError, LOCK, LOG},
+    disk::{self, DataDirError, LOCK, LOG},
     inspect::CopyOnWriteStateFile,
-    log::{RaftLogEntryPayload, RaftLogPosition},
+    log::{LogPayload, RaftLogPosition},
     state_file::RandomAccessStateFile as _,
     store::STATE,
     table::StateTableDefinitions,
@@ -50,7 +50,7 @@ pub struct FormatV1DataDirectory {
 impl FormatV1DataDirectory {
     /// Opens the data directory of a stopped server. Reads the complete log and state, and verifies their checksums.
     /// `tables` are the tables of the state that the caller reads, beginning with the table of single values.
-    pub fn open(path: &Path, tables: StateTableDefinitions) -> Result<Self, DataDirectoryError> {
+    pub fn open(path: &Path, tables: StateTableDefinitions) -> Result<Self, DataDirError> {
         check_version(path)?;
         let lock = lock(path)?;
         let state = open_state(path).map_err(unreadable(path, "read its state"))?;
@@ -84,7 +84,7 @@ impl FormatV1DataDirectory {
 
     /// Creates the error for invalid rows in a data directory of format version 1.
     #[must_use]
-    pub fn unreadable(&self, fault: Fault) -> DataDirectoryError {
+    pub fn unreadable(&self, fault: Fault) -> DataDirError {
         unreadable(&self.path, "read its accounts")(fault)
     }
 }
@@ -93,7 +93,7 @@ impl FormatV1DataDirectory {
 fn unreadable<E: Into<io::Error>>(
     path: &Path,
     action: &'static str,
-) -> impl FnOnce(E) -> DataDirectoryError {
+) -> impl FnOnce(E) -> DataDirError {
     move |why| {
         let why = why.into();
         let remedy = if why.kind() == io::ErrorKind::PermissionDenied {
@@ -101,15 +101,15 @@ fn unreadable<E: Into<io::Error>>(
         } else {
             OTHER_COPY
         };
-        DataDirectoryError::io(path, action, why, remedy)
+        DataDirError::io(path, action, why, remedy)
     }
 }
 
-fn check_version(path: &Path) -> Result<(), DataDirectoryError> {
+fn check_version(path: &Path) -> Result<(), DataDirError> {
     let identity = disk::read_identity(path).map_err(unreadable(path, "read its identity"))?;
     let Some(identity) = identity else {
         let path = path.display().to_string();
-        return Err(DataDirectoryError::Foreign { path });
+        return Err(DataDirError::Foreign { path });
     };
     match identity.format_version {
         VERSION => Ok(()),
@@ -117,7 +117,7 @@ fn check_version(path: &Path) -> Result<(), DataDirectoryError> {
             let why =
                 format!("it has format version {found}, and only version {VERSION} is restored");
             let remedy = "start a server with it, and restore a backup of that: quorid backup FILE";
-            Err(DataDirectoryError::io(
+            Err(DataDirError::io(
                 path,
                 "restore it",
                 io::Error::other(why),
@@ -127,7 +127,7 @@ fn check_version(path: &Path) -> Result<(), DataDirectoryError> {
     }
 }
 
-fn lock(path: &Path) -> Result<Option<File>, DataDirectoryError> {
+fn lock(path: &Path) -> Result<Option<File>, DataDirError> {
     match File::open(path.join(LOCK)) {
         Ok(lock) => {
             disk::lock_directory(path, &lock)?;
@@ -157,13 +157,13 @@ fn open_state(path: &Path) -> io::Result<Database> {
 
 /// Returns the position of the last log entry that was applied to the state. Refuses a log with commands that were not
 /// applied; a killed server leaves such a log.
-fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, DataDirectoryError> {
+fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, DataDirError> {
     let applied = state
         .applied()
         .map_err(unreadable(path, "read its state"))?;
     let Some(applied) = applied else {
         let why = "its server never joined a cluster";
-        return Err(DataDirectoryError::io(
+        return Err(DataDirError::io(
             path,
             "restore it",
             io::Error::other(why),
@@ -175,7 +175,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         match record {
             // Only unapplied log entries with commands are a problem, because only they change
             // accounts. The last server to stop may have other entries that it could not commit.
-            LogRecord::Entry(at, RaftLogEntryPayload::Command(_)) if at.index > applied.index => {
+            LogRecord::Entry(at, LogPayload::Command(_)) if at.index > applied.index => {
                 lacking.insert(at.index);
             }
             LogRecord::TruncatedAfter(last) => {
@@ -192,7 +192,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
     let log = log.map_err(unreadable(path, "read its log"))?;
     let refused = |why: String, remedy| {
         let why = io::Error::new(io::ErrorKind::InvalidData, why);
-        Err(DataDirectoryError::io(path, "restore it", why, remedy))
+        Err(DataDirError::io(path, "restore it", why, remedy))
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
         let why =

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 
 use super::{
     damage::is_wrong_data,
-    disk::{self, DataDirectoryError, ServerIdentityFileContent, ServerStorageBackend},
-    log::{DurableRaftLog, RaftLogPosition, RaftLogStorageOptions},
+    disk::{self, DataDirError, Disk, ServerIdentity},
+    log::{DurableRaftLog, LogOptions, RaftLogPosition},
     page_cache,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
     store::STATE,
@@ -26,7 +26,7 @@ use super::{
 
 /// Read-only access to the data directory of a stopped server. The server cannot start while this value exists.
 ///
-/// As a [`ServerStorageBackend`], it keeps writes in memory only, and it has no log.
+/// As a [`Disk`], it keeps writes in memory only, and it has no log.
 #[derive(Debug)]
 pub struct ReadOnlyDataDirectory {
     path: PathBuf,
@@ -37,17 +37,17 @@ pub struct ReadOnlyDataDirectory {
 
 impl ReadOnlyDataDirectory {
     /// Locks an existing data directory for read-only access.
-    pub fn open(path: &Path) -> Result<Self, DataDirectoryError> {
+    pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let directory = Self::open_damaged(path)?;
         disk::check_identity(path)?;
         Ok(directory)
     }
 
     /// Like [`open`](Self::open), but accepts a damaged identity.
-    pub fn open_damaged(path: &Path) -> Result<Self, DataDirectoryError> {
+    pub fn open_damaged(path: &Path) -> Result<Self, DataDirError> {
         let lock = disk::lock_existing(path)?;
         match disk::check_identity(path) {
-            Err(DataDirectoryError::Io { error, .. }) if is_wrong_data(&error) => {}
+            Err(DataDirError::Io { error, .. }) if is_wrong_data(&error) => {}
             checked => checked?,
         }
         Ok(Self {
@@ -87,8 +87,8 @@ impl ReadOnlyDataDirectory {
     }
 }
 
-impl ServerStorageBackend for ReadOnlyDataDirectory {
-    fn open_log(&self, _: &RaftLogStorageOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
+impl Disk for ReadOnlyDataDirectory {
+    fn open_log(&self, _: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -118,11 +118,11 @@ impl ServerStorageBackend for ReadOnlyDataDirectory {
         Ok(())
     }
 
-    fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>> {
+    fn identity(&self) -> io::Result<Option<ServerIdentity>> {
         disk::read_identity(&self.path)
     }
 
-    fn save_identity(&self, _: &ServerIdentityFileContent) -> io::Result<()> {
+    fn save_identity(&self, _: &ServerIdentity) -> io::Result<()> {
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 //!
 //! This crate contains no rules for accounts, elections or the network. The log is a sequence of opaque payloads. The
 //! state is a list of tables with ordered bytes, which the caller defines. Both access the disk through the trait
-//! [`ServerStorageBackend`], which a simulation implements differently.
+//! [`Disk`], which a simulation implements differently.
 
 mod advice;
 mod batch;
@@ -41,29 +41,28 @@ pub use advice::{damage_advice, remedy};
 pub use batch::TableWriteBatch;
 pub use cluster_secrets::{CLUSTER_SECRETS_MAX, secret_candidates};
 pub use disk::{
-    DataDirectory, DataDirectoryError, FULL_DISK_ADVICE, IdentityFileClusterMember,
-    MinimumExpectedDiskProgress, ServerIdentityFileContent, ServerStorageBackend, StartMarks,
-    StoredStartRefusal,
+    DataDirError, DataDirectory, Disk, ExpectedProgress, FULL_DISK_ADVICE,
+    IdentityFileClusterMember, ServerIdentity, StartMarks, StoredStartRefusal,
 };
 pub use fault::{Fault, IntoStorageFault};
 pub use format::{DIRECTORY_FORMATS, FormatVersionRange, ROW_FORMATS};
 pub use format_one::FormatV1DataDirectory;
 pub use inspect::ReadOnlyDataDirectory;
 pub use log::{
-    DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
-    RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
+    DurableRaftLog, LogDamage, LogOptions, LogPayload, RaftLogFlushCallback, RaftLogPosition,
+    RaftLogSummary, StoredRaftVote,
 };
 #[cfg(feature = "planted-bugs")]
 #[doc(hidden)]
 pub use planted::{PlantedStorageBug, plant};
-pub use position::{AppliedPositionAndMembership, RaftLogAndStateConsistency};
+pub use position::{LogCoverage, StatePosition};
 pub use replacement::DataDirectoryReplacement;
 pub use row_sum::StateRowHashSum;
 pub use rows::StateTableReader;
 pub use scrub::StateScrubProgress;
 pub use snapshot::{
-    IncomingSnapshotWriter, SnapshotChunk, SnapshotReader, SnapshotReadyToInstall,
-    SnapshotRowCountAndChecksum, SnapshotTotalsBuilder, SnapshotVerifier, VerifiedSnapshotSummary,
+    IncomingSnapshotWriter, SnapshotChunk, SnapshotReader, SnapshotReadyToInstall, SnapshotTotals,
+    SnapshotTotalsBuilder, SnapshotVerifier, VerifiedSnapshotSummary,
 };
 pub use state_file::RandomAccessStateFile;
 pub use store::{DAMAGED_STATE, DIFFERING_STATE, PendingCheckpoint, StateStore, StateStoreOptions};

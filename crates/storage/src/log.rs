@@ -37,7 +37,7 @@ pub struct StoredRaftVote {
 
 /// Content of a log entry. The log does not interpret it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RaftLogEntryPayload {
+pub enum LogPayload {
     /// An empty log entry, with which a new leader begins its term.
     Blank,
     /// An encoded command, which changes the directory.
@@ -46,7 +46,7 @@ pub enum RaftLogEntryPayload {
     Membership(Bytes),
 }
 
-impl RaftLogEntryPayload {
+impl LogPayload {
     /// The encoded content; empty for a blank entry.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
@@ -86,7 +86,7 @@ pub type RaftLogFlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Options of the Raft log on disk.
 #[derive(Debug, Clone)]
-pub struct RaftLogStorageOptions {
+pub struct LogOptions {
     /// Size of the cache for the newest entries, which followers will soon request, in bytes.
     pub cache_bytes: usize,
     /// Size in bytes at which a log file is closed and a new one is started.
@@ -97,7 +97,7 @@ pub struct RaftLogStorageOptions {
     pub sync_and_evict: fn(&Path) -> io::Result<()>,
 }
 
-impl Default for RaftLogStorageOptions {
+impl Default for LogOptions {
     fn default() -> Self {
         Self {
             cache_bytes: 4 << 20,
@@ -120,7 +120,7 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     /// Appends entries to the log. They can be read at once; `done` runs when they are on disk.
     fn append(
         &self,
-        entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+        entries: Vec<(RaftLogPosition, LogPayload)>,
         done: RaftLogFlushCallback,
     ) -> io::Result<()>;
     /// Writes this server's vote in a Raft election. `done` runs when the vote is on disk.
@@ -132,7 +132,7 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     /// Removes all log entries up to and including `upto`.
     fn purge(&self, upto: RaftLogPosition, done: RaftLogFlushCallback) -> io::Result<()>;
     /// Reads the existing log entries from index `from` up to but excluding `to`, in order.
-    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>>;
+    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, LogPayload)>>;
     /// Returns the index after the last entry from `from` on that still fits into about `bytes_max`, but at most `to`. The
     /// first entry always fits. Reads nothing from the disk.
     fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64;

@@ -16,7 +16,7 @@ pub(crate) const RECEIVED: &str = "received";
 
 /// Log position of a state, and the cluster membership at that position.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AppliedPositionAndMembership {
+pub struct StatePosition {
     /// Position of the last log entry whose effect the state contains.
     pub applied: Option<RaftLogPosition>,
     /// The last applied cluster membership, encoded.
@@ -28,7 +28,7 @@ pub struct AppliedPositionAndMembership {
 
 /// Whether a server's log contains all entries after the position of its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RaftLogAndStateConsistency {
+pub enum LogCoverage {
     /// The log has all entries that were not applied to the state.
     Whole,
     /// The log ends before the position of the state, although the state was not received as a snapshot. So the log has
@@ -38,21 +38,21 @@ pub enum RaftLogAndStateConsistency {
     StateBehind,
 }
 
-impl AppliedPositionAndMembership {
+impl StatePosition {
     /// Checks whether the log has all entries after this position of the state. `last` is the position of the last log
     /// entry, `purged` that of the last purged one.
     pub fn log_coverage(
         &self,
         last: Option<RaftLogPosition>,
         purged: Option<RaftLogPosition>,
-    ) -> RaftLogAndStateConsistency {
+    ) -> LogCoverage {
         let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
         if index(self.applied) > index(last) && self.applied > self.received {
-            RaftLogAndStateConsistency::LogBehind
+            LogCoverage::LogBehind
         } else if purged > self.applied {
-            RaftLogAndStateConsistency::StateBehind
+            LogCoverage::StateBehind
         } else {
-            RaftLogAndStateConsistency::Whole
+            LogCoverage::Whole
         }
     }
 }
@@ -71,11 +71,9 @@ pub(crate) fn encode(at: RaftLogPosition) -> Vec<u8> {
     StoredRaftLogPosition { term, index }.encode_to_vec()
 }
 
-pub(crate) fn read_position(
-    rows: &impl StateTableReader,
-) -> Result<AppliedPositionAndMembership, Fault> {
+pub(crate) fn read_position(rows: &impl StateTableReader) -> Result<StatePosition, Fault> {
     let membership = rows.value(MEMBERSHIP, |bytes| Ok(bytes.to_vec()))?;
-    Ok(AppliedPositionAndMembership {
+    Ok(StatePosition {
         applied: read_applied(rows)?,
         membership: membership.unwrap_or_default(),
         received: read(rows, RECEIVED)?,

@@ -14,10 +14,7 @@ use std::{
 
 use super::{
     cluster_secrets::with_newest,
-    disk::{
-        self, DataDirectory, DataDirectoryError, IDENTITY, LOCK, LOG, ServerIdentityFileContent,
-        sync,
-    },
+    disk::{self, DataDirError, DataDirectory, IDENTITY, LOCK, LOG, ServerIdentity, sync},
     log::RaftLogPosition,
     store::{DAMAGED_STATE, STATE},
     wal::tail::LogTail,
@@ -46,7 +43,7 @@ pub struct DataDirectoryReplacement {
 
 impl DataDirectoryReplacement {
     /// Begins to replace the content of a data directory. Creates the directory if it does not exist.
-    pub fn begin(path: &Path) -> Result<Self, DataDirectoryError> {
+    pub fn begin(path: &Path) -> Result<Self, DataDirError> {
         let lock = disk::make_and_lock(path)?;
         let begun = Self {
             path: path.to_owned(),
@@ -57,22 +54,17 @@ impl DataDirectoryReplacement {
                 format!("`{REPLACED}` in it still has the content from an earlier replacement");
             let error = io::Error::new(io::ErrorKind::AlreadyExists, why);
             let remedy = "move that folder elsewhere, or remove it if nobody needs it";
-            return Err(DataDirectoryError::io(
-                path,
-                "replace its content",
-                error,
-                remedy,
-            ));
+            return Err(DataDirError::io(path, "replace its content", error, remedy));
         }
         make_folder(&begun.partial()).map_err(|error| {
             let remedy = "check that the directory belongs to this user and that its disk has room";
-            DataDirectoryError::io(path, "make a folder for its new content", error, remedy)
+            DataDirError::io(path, "make a folder for its new content", error, remedy)
         })?;
         Ok(begun)
     }
 
     /// Identity of the server in the old content of the data directory; `None` if it has none.
-    pub fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>> {
+    pub fn identity(&self) -> io::Result<Option<ServerIdentity>> {
         disk::read_identity(&self.path)
     }
 
@@ -98,7 +90,7 @@ impl DataDirectoryReplacement {
     }
 
     /// Opens the new content as a data directory. The caller must close it before [`put_in_place`](Self::put_in_place).
-    pub fn open(&self) -> Result<Arc<DataDirectory>, DataDirectoryError> {
+    pub fn open(&self) -> Result<Arc<DataDirectory>, DataDirError> {
         DataDirectory::open(&self.partial()).map(Arc::new)
     }
 
@@ -152,14 +144,14 @@ fn remove_partial(path: &Path) -> io::Result<()> {
 /// One step of the replacement of a data directory's content. The files in the directory alone determine the next step,
 /// so the replacement can continue after a crash.
 #[derive(Debug, PartialEq, Eq)]
-enum DataDirectoryReplacementStep {
+enum ReplacementStep {
     SetAside(&'static str),
     PutInPlace(&'static str),
     RemoveEmpty(&'static str),
     RemoveNext,
 }
 
-fn next_step(path: &Path) -> io::Result<Option<DataDirectoryReplacementStep>> {
+fn next_step(path: &Path) -> io::Result<Option<ReplacementStep>> {
     let there =
         |folder: &str, name: &str| fs::symlink_metadata(path.join(folder).join(name)).is_ok();
     if !there("", NEXT) {
@@ -171,22 +163,22 @@ fn next_step(path: &Path) -> io::Result<Option<DataDirectoryReplacementStep>> {
         // directory belongs to the new content.
         let is_old = !there(REPLACED, name) && (there(NEXT, name) || name == DAMAGED_STATE);
         if there("", name) && is_old {
-            return Ok(Some(DataDirectoryReplacementStep::SetAside(name)));
+            return Ok(Some(ReplacementStep::SetAside(name)));
         }
         if there(NEXT, name) {
-            return Ok(Some(DataDirectoryReplacementStep::PutInPlace(name)));
+            return Ok(Some(ReplacementStep::PutInPlace(name)));
         }
     }
     // Remove the folders for the old content of the data directory if they are empty.
     for name in [REPLACED_LOG, REPLACED] {
         if there("", name) && fs::read_dir(path.join(name))?.next().is_none() {
-            return Ok(Some(DataDirectoryReplacementStep::RemoveEmpty(name)));
+            return Ok(Some(ReplacementStep::RemoveEmpty(name)));
         }
     }
-    Ok(Some(DataDirectoryReplacementStep::RemoveNext))
+    Ok(Some(ReplacementStep::RemoveNext))
 }
 
-impl DataDirectoryReplacementStep {
+impl ReplacementStep {
     fn take(self, path: &Path) -> io::Result<()> {
         let (next, replaced) = (path.join(NEXT), path.join(REPLACED));
         match self {
@@ -231,16 +223,16 @@ fn make_folder(path: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{DIRECTORY_FORMATS, disk::ServerStorageBackend};
+    use crate::{DIRECTORY_FORMATS, disk::Disk};
 
-    fn identity(server_id: u64) -> ServerIdentityFileContent {
-        ServerIdentityFileContent {
+    fn identity(server_id: u64) -> ServerIdentity {
+        ServerIdentity {
             format_version: DIRECTORY_FORMATS.newest,
             cluster_id: format!("cluster {server_id}"),
             server_id,
             name: "s1".to_owned(),
             formed: true,
-            ..ServerIdentityFileContent::default()
+            ..ServerIdentity::default()
         }
     }
 
@@ -312,10 +304,7 @@ mod tests {
         let directory = DataDirectory::open(&path).expect("opened");
         fill(&directory, &path, 1);
         let in_use = DataDirectoryReplacement::begin(&path).expect_err("in use");
-        assert!(
-            matches!(in_use, DataDirectoryError::Locked { .. }),
-            "{in_use}"
-        );
+        assert!(matches!(in_use, DataDirError::Locked { .. }), "{in_use}");
         drop(directory);
         let replacement = DataDirectoryReplacement::begin(&path).expect("begun");
         let content = replacement.open().expect("opened");

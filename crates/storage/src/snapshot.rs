@@ -11,12 +11,12 @@ use redb::Durability;
 
 use super::{
     Fault, IntoStorageFault as _, TableWriteBatch,
-    damage::StateFileCorruptionReporter,
+    damage::DamageReporter,
     database::StateDatabase,
-    disk::ServerStorageBackend,
+    disk::Disk,
     log::RaftLogPosition,
     planted::{PlantedStorageBug, is_planted},
-    position::{self, APPLIED, AppliedPositionAndMembership},
+    position::{self, APPLIED, StatePosition},
     row_sum::{self, SUM, StateRowHashSum},
     rows::{self, StateTableReader as _},
     store::StateStoreOptions,
@@ -68,7 +68,7 @@ impl SnapshotChunk {
 
 /// Number of rows and checksum of a complete snapshot. The receiver compares them with the chunks that it got.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct SnapshotRowCountAndChecksum {
+pub struct SnapshotTotals {
     /// Number of rows in all tables of the snapshot.
     pub rows: u64,
     /// Checksum over the checksums of all snapshot chunks, in order.
@@ -90,8 +90,8 @@ impl SnapshotTotalsBuilder {
     }
 
     /// Number of rows and checksum of the snapshot chunks that were added so far.
-    pub fn get(&self) -> SnapshotRowCountAndChecksum {
-        SnapshotRowCountAndChecksum {
+    pub fn get(&self) -> SnapshotTotals {
+        SnapshotTotals {
             rows: self.rows,
             crc32: self.hash.clone().finalize(),
         }
@@ -101,7 +101,7 @@ impl SnapshotTotalsBuilder {
 /// Reads the state as a snapshot, one chunk at a time.
 pub struct SnapshotReader {
     view: StateReadView,
-    position: AppliedPositionAndMembership,
+    position: StatePosition,
     /// Tables that are not completely read yet. `after` is the last key that was read from the first of them.
     rest: StateTableDefinitions,
     after: Option<Vec<u8>>,
@@ -129,7 +129,7 @@ impl SnapshotReader {
     }
 
     /// Log position and cluster membership of the snapshot.
-    pub fn position(&self) -> &AppliedPositionAndMembership {
+    pub fn position(&self) -> &StatePosition {
         &self.position
     }
 
@@ -161,7 +161,7 @@ impl SnapshotReader {
     }
 
     /// Number of rows and checksum of the snapshot chunks that were read so far.
-    pub fn totals(&self) -> SnapshotRowCountAndChecksum {
+    pub fn totals(&self) -> SnapshotTotals {
         self.totals.get()
     }
 }
@@ -184,13 +184,13 @@ fn read_rows(
 
 /// Checks that the chunks of a snapshot arrive complete and in order.
 #[derive(Default)]
-struct SnapshotChunkSequenceChecker {
+struct ChunkChecker {
     /// Table number and key of the last snapshot row that arrived.
     last: Option<(u32, Bytes)>,
     totals: SnapshotTotalsBuilder,
 }
 
-impl SnapshotChunkSequenceChecker {
+impl ChunkChecker {
     /// Checks the next snapshot chunk and returns the table to which its rows belong.
     fn next(
         &mut self,
@@ -220,7 +220,7 @@ impl SnapshotChunkSequenceChecker {
         Ok(table)
     }
 
-    fn check_totals(&self, expected: SnapshotRowCountAndChecksum) -> Result<(), Fault> {
+    fn check_totals(&self, expected: SnapshotTotals) -> Result<(), Fault> {
         let found = self.totals.get();
         if found != expected {
             return Err(Fault::new(
@@ -236,7 +236,7 @@ impl SnapshotChunkSequenceChecker {
 /// Whether each row is valid is checked only when the snapshot is [loaded](IncomingSnapshotWriter).
 pub struct SnapshotVerifier {
     tables: StateTableDefinitions,
-    sequence: SnapshotChunkSequenceChecker,
+    sequence: ChunkChecker,
     digest: StateDigestBuilder,
     /// Named values of the state, such as counters, that the final check of the snapshot needs.
     values: BTreeMap<Bytes, Bytes>,
@@ -260,7 +260,7 @@ impl SnapshotVerifier {
     pub fn of(tables: StateTableDefinitions) -> Self {
         Self {
             tables,
-            sequence: SnapshotChunkSequenceChecker::default(),
+            sequence: ChunkChecker::default(),
             digest: StateDigestBuilder::default(),
             values: BTreeMap::new(),
             bytes: 0,
@@ -286,10 +286,7 @@ impl SnapshotVerifier {
     }
 
     /// Ends the check of a snapshot. Fails if chunks are missing.
-    pub fn finish(
-        self,
-        expected: SnapshotRowCountAndChecksum,
-    ) -> Result<VerifiedSnapshotSummary, Fault> {
+    pub fn finish(self, expected: SnapshotTotals) -> Result<VerifiedSnapshotSummary, Fault> {
         self.sequence.check_totals(expected)?;
         let value = |name: &str| self.values.get(name.as_bytes());
         let sum = value(SUM).map(|bytes| StateRowHashSum::from_bytes(bytes));
@@ -308,7 +305,7 @@ impl SnapshotVerifier {
 
 /// The file into which a snapshot is loaded. Dropping this value removes the file, unless it has replaced the state.
 struct IncomingSnapshotFile {
-    disk: Arc<dyn ServerStorageBackend>,
+    disk: Arc<dyn Disk>,
     name: String,
     in_place: bool,
 }
@@ -326,18 +323,18 @@ pub struct IncomingSnapshotWriter {
     pub(super) database: StateDatabase,
     tables: StateTableDefinitions,
     file: IncomingSnapshotFile,
-    sequence: SnapshotChunkSequenceChecker,
+    sequence: ChunkChecker,
     /// Checksum over all snapshot rows that were loaded so far.
     sum: StateRowHashSum,
 }
 
 impl IncomingSnapshotWriter {
     pub(super) fn new(
-        disk: &Arc<dyn ServerStorageBackend>,
+        disk: &Arc<dyn Disk>,
         load: u64,
         tables: StateTableDefinitions,
         options: &StateStoreOptions,
-        damage: StateFileCorruptionReporter,
+        damage: DamageReporter,
     ) -> Result<Self, Fault> {
         let file = IncomingSnapshotFile {
             disk: Arc::clone(disk),
@@ -352,7 +349,7 @@ impl IncomingSnapshotWriter {
             database,
             tables,
             file,
-            sequence: SnapshotChunkSequenceChecker::default(),
+            sequence: ChunkChecker::default(),
             sum: StateRowHashSum::default(),
         })
     }
@@ -382,10 +379,7 @@ impl IncomingSnapshotWriter {
 
     /// Ends the load and writes the snapshot to disk. Fails if chunks are missing or rows are inconsistent with each
     /// other.
-    pub fn finish(
-        self,
-        expected: SnapshotRowCountAndChecksum,
-    ) -> Result<SnapshotReadyToInstall, Fault> {
+    pub fn finish(self, expected: SnapshotTotals) -> Result<SnapshotReadyToInstall, Fault> {
         self.sequence.check_totals(expected)?;
         const STORING: &str = "storing a received snapshot";
         let view = StateReadView::of(&self.database, self.tables)?;
@@ -422,7 +416,7 @@ impl IncomingSnapshotWriter {
 pub struct SnapshotReadyToInstall {
     pub(super) database: StateDatabase,
     file: IncomingSnapshotFile,
-    position: AppliedPositionAndMembership,
+    position: StatePosition,
 }
 
 impl fmt::Debug for SnapshotReadyToInstall {
@@ -435,7 +429,7 @@ impl fmt::Debug for SnapshotReadyToInstall {
 
 impl SnapshotReadyToInstall {
     /// Log position and cluster membership of the snapshot.
-    pub fn position(&self) -> &AppliedPositionAndMembership {
+    pub fn position(&self) -> &StatePosition {
         &self.position
     }
 
@@ -443,7 +437,7 @@ impl SnapshotReadyToInstall {
     pub(super) fn put_in_place(
         mut self,
         name: &str,
-    ) -> Result<(StateDatabase, AppliedPositionAndMembership), Fault> {
+    ) -> Result<(StateDatabase, StatePosition), Fault> {
         self.file
             .disk
             .rename(&self.file.name, name)

@@ -18,15 +18,13 @@ use tokio::sync::{Notify, OwnedMutexGuard};
 use super::{
     Fault, IntoStorageFault as _,
     batch::TableWriteBatch,
-    damage::{StateChangesLostError, StateFileCorruptionReporter},
+    damage::{DamageReporter, StateChangesLostError},
     database::StateDatabase,
-    disk::ServerStorageBackend,
+    disk::Disk,
     planted::{PlantedStorageBug, is_planted},
-    position::{AppliedPositionAndMembership, read_position},
+    position::{StatePosition, read_position},
     row_sum::{self, RecentStateRowHashSums, StateRowHashSum},
-    snapshot::{
-        IncomingSnapshotWriter, SnapshotReader, SnapshotReadyToInstall, SnapshotRowCountAndChecksum,
-    },
+    snapshot::{IncomingSnapshotWriter, SnapshotReader, SnapshotReadyToInstall, SnapshotTotals},
     table::StateTableDefinitions,
     view::StateReadView,
 };
@@ -67,10 +65,10 @@ impl Default for StateStoreOptions {
 
 /// The state of a server on disk. It has one writer and any number of readers.
 pub struct StateStore {
-    disk: Arc<dyn ServerStorageBackend>,
+    disk: Arc<dyn Disk>,
     tables: StateTableDefinitions,
     options: StateStoreOptions,
-    damage: StateFileCorruptionReporter,
+    damage: DamageReporter,
     /// The open database of the state. Installing a snapshot replaces it.
     database: RwLock<Arc<StateDatabase>>,
     /// A read view of the current state, which all readers share until the next change.
@@ -85,7 +83,7 @@ pub struct StateStore {
     /// Batches since the last commit. Locked while a batch is added, and during a commit until readers see the batches.
     open_batches: Mutex<WriteTransactionStatus>,
     /// Log position of the last checkpoint.
-    durable: Mutex<AppliedPositionAndMembership>,
+    durable: Mutex<StatePosition>,
     sums: Mutex<RecentStateRowHashSums>,
     /// Number of snapshot loads so far. Each load uses it in the name of its file.
     loads: AtomicU64,
@@ -100,7 +98,7 @@ pub struct StateStore {
 #[must_use]
 pub struct PendingCheckpoint {
     database: Arc<StateDatabase>,
-    position: AppliedPositionAndMembership,
+    position: StatePosition,
 }
 
 /// Batches of changes since the last commit.
@@ -131,7 +129,7 @@ impl StateStore {
     ///
     /// If the table numbers do not begin with 1 or are not in ascending order.
     pub fn open(
-        disk: Arc<dyn ServerStorageBackend>,
+        disk: Arc<dyn Disk>,
         tables: StateTableDefinitions,
         options: StateStoreOptions,
     ) -> Result<Self, Fault> {
@@ -141,7 +139,7 @@ impl StateStore {
         );
         disk.remove_all(super::snapshot::INCOMING)
             .or_fault("removing half-received snapshots")?;
-        let damage = StateFileCorruptionReporter::default();
+        let damage = DamageReporter::default();
         let database = open_or_make(&disk, tables, &options, damage.clone())?;
         damage.set_in_use(true);
         let view = StateReadView::of(&database, tables)?;
@@ -295,7 +293,7 @@ impl StateStore {
     }
 
     /// Writes all changes of the state so far to disk and returns their log position.
-    pub fn checkpoint(&self) -> Result<AppliedPositionAndMembership, Fault> {
+    pub fn checkpoint(&self) -> Result<StatePosition, Fault> {
         self.finish_checkpoint(self.begin_checkpoint()?)
     }
 
@@ -321,7 +319,7 @@ impl StateStore {
     pub fn finish_checkpoint(
         &self,
         PendingCheckpoint { database, position }: PendingCheckpoint,
-    ) -> Result<AppliedPositionAndMembership, Fault> {
+    ) -> Result<StatePosition, Fault> {
         self.drain(&database)?;
         let mut last = self.durable.lock();
         // A snapshot that was installed meanwhile has a later log position, and is on disk too.
@@ -331,10 +329,7 @@ impl StateStore {
         Ok(position)
     }
 
-    fn commit_checkpoint(
-        &self,
-        database: &StateDatabase,
-    ) -> Result<AppliedPositionAndMembership, Fault> {
+    fn commit_checkpoint(&self, database: &StateDatabase) -> Result<StatePosition, Fault> {
         let mut transaction = {
             let _writing = self.writing.lock();
             // Commit the open batches first, in a transaction without a sync. If they became visible only with the
@@ -364,7 +359,7 @@ impl StateStore {
     }
 
     /// Log position of the last checkpoint.
-    pub fn durable(&self) -> AppliedPositionAndMembership {
+    pub fn durable(&self) -> StatePosition {
         self.durable.lock().clone()
     }
 
@@ -396,14 +391,14 @@ impl StateStore {
 
     /// Renames the state file, so that the next start does not use the damaged state. A running server continues to use
     /// the renamed file.
-    pub fn rename_damaged_state(disk: &dyn ServerStorageBackend) -> Result<(), Fault> {
+    pub fn rename_damaged_state(disk: &dyn Disk) -> Result<(), Fault> {
         disk.rename(STATE, DAMAGED_STATE)
             .or_fault("renaming the damaged state")
     }
 
     /// Renames the state file because its rows differ from those of the majority. Returns false and renames nothing if
     /// an earlier state is still kept under that name.
-    pub fn rename_differing_state(disk: &dyn ServerStorageBackend) -> Result<bool, Fault> {
+    pub fn rename_differing_state(disk: &dyn Disk) -> Result<bool, Fault> {
         const RENAMING: &str = "renaming the differing state";
         let earlier = disk.open_state(DIFFERING_STATE, false);
         let is_free = earlier.and_then(|file| file.size()).or_fault(RENAMING)? == 0;
@@ -427,10 +422,7 @@ impl StateStore {
     }
 
     /// Replaces the state by a loaded snapshot. Existing read views still show the old state.
-    pub fn install(
-        &self,
-        loaded: SnapshotReadyToInstall,
-    ) -> Result<AppliedPositionAndMembership, Fault> {
+    pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
         let writing = self.writing.lock();
         // Drop batches that were not committed, because they belong to the old state.
         *self.open_batches.lock() = WriteTransactionStatus::Committed;
@@ -504,10 +496,10 @@ fn lost(status: &mut WriteTransactionStatus, doing: &'static str, cause: Option<
 }
 
 fn open_or_make(
-    disk: &Arc<dyn ServerStorageBackend>,
+    disk: &Arc<dyn Disk>,
     tables: StateTableDefinitions,
     options: &StateStoreOptions,
-    damage: StateFileCorruptionReporter,
+    damage: DamageReporter,
 ) -> Result<StateDatabase, Fault> {
     let file = disk
         .open_state(STATE, false)
@@ -518,7 +510,7 @@ fn open_or_make(
         // https://github.com/cberner/redb/pull/914.
         drop(file);
         let loader = IncomingSnapshotWriter::new(disk, 0, tables, options, damage)?;
-        let made = loader.finish(SnapshotRowCountAndChecksum::default())?;
+        let made = loader.finish(SnapshotTotals::default())?;
         return Ok(made.put_in_place(STATE)?.0);
     }
     let mut state = StateDatabase::open(file, tables, options, damage)?;

@@ -145,7 +145,7 @@ pub(crate) fn open_to_write<'t>(
 }
 
 /// The key or the value of a table row in the representation of `redb`.
-pub(crate) trait RedbKeyOrValue: Value + 'static {
+pub(crate) trait Datum: Value + 'static {
     /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb` panics when it reads back
     /// invalid keys or values, so they must be refused here.
     fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String>;
@@ -153,7 +153,7 @@ pub(crate) trait RedbKeyOrValue: Value + 'static {
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8];
 }
 
-impl RedbKeyOrValue for RedbIdBytes {
+impl Datum for RedbIdBytes {
     fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         let wrong = |_| format!("{} bytes, not 16", bytes.len());
         bytes.try_into().map_err(wrong)
@@ -164,7 +164,7 @@ impl RedbKeyOrValue for RedbIdBytes {
     }
 }
 
-impl RedbKeyOrValue for RedbByteSlice {
+impl Datum for RedbByteSlice {
     fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         Ok(bytes)
     }
@@ -174,7 +174,7 @@ impl RedbKeyOrValue for RedbByteSlice {
     }
 }
 
-impl RedbKeyOrValue for RedbTextKey {
+impl Datum for RedbTextKey {
     fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
         str::from_utf8(bytes).map_err(|error| error.to_string())
     }
@@ -184,7 +184,7 @@ impl RedbKeyOrValue for RedbTextKey {
     }
 }
 
-pub(crate) fn get<K: Key + RedbKeyOrValue, V: RedbKeyOrValue, T>(
+pub(crate) fn get<K: Key + Datum, V: Datum, T>(
     opened: &impl ReadableTable<K, V>,
     table: &StateTable,
     key: &[u8],
@@ -198,7 +198,7 @@ pub(crate) fn get<K: Key + RedbKeyOrValue, V: RedbKeyOrValue, T>(
 }
 
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.
-pub(crate) fn scan<K: Key + RedbKeyOrValue, V: RedbKeyOrValue>(
+pub(crate) fn scan<K: Key + Datum, V: Datum>(
     opened: &impl ReadableTable<K, V>,
     table: &StateTable,
     after: Option<&[u8]>,

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use super::{
     Fault, IntoStorageFault as _,
     log::RaftLogPosition,
-    position::{AppliedPositionAndMembership, read_applied, read_position},
+    position::{StatePosition, read_applied, read_position},
     row_sum::{self, StateRowHashSum},
     rows::{StateTableReader, table_index},
     table::{RedbReadTable, StateTable, StateTableDefinitions, TableDigestCoverage, open_to_read},
@@ -52,7 +52,7 @@ impl StateReadView {
     }
 
     /// Log position and cluster membership of the state that this view shows.
-    pub fn position(&self) -> Result<AppliedPositionAndMembership, Fault> {
+    pub fn position(&self) -> Result<StatePosition, Fault> {
         read_position(self)
     }
 

@@ -32,8 +32,8 @@ use self::{
 };
 use super::{
     log::{
-        DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
-        RaftLogStorageOptions, RaftLogSummary, StoredRaftVote,
+        DurableRaftLog, LogDamage, LogOptions, LogPayload, RaftLogFlushCallback, RaftLogPosition,
+        RaftLogSummary, StoredRaftVote,
     },
     planted::{PlantedStorageBug, is_planted},
 };
@@ -65,7 +65,7 @@ struct OpenLog {
 impl FileBackedRaftLog {
     /// Opens the log in an existing folder. Removes records at the end that a power cut has left half written; they
     /// were never acknowledged. Any other damage is an error, and changes nothing.
-    pub(super) fn open(folder: &Path, options: &RaftLogStorageOptions) -> io::Result<Self> {
+    pub(super) fn open(folder: &Path, options: &LogOptions) -> io::Result<Self> {
         let lock = File::open(folder)?;
         lock.try_lock()?;
         // An earlier process may have been killed between a write and its sync, or that sync may have failed. Version
@@ -192,7 +192,7 @@ impl OpenLog {
     fn read_from_files(
         &self,
         indexes: Range<u64>,
-    ) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
+    ) -> io::Result<Vec<(RaftLogPosition, LogPayload)>> {
         let locations: Vec<_> = self.entries.locations(indexes).collect();
         let file_start = |bytes: &Range<u64>| self.file_at(bytes.start).start;
         let mut entries = Vec::with_capacity(locations.len());
@@ -243,7 +243,7 @@ impl DurableRaftLog for FileBackedRaftLog {
 
     fn append(
         &self,
-        entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+        entries: Vec<(RaftLogPosition, LogPayload)>,
         done: RaftLogFlushCallback,
     ) -> io::Result<()> {
         let mut records = entries
@@ -291,7 +291,7 @@ impl DurableRaftLog for FileBackedRaftLog {
         self.write(purge, done)
     }
 
-    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
+    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, LogPayload)>> {
         let log = self.0.lock();
         let first_cached = log.entries.first_cached();
         let mut entries = log.read_from_files(from..to.min(first_cached))?;

@@ -49,22 +49,22 @@ use axum::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
 use quorid_directory::{ObjectSelector, Role};
 use quorid_frontend::{
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    envelope::{EnvelopeError, RequestEnvelope},
     metrics,
 };
-use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
+use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
-use quorid_service::{Fault, RequestingClient, ServiceError};
+use quorid_service::{Caller, Fault, ServiceError};
 use tonic::Code;
 
 pub use self::prefix::is_plain_path;
-pub(crate) use self::{importing::WebConsoleImportsByAccount, live::OpenLivePageCountsByAccount};
+pub(crate) use self::{importing::Imports, live::LivePages};
 use self::{
     login::LoginForms,
-    page::WebConsolePage,
+    page::Page,
     prefix::ProxyPathPrefix,
-    routes::{WebConsoleObjectRoute, WebConsoleRoute},
-    visit::{LoggedInConsoleRequest, SubmittedFormValues},
+    routes::{ObjectRoute, Route},
+    visit::{FormValues, Visit},
 };
 use crate::Web;
 
@@ -99,10 +99,10 @@ const HEADERS: [(&str, &str); 7] = [
 ];
 
 /// Content of the web console's response to a request.
-enum WebConsoleResponse {
-    Page(WebConsolePage),
+enum Reply {
+    Page(Page),
     /// Page of a login. It has no navigation bar, even if the request came with a session.
-    LoginPage(WebConsolePage),
+    LoginPage(Page),
     /// Redirect to another page of the web console.
     To(String),
     /// Plain text for the page's script.
@@ -118,16 +118,18 @@ enum WebConsoleResponse {
     LoggedOut,
 }
 
-impl WebConsoleResponse {
+impl Reply {
     fn with_cookies(self, cookies: impl IntoIterator<Item = String>) -> Self {
         Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }
 
     /// Gives a page the name, colour and logo of the organisation.
-    fn branded(self, frontend: &Web) -> Self {
+    fn with_branding(self, frontend: &Web) -> Self {
         match self {
-            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.branded(frontend)),
-            Self::WithCookies(inner, cookies) => inner.branded(frontend).with_cookies(cookies),
+            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.with_branding(frontend)),
+            Self::WithCookies(inner, cookies) => {
+                inner.with_branding(frontend).with_cookies(cookies)
+            }
             Self::To(_) | Self::Text(_) | Self::Csv { .. } | Self::LoggedOut => self,
         }
     }
@@ -173,23 +175,20 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
         Method::POST => "console/change",
         _ => "console/read",
     };
-    let remote = request
-        .extensions()
-        .get::<RemotePartyInfoAndLimits>()
-        .cloned();
+    let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
         frontend: &frontend,
-        method: metrics::RequestMethodMetricLabel::named(name),
+        method: metrics::MethodLabel::named(name),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
         deadline: ANSWERED_WITHIN,
     };
     let unanswered = |why| match why {
-        RequestRefusalOrTimeout::Refused => {
+        EnvelopeError::Refused => {
             let text = "Too many requests from your address are still being processed. Try again in a moment.";
             plain(StatusCode::TOO_MANY_REQUESTS, text)
         }
-        RequestRefusalOrTimeout::TimedOut => {
+        EnvelopeError::TimedOut => {
             let text =
                 "The request timed out. Check whether your change was made before you repeat it.";
             plain(StatusCode::GATEWAY_TIMEOUT, text)
@@ -237,16 +236,16 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
     let path = path.unwrap_or_default().trim_matches('/');
     let found = routes::find(parts.method == Method::POST, path);
     let route = found.map(|(route, _)| route);
-    if route == Some(WebConsoleRoute::Style) {
+    if route == Some(Route::Style) {
         return file("text/css; charset=utf-8", STYLE);
     }
-    if route == Some(WebConsoleRoute::Script) {
+    if route == Some(Route::Script) {
         return file("text/javascript; charset=utf-8", SCRIPT);
     }
-    if route == Some(WebConsoleRoute::Import) && file_forms::has_file(&parts) {
+    if route == Some(Route::Import) && file_forms::has_file(&parts) {
         return importing::upload(frontend, &parts, body).await;
     }
-    if route == Some(WebConsoleRoute::Appearance) && file_forms::has_file(&parts) {
+    if route == Some(Route::Appearance) && file_forms::has_file(&parts) {
         return appearance::change(frontend, &parts, body).await;
     }
     let form = match form(&parts, body).await {
@@ -255,11 +254,11 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
     };
     // A login and a password link start a new web console session even if the browser already has a session. So these
     // requests are handled as unauthenticated.
-    let query = SubmittedFormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let logs_in = route == Some(WebConsoleRoute::LogIn)
+    let query = FormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    let logs_in = route == Some(Route::LogIn)
         && (form.is_some() || query.find(login::AGAIN).is_some())
-        || route == Some(WebConsoleRoute::PasswordLink)
-        || route == Some(WebConsoleRoute::Forgotten) && frontend.mail.is_some();
+        || route == Some(Route::PasswordLink)
+        || route == Some(Route::Forgotten) && frontend.mail.is_some();
     let answered = match authenticate(frontend, &parts, path, found).await {
         Ok((_, Some(mut visit))) if !logs_in => {
             visit.query = query;
@@ -274,16 +273,13 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
         }
         Err(error) => Err(error),
     };
-    let answered = answered.unwrap_or_else(|error| WebConsoleResponse::Page(problem::page(&error)));
-    response(answered.branded(frontend), None)
+    let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page(&error)));
+    response(answered.with_branding(frontend), None)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
 /// sent.
-async fn form(
-    parts: &Parts,
-    body: Body,
-) -> Result<Option<SubmittedFormValues>, (StatusCode, &'static str)> {
+async fn form(parts: &Parts, body: Body) -> Result<Option<FormValues>, (StatusCode, &'static str)> {
     match parts.method {
         Method::GET | Method::HEAD => return Ok(None),
         Method::POST => {}
@@ -301,7 +297,7 @@ async fn form(
                     values.";
         return Err((StatusCode::PAYLOAD_TOO_LARGE, text));
     };
-    Ok(Some(SubmittedFormValues::parse(&bytes)))
+    Ok(Some(FormValues::parse(&bytes)))
 }
 
 /// Authenticates a web console request by its session cookie. Returns the client, and the logged-in visitor if the
@@ -310,9 +306,9 @@ async fn authenticate(
     frontend: &Arc<Web>,
     parts: &Parts,
     path: &str,
-    route: Option<(WebConsoleRoute, &str)>,
-) -> Result<(RequestingClient, Option<LoggedInConsoleRequest>), ServiceError> {
-    let remote = parts.extensions.get::<RemotePartyInfoAndLimits>();
+    route: Option<(Route, &str)>,
+) -> Result<(Caller, Option<Visit>), ServiceError> {
+    let remote = parts.extensions.get::<Remote>();
     let remote =
         remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
     let caller = quorid_frontend::caller_without_certificate(remote)?;
@@ -321,7 +317,7 @@ async fn authenticate(
     };
     let visitor = frontend.service.visitor(&caller, token).await?;
     let visit = visitor.map(|(known, visitor)| {
-        LoggedInConsoleRequest::new(frontend, known, visitor, text, &parts.headers, path, route)
+        Visit::new(frontend, known, visitor, text, &parts.headers, path, route)
     });
     Ok((caller, visit))
 }
@@ -329,189 +325,173 @@ async fn authenticate(
 /// Responds to a web console request without a valid session.
 async fn respond_unauthenticated(
     frontend: &Arc<Web>,
-    caller: RequestingClient,
+    caller: Caller,
     parts: &Parts,
-    (route, path): (Option<WebConsoleRoute>, &str),
-    query: &SubmittedFormValues,
-    form: Option<SubmittedFormValues>,
-) -> Result<WebConsoleResponse, ServiceError> {
+    (route, path): (Option<Route>, &str),
+    query: &FormValues,
+    form: Option<FormValues>,
+) -> Result<Reply, ServiceError> {
     match (route, form) {
-        (Some(WebConsoleRoute::PasswordLink), form) => {
+        (Some(Route::PasswordLink), form) => {
             links::follow(frontend, caller, &parts.headers, path, form).await
         }
-        (Some(WebConsoleRoute::Forgotten), form) if frontend.mail.is_some() => Ok(
-            password_reset::answer(frontend, caller, query, form.as_ref()),
-        ),
-        (Some(WebConsoleRoute::LogIn), Some(form)) => {
+        (Some(Route::Forgotten), form) if frontend.mail.is_some() => Ok(password_reset::answer(
+            frontend,
+            caller,
+            query,
+            form.as_ref(),
+        )),
+        (Some(Route::LogIn), Some(form)) => {
             let forms = LoginForms::of_parameters(frontend, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;
             Ok(outcome.console_response(form.get("next")))
         }
-        (Some(WebConsoleRoute::LogIn), None) => {
+        (Some(Route::LogIn), None) => {
             let forms = LoginForms::of_parameters(frontend, query);
-            Ok(WebConsoleResponse::LoginPage(forms.first_page("")))
+            Ok(Reply::LoginPage(forms.first_page("")))
         }
         // The apps of a session that has timed out may still be open.
-        (Some(WebConsoleRoute::LogOut), Some(_)) => {
+        (Some(Route::LogOut), Some(_)) => {
             if let Some((cookie, _)) = visit::session(&parts.headers)
                 && let Some(session) = frontend.service.cookie_session(&cookie)?
             {
                 frontend.service.end_login(&caller, &session).await?;
             }
-            Ok(WebConsoleResponse::LoggedOut)
+            Ok(Reply::LoggedOut)
         }
         (_, None) => {
             let next = parts.uri.path_and_query();
             let next = next.map_or("/console", |it| it.as_str());
-            Ok(WebConsoleResponse::To(login::path(next, false)))
+            Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {
             let text = "Nothing was changed: your session has ended. Log in and repeat the change.";
             let page = LoginForms::of_console(frontend, "/console").first_page("");
-            Ok(WebConsoleResponse::Page(
-                page.error(StatusCode::FORBIDDEN, text),
-            ))
+            Ok(Reply::Page(page.error(StatusCode::FORBIDDEN, text)))
         }
     }
 }
 
 /// Responds to a web console request with a valid session.
-async fn respond_authenticated(visit: &LoggedInConsoleRequest, parts: &Parts) -> Response {
+async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
     let is_form = parts.method == Method::POST;
     if is_form && !visit.has_csrf_token() {
         let text = "Nothing was changed: the form belongs to another session. Open the page again and send the form \
                     from there.";
-        let page = WebConsolePage::new("The request failed").error(StatusCode::FORBIDDEN, text);
-        return response(WebConsoleResponse::Page(page), Some(visit));
+        let page = Page::new("The request failed").error(StatusCode::FORBIDDEN, text);
+        return response(Reply::Page(page), Some(visit));
     }
     respond_to(visit, page(visit, &parts.headers).await)
 }
 
 /// Converts the outcome of a visitor's request to the response.
-fn respond_to(
-    visit: &LoggedInConsoleRequest,
-    outcome: Result<WebConsoleResponse, ServiceError>,
-) -> Response {
+fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
     let answered = match outcome {
-        Err(error) if problem::is_session_ended(&error) => WebConsoleResponse::LoggedOut,
-        Err(error) => WebConsoleResponse::Page(problem::page(&error)),
+        Err(error) if problem::is_session_ended(&error) => Reply::LoggedOut,
+        Err(error) => Reply::Page(problem::page(&error)),
         Ok(answer) => answer,
     };
     response(answered, Some(visit))
 }
 
 /// Executes the form of a web console request, and creates the page or redirect that answers it.
-async fn page(
-    visit: &LoggedInConsoleRequest,
-    headers: &HeaderMap,
-) -> Result<WebConsoleResponse, ServiceError> {
+async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let Some((route, name)) = &visit.route else {
-        return Ok(WebConsoleResponse::Page(nothing()));
+        return Ok(Reply::Page(not_found_page()));
     };
-    if visit.visitor.must_add_factor
-        && !matches!(route, WebConsoleRoute::Factors(_) | WebConsoleRoute::LogOut)
-    {
-        return Ok(WebConsoleResponse::To(factors::path("/console")));
+    if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
+        return Ok(Reply::To(factors::path("/console")));
     }
     if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
-        return Ok(WebConsoleResponse::Page(for_operators_only(
-            WebConsolePage::new("Apps"),
-        )));
+        return Ok(Reply::Page(for_operators_only(Page::new("Apps"))));
     }
     let is_group = visit.path.starts_with("groups");
     let kind = if is_group { "groups" } else { "accounts" };
     match *route {
-        WebConsoleRoute::OwnAccount => {
+        Route::OwnAccount => {
             objects::show(visit, &ObjectSelector::AccountId(visit.visitor.account.id)).await
         }
-        WebConsoleRoute::LogIn => Ok(WebConsoleResponse::To(
-            login::within(visit.query.get("next")).to_owned(),
-        )),
-        WebConsoleRoute::LogOut => own::log_out(visit).await,
-        WebConsoleRoute::OwnPassword => own::password_page(visit).map(WebConsoleResponse::Page),
-        WebConsoleRoute::ChangeOwnPassword => own::change_password(visit, headers).await,
-        WebConsoleRoute::Sessions => own::sessions(visit, headers).await,
-        WebConsoleRoute::EndSessions => own::end_sessions(visit).await,
-        WebConsoleRoute::Factors(route) => factors::answer(visit, route).await,
-        WebConsoleRoute::OwnApps => own_apps::show(visit).await,
-        WebConsoleRoute::EndAppAccess => own_apps::end_access(visit).await,
-        WebConsoleRoute::AllApps => apps::list(visit).await,
-        WebConsoleRoute::NewApp => apps::new(visit).await,
-        WebConsoleRoute::CreateApp => apps::create(visit).await,
-        WebConsoleRoute::Search => lists::search(visit, is_group).await,
-        WebConsoleRoute::Selection => lists::selection::act(visit).await,
-        WebConsoleRoute::Suggestions => suggestions::list(visit).await,
-        WebConsoleRoute::Appearance => appearance::show(visit).map(WebConsoleResponse::Page),
-        WebConsoleRoute::New => objects::new(visit, is_group).await,
-        WebConsoleRoute::Create => objects::create(visit, is_group).await,
-        WebConsoleRoute::Import => importing::route(visit).await,
-        WebConsoleRoute::Deleted => deleted::list(visit).await,
-        WebConsoleRoute::Restore => deleted::restore(visit).await,
-        WebConsoleRoute::Changes => changes::latest(visit).await,
-        WebConsoleRoute::Revert => changes::revert(visit).await,
-        WebConsoleRoute::Cluster(page) => members::route(visit, page, name).await,
-        WebConsoleRoute::Object(route) => match objects::selector(&format!("{kind}/{name}")) {
+        Route::LogIn => Ok(Reply::To(login::within(visit.query.get("next")).to_owned())),
+        Route::LogOut => own::log_out(visit).await,
+        Route::OwnPassword => own::password_page(visit).map(Reply::Page),
+        Route::ChangeOwnPassword => own::change_password(visit, headers).await,
+        Route::Sessions => own::sessions(visit, headers).await,
+        Route::EndSessions => own::end_sessions(visit).await,
+        Route::Factors(route) => factors::answer(visit, route).await,
+        Route::OwnApps => own_apps::show(visit).await,
+        Route::EndAppAccess => own_apps::end_access(visit).await,
+        Route::AllApps => apps::list(visit).await,
+        Route::NewApp => apps::new(visit).await,
+        Route::CreateApp => apps::create(visit).await,
+        Route::Search => lists::search(visit, is_group).await,
+        Route::Selection => lists::selection::act(visit).await,
+        Route::Suggestions => suggestions::list(visit).await,
+        Route::Appearance => appearance::show(visit).map(Reply::Page),
+        Route::New => objects::new(visit, is_group).await,
+        Route::Create => objects::create(visit, is_group).await,
+        Route::Import => importing::route(visit).await,
+        Route::Deleted => deleted::list(visit).await,
+        Route::Restore => deleted::restore(visit).await,
+        Route::Changes => changes::latest(visit).await,
+        Route::Revert => changes::revert(visit).await,
+        Route::Cluster(page) => members::route(visit, page, name).await,
+        Route::Object(route) => match objects::selector(&format!("{kind}/{name}")) {
             Some(named) => of_object(visit, &named, route).await,
-            None => Ok(WebConsoleResponse::Page(nothing())),
+            None => Ok(Reply::Page(not_found_page())),
         },
         // These routes need no login, and are handled earlier or only for visitors who are not
         // logged in.
-        WebConsoleRoute::Style
-        | WebConsoleRoute::Script
-        | WebConsoleRoute::Forgotten
-        | WebConsoleRoute::PasswordLink => Ok(WebConsoleResponse::Page(nothing())),
+        Route::Style | Route::Script | Route::Forgotten | Route::PasswordLink => {
+            Ok(Reply::Page(not_found_page()))
+        }
     }
 }
 
 /// Responds to requests for the pages and forms of one account or group.
 async fn of_object(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
-    route: WebConsoleObjectRoute,
-) -> Result<WebConsoleResponse, ServiceError> {
+    route: ObjectRoute,
+) -> Result<Reply, ServiceError> {
     match route {
-        WebConsoleObjectRoute::Show => objects::show(visit, named).await,
-        WebConsoleObjectRoute::Change => objects::change(visit, named).await,
-        WebConsoleObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
-        WebConsoleObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
-        WebConsoleObjectRoute::SetPassword => objects::set_password(visit, named).await,
-        WebConsoleObjectRoute::CreatePasswordLink => links::create(visit, named).await,
-        WebConsoleObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
-        WebConsoleObjectRoute::Tokens => tokens::show(visit, named).await,
-        WebConsoleObjectRoute::ChangeTokens => tokens::change(visit, named).await,
-        WebConsoleObjectRoute::Delete => objects::delete(visit, named).await,
-        WebConsoleObjectRoute::History => changes::history(visit, named).await,
-        WebConsoleObjectRoute::ChangeClientSecrets => apps::change_secrets(visit, named).await,
-        WebConsoleObjectRoute::ChangeAppGroups => apps::change_groups(visit, named).await,
-        WebConsoleObjectRoute::AllowRedirectUri => apps::allow_redirect_uri(visit, named).await,
+        ObjectRoute::Show => objects::show(visit, named).await,
+        ObjectRoute::Change => objects::change(visit, named).await,
+        ObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
+        ObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
+        ObjectRoute::SetPassword => objects::set_password(visit, named).await,
+        ObjectRoute::CreatePasswordLink => links::create(visit, named).await,
+        ObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
+        ObjectRoute::Tokens => tokens::show(visit, named).await,
+        ObjectRoute::ChangeTokens => tokens::change(visit, named).await,
+        ObjectRoute::Delete => objects::delete(visit, named).await,
+        ObjectRoute::History => changes::history(visit, named).await,
+        ObjectRoute::ChangeClientSecrets => apps::change_secrets(visit, named).await,
+        ObjectRoute::ChangeAppGroups => apps::change_groups(visit, named).await,
+        ObjectRoute::AllowRedirectUri => apps::allow_redirect_uri(visit, named).await,
     }
 }
 
 /// Adds the error for visitors who open a page that only operators may use.
-fn for_operators_only(page: WebConsolePage) -> WebConsolePage {
+fn for_operators_only(page: Page) -> Page {
     let text = "Only operators can do this. If you need this role, ask one of them.";
     page.error(StatusCode::FORBIDDEN, text)
 }
 
-fn nothing() -> WebConsolePage {
-    WebConsolePage::new("Page not found")
+fn not_found_page() -> Page {
+    Page::new("Page not found")
         .error(StatusCode::NOT_FOUND, "There is no page at this address.")
         .link("Back to my account", "/console")
 }
 
-fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) -> Response {
-    let has_navigation = !matches!(answer, WebConsoleResponse::LoginPage(_));
+fn response(answer: Reply, visit: Option<&Visit>) -> Response {
+    let has_navigation = !matches!(answer, Reply::LoginPage(_));
     match answer {
-        WebConsoleResponse::Page(page) | WebConsoleResponse::LoginPage(page) => {
+        Reply::Page(page) | Reply::LoginPage(page) => {
             let page = match visit {
-                Some(visit) => page.branded(&visit.frontend),
+                Some(visit) => page.with_branding(&visit.frontend),
                 None => page,
             };
-            match page.html(
-                visit
-                    .filter(|_| has_navigation)
-                    .map(LoggedInConsoleRequest::frame),
-            ) {
+            match page.html(visit.filter(|_| has_navigation).map(Visit::frame)) {
                 Ok(html) => {
                     let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
                     (page.status, kind, html).into_response()
@@ -519,9 +499,9 @@ fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) 
                 Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
             }
         }
-        WebConsoleResponse::To(to) => redirect(&to, []),
-        WebConsoleResponse::Text(text) => text.into_response(),
-        WebConsoleResponse::Csv { name, content } => {
+        Reply::To(to) => redirect(&to, []),
+        Reply::Text(text) => text.into_response(),
+        Reply::Csv { name, content } => {
             let headers = [
                 (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
                 (
@@ -531,10 +511,8 @@ fn response(answer: WebConsoleResponse, visit: Option<&LoggedInConsoleRequest>) 
             ];
             (headers, content).into_response()
         }
-        WebConsoleResponse::WithCookies(inner, cookies) => {
-            visit::with_cookies(response(*inner, visit), cookies)
-        }
-        WebConsoleResponse::LoggedOut => redirect("/console/login", [visit::no_cookie()]),
+        Reply::WithCookies(inner, cookies) => visit::with_cookies(response(*inner, visit), cookies),
+        Reply::LoggedOut => redirect("/console/login", [visit::no_cookie()]),
     }
 }
 

@@ -9,8 +9,8 @@ mod sso;
 use std::{ops::Deref, sync::Arc};
 
 use axum::Router;
-use quorid_frontend::SharedFrontendServices;
-use quorid_net::ports::LogMessageRateLimiter;
+use quorid_frontend::Frontend;
+use quorid_net::ports::LineLimit;
 
 #[cfg(feature = "fuzzing")]
 pub use self::console::fuzzing;
@@ -26,30 +26,30 @@ pub struct SsoSettings {
 
 /// State of the web interface, on top of what all interfaces share.
 pub struct Web {
-    frontend: Arc<SharedFrontendServices>,
+    frontend: Arc<Frontend>,
     /// Whether the web console is enabled.
     console: bool,
     /// Settings of the endpoints for single sign-on.
     sso: SsoSettings,
     /// Limit for log messages about apps with a wrong client secret.
-    refused_apps: LogMessageRateLimiter,
+    refused_apps: LineLimit,
     /// Import files that were uploaded to this server's web console.
-    imports: console::WebConsoleImportsByAccount,
+    imports: console::Imports,
     /// Counts of open web console pages that receive live updates.
-    live_pages: console::OpenLivePageCountsByAccount,
+    live_pages: console::LivePages,
 }
 
 impl Web {
     /// Creates the web interface. Without `console`, it serves single sign-on only.
     #[must_use]
-    pub fn new(frontend: Arc<SharedFrontendServices>, console: bool, sso: SsoSettings) -> Self {
+    pub fn new(frontend: Arc<Frontend>, console: bool, sso: SsoSettings) -> Self {
         Self {
             frontend,
             console,
             sso,
-            refused_apps: LogMessageRateLimiter::default(),
-            imports: console::WebConsoleImportsByAccount::default(),
-            live_pages: console::OpenLivePageCountsByAccount::default(),
+            refused_apps: LineLimit::default(),
+            imports: console::Imports::default(),
+            live_pages: console::LivePages::default(),
         }
     }
 
@@ -70,7 +70,7 @@ impl Web {
 }
 
 impl Deref for Web {
-    type Target = SharedFrontendServices;
+    type Target = Frontend;
 
     fn deref(&self) -> &Self::Target {
         &self.frontend

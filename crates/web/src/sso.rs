@@ -22,18 +22,15 @@ use axum::{
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use quorid_frontend::{
-    envelope::{RequestEnvelope, RequestRefusalOrTimeout},
+    envelope::{EnvelopeError, RequestEnvelope},
     metrics,
     route_table::{HttpRouteError, HttpRouteTable},
 };
-use quorid_net::ports::{RemotePartyInfoAndLimits, until_taken};
-use quorid_oidc::{
-    OauthAccessTokenClaims, OauthAuthorizationCodeContent, OauthError, discovery, key_set,
-};
+use quorid_net::ports::{Remote, until_taken};
+use quorid_oidc::{AuthorizationCode, OauthAccessTokenClaims, OauthError, discovery, key_set};
 use quorid_runtime::traces;
 use quorid_service::{
-    DirectoryService, Fault, RequestingClient, ServerUnavailable, ServiceError, SsoAvailability,
-    SsoIssuerWithKeys,
+    Caller, DirectoryService, Fault, Issuer, ServerUnavailable, ServiceError, SsoAvailability,
 };
 use serde_json::{Value as Json, json};
 use tonic::Code;
@@ -183,8 +180,8 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 /// Request to an endpoint of single sign-on.
 struct SsoHttpRequest {
     frontend: Arc<Web>,
-    sso: Arc<SsoIssuerWithKeys>,
-    caller: RequestingClient,
+    sso: Arc<Issuer>,
+    caller: Caller,
     headers: HeaderMap,
     uri: http::Uri,
     is_post: bool,
@@ -228,8 +225,8 @@ impl SsoHttpRequest {
     }
 
     /// Decrypts an authorization code. Fails if it has expired.
-    fn open_code(&self, text: &str) -> Result<OauthAuthorizationCodeContent, OauthError> {
-        Ok(OauthAuthorizationCodeContent::open(
+    fn open_code(&self, text: &str) -> Result<AuthorizationCode, OauthError> {
+        Ok(AuthorizationCode::open(
             &self.sso.secret,
             text,
             self.now_ms(),
@@ -280,23 +277,20 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
         }
         Err(HttpRouteError::Path) => return StatusCode::NOT_FOUND.into_response(),
     };
-    let remote = request
-        .extensions()
-        .get::<RemotePartyInfoAndLimits>()
-        .cloned();
+    let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
         frontend: &frontend,
-        method: metrics::RequestMethodMetricLabel::named(endpoint.name()),
+        method: metrics::MethodLabel::named(endpoint.name()),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
         deadline: ANSWERED_WITHIN,
     };
     let unanswered = |why| match why {
-        RequestRefusalOrTimeout::Refused => {
+        EnvelopeError::Refused => {
             let text = "Too many requests from your address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
         }
-        RequestRefusalOrTimeout::TimedOut => {
+        EnvelopeError::TimedOut => {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
     };
@@ -353,7 +347,7 @@ fn code(status: StatusCode) -> Code {
 
 async fn respond(
     frontend: &Arc<Web>,
-    remote: Option<&RemotePartyInfoAndLimits>,
+    remote: Option<&Remote>,
     endpoint: SsoEndpoint,
     request: Request,
 ) -> Response {
@@ -398,9 +392,9 @@ async fn respond(
     };
     let page = match endpoint {
         SsoEndpoint::Discovery => {
-            return cached(discovery(&request.sso.issuer, &request.sso.public_keys));
+            return cacheable_response(discovery(&request.sso.issuer, &request.sso.public_keys));
         }
-        SsoEndpoint::Keys => return cached(key_set(&request.sso.public_keys)),
+        SsoEndpoint::Keys => return cacheable_response(key_set(&request.sso.public_keys)),
         SsoEndpoint::Logo => return pages::logo(&request.sso.appearance.logo),
         SsoEndpoint::Color => return pages::color(&request.sso.appearance.color),
         SsoEndpoint::Token => return for_app(apps::token(&request).await),
@@ -430,7 +424,7 @@ async fn read(body: Body) -> Result<Vec<u8>, Response> {
     })
 }
 
-fn cached(document: Json) -> Response {
+fn cacheable_response(document: Json) -> Response {
     (
         [(header::CACHE_CONTROL, CACHED)],
         document_response(StatusCode::OK, &document),

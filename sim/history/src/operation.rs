@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use quorid_api::Reason;
-use quorid_directory::{LoginName, RequestId, ValidatedGroupName};
+use quorid_directory::{GroupName, LoginName, RequestId};
 
 /// One call of the client library, including its retries, and the answer.
 #[derive(Debug, Clone)]
@@ -93,7 +93,7 @@ pub enum TestClientRequest {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
         /// Name of the new group.
-        group: ValidatedGroupName,
+        group: GroupName,
         /// Whether the new group gets a POSIX number.
         numbered: bool,
         /// Role that the group gives to its members, such as `user_manager`.
@@ -104,14 +104,14 @@ pub enum TestClientRequest {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
         /// Group to delete.
-        group: ValidatedGroupName,
+        group: GroupName,
     },
     /// Add an account to a group, or remove it from the group.
     ChangeMember {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
         /// Group whose members change.
-        group: ValidatedGroupName,
+        group: GroupName,
         /// Account to add to the group or to remove from it.
         account: TestRequestAccountSelector,
         /// True to add the account to the group, false to remove it.
@@ -120,7 +120,7 @@ pub enum TestClientRequest {
     /// List the members of a group.
     ListMembers {
         /// Group whose members are listed.
-        group: ValidatedGroupName,
+        group: GroupName,
         /// Read consistency that the client requests.
         freshness: TestClientReadConsistency,
     },

@@ -13,7 +13,7 @@ mod rules;
 use std::{collections::BTreeMap, time::Duration};
 
 use quorid_directory::{DirectoryObject, ObjectKind, REAL_NAME};
-use quorid_storage::RaftLogEntryPayload;
+use quorid_storage::LogPayload;
 
 use self::{groups::other_attributes, replay::DirectoryModelFromCommittedLog};
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Committed Raft log entries by index. Each has its term and payload.
-pub type CommittedRaftLog = BTreeMap<u64, (u64, RaftLogEntryPayload)>;
+pub type CommittedRaftLog = BTreeMap<u64, (u64, LogPayload)>;
 
 /// Result of the check that replays the committed log.
 #[derive(Debug, Default)]

@@ -308,9 +308,9 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    fn group(&mut self) -> quorid_directory::ValidatedGroupName {
+    fn group(&mut self) -> quorid_directory::GroupName {
         let name = *self.chance.choose(&GROUPS);
-        quorid_directory::ValidatedGroupName::parse(name).expect("the names are valid")
+        quorid_directory::GroupName::parse(name).expect("the names are valid")
     }
 
     /// Switches to the cell (set of login names) that another test client uses.

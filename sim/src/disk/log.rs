@@ -9,8 +9,8 @@ use std::{
 };
 
 use quorid_storage::{
-    DurableRaftLog, LogDamage, RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition,
-    RaftLogSummary, StoredRaftVote,
+    DurableRaftLog, LogDamage, LogPayload, RaftLogFlushCallback, RaftLogPosition, RaftLogSummary,
+    StoredRaftVote,
 };
 use tokio::{sync::Notify, time::sleep};
 
@@ -41,13 +41,13 @@ impl SimRaftLog {
 #[derive(Clone, Default)]
 pub(crate) struct SimRaftLogContent {
     /// Term and payload of each Raft log entry, by index.
-    pub(crate) entries: BTreeMap<u64, (u64, RaftLogEntryPayload)>,
+    pub(crate) entries: BTreeMap<u64, (u64, LogPayload)>,
     pub(crate) state: RaftLogSummary,
 }
 
 /// A write to the Raft log.
 pub(crate) enum SimRaftLogWrite {
-    Entry(RaftLogPosition, RaftLogEntryPayload),
+    Entry(RaftLogPosition, LogPayload),
     Vote(StoredRaftVote),
     Committed(RaftLogPosition),
     Truncate(u64),
@@ -280,7 +280,7 @@ impl DurableRaftLog for OpenSimRaftLog {
 
     fn append(
         &self,
-        entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+        entries: Vec<(RaftLogPosition, LogPayload)>,
         done: RaftLogFlushCallback,
     ) -> io::Result<()> {
         let mut last = self.disk.lock().stored.log.current.state.last;
@@ -344,7 +344,7 @@ impl DurableRaftLog for OpenSimRaftLog {
         self.write(vec![SimRaftLogWrite::Purge(upto)], Some(done))
     }
 
-    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, RaftLogEntryPayload)>> {
+    fn read(&self, from: u64, to: u64) -> io::Result<Vec<(RaftLogPosition, LogPayload)>> {
         let platter = self.disk.lock();
         platter.check(self.power)?;
         if from >= to {

@@ -4,11 +4,11 @@
 use std::iter;
 
 use quorid_directory::{
-    AttributeNumber, AttributeValue, AttributeValuesEdit, CommonName, LOGOUT_NOTICE_ADDRESS,
+    AttributeEdit, AttributeNumber, AttributeValue, CommonName, HashChange, LOGOUT_NOTICE_ADDRESS,
     LoginName, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId, ObjectKind,
-    ObjectSelector, Operation, PasswordHashChange, Principal, REAL_NAME, REDIRECT_URI, Revision,
-    SsoConfiguration, SsoSigningKey, StoredPasswordHash, Time, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecretDigest, TokenSelector,
+    ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision, SsoConfiguration,
+    SsoSigningKey, StoredHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecretDigest, TokenSelector,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
@@ -84,12 +84,12 @@ impl RandomSsoCommandGenerator {
             _ => {
                 self.password = index;
                 let text = format!("$argon2id$v=19$x${:016x}", chance.next());
-                let verifier = StoredPasswordHash::parse(&text).expect("a valid verifier");
+                let verifier = StoredHash::parse(&text).expect("a valid verifier");
                 Operation::Change {
                     target: ObjectSelector::AccountId(PERSON),
                     expected_version: None,
                     edits: Vec::new(),
-                    verifier: PasswordHashChange::Set(verifier),
+                    verifier: HashChange::Set(verifier),
                     members: None,
                 }
             }
@@ -157,12 +157,12 @@ fn create(
 ) -> Operation {
     let login_name = LoginName::parse(login_name).expect("a valid name");
     let edits = attributes.iter().map(|(attribute, text)| {
-        AttributeValuesEdit::set(*attribute, AttributeValue::Text((*text).to_owned()))
+        AttributeEdit::set(*attribute, AttributeValue::Text((*text).to_owned()))
     });
     Operation::Create {
         id,
         kind,
-        edits: iter::once(AttributeValuesEdit::login_name(&login_name))
+        edits: iter::once(AttributeEdit::login_name(&login_name))
             .chain(edits)
             .collect(),
         verifier: None,

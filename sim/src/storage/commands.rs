@@ -3,18 +3,16 @@
 
 use bytes::Bytes;
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeReadAccessLevel, AttributeSyntax,
-    AttributeValue, AttributeValuesEdit, AttributeWriteAccessLevel, CertificateHolderName,
-    CertificateRevocationByHolder, ClientAddress, Command, CommonName, CustomAttributeDefinition,
-    CustomAttributeProperties, DirectorySetting, FeatureLevel, GroupMemberEdits, LoginName,
-    NUMBERS_FROM, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation,
-    PasswordHashChange, Principal, RealName, RequestId, Revision, Role, Schema, SchemaAttribute,
-    SettingChange, StoredPasswordHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecretDigest, TokenSelector, ValidatedGroupName,
+    AttributeEdit, AttributeNumber, AttributeProperties, AttributeSyntax, AttributeValue,
+    ClientAddress, Command, CommonName, Definition, DirectorySetting, EditAction, FeatureLevel,
+    GroupMemberEdits, GroupName, HashChange, HolderName, HolderRevocation, LoginName, NUMBERS_FROM,
+    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, ReadAccess, RealName,
+    RequestId, Revision, Role, Schema, SchemaAttribute, SettingChange, StoredHash, Time, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, WriteAccess,
 };
 use quorid_history::chance::SeededRandomGenerator;
 use quorid_state::encode_command;
-use quorid_storage::RaftLogEntryPayload;
+use quorid_storage::LogPayload;
 use uuid::Uuid;
 
 use super::{
@@ -56,15 +54,15 @@ impl RandomRaftLogEntryGenerator {
 
     /// Generates the Raft log entry for an index. The first entry is always a cluster membership, so no change of the
     /// directory has revision 0.
-    pub(super) fn payload(&mut self, index: u64) -> RaftLogEntryPayload {
+    pub(super) fn payload(&mut self, index: u64) -> LogPayload {
         self.entries += 1;
         match self.chance.in_range(0..=19) {
-            _ if index == 0 => RaftLogEntryPayload::Membership(self.membership()),
-            0 => RaftLogEntryPayload::Blank,
-            1 => RaftLogEntryPayload::Membership(self.membership()),
+            _ if index == 0 => LogPayload::Membership(self.membership()),
+            0 => LogPayload::Blank,
+            1 => LogPayload::Membership(self.membership()),
             _ => {
                 let command = self.command(Revision(index));
-                RaftLogEntryPayload::Command(Bytes::from(encode_command(&command)))
+                LogPayload::Command(Bytes::from(encode_command(&command)))
             }
         }
     }
@@ -169,8 +167,8 @@ impl RandomRaftLogEntryGenerator {
             22 => Operation::FreeName {
                 name: self.login_name(),
             },
-            23 => Operation::Revoke(CertificateRevocationByHolder {
-                holder: CertificateHolderName::Operator(CommonName::of_certificate("olga")),
+            23 => Operation::Revoke(HolderRevocation {
+                holder: HolderName::Operator(CommonName::of_certificate("olga")),
                 issued_until: Time(self.chance.in_range(0..=99)),
             }),
             17 | 18 => Operation::Revert {
@@ -186,7 +184,7 @@ impl RandomRaftLogEntryGenerator {
             10 => Operation::Create {
                 id: random_id(&mut self.chance),
                 kind: ObjectKind::Group,
-                edits: vec![AttributeValuesEdit::group_name(&self.group_name())],
+                edits: vec![AttributeEdit::group_name(&self.group_name())],
                 verifier: None,
                 members: self.members(),
             },
@@ -195,10 +193,10 @@ impl RandomRaftLogEntryGenerator {
                 expected_version: None,
                 // Some commands that change a group's members also rename the group.
                 edits: match self.chance.percent(30) {
-                    true => vec![AttributeValuesEdit::group_name(&self.group_name())],
+                    true => vec![AttributeEdit::group_name(&self.group_name())],
                     false => Vec::new(),
                 },
-                verifier: PasswordHashChange::Keep,
+                verifier: HashChange::Keep,
                 members: Some(GroupMemberEdits {
                     add: self.members(),
                     remove: self.members(),
@@ -211,8 +209,8 @@ impl RandomRaftLogEntryGenerator {
                     false => ObjectKind::Person,
                 },
                 edits: vec![
-                    AttributeValuesEdit::login_name(&self.login_name()),
-                    AttributeValuesEdit::real_name(&self.real_name()),
+                    AttributeEdit::login_name(&self.login_name()),
+                    AttributeEdit::real_name(&self.real_name()),
                     self.edit(),
                 ],
                 verifier: self.chance.percent(30).then(|| self.verifier()),
@@ -225,10 +223,10 @@ impl RandomRaftLogEntryGenerator {
                     .map(|_| self.edit())
                     .collect(),
                 verifier: match self.chance.in_range(0..=3) {
-                    0 => PasswordHashChange::Keep,
-                    1 => PasswordHashChange::Remove,
-                    2 => PasswordHashChange::Rehash(self.verifier()),
-                    _ => PasswordHashChange::Set(self.verifier()),
+                    0 => HashChange::Keep,
+                    1 => HashChange::Remove,
+                    2 => HashChange::Rehash(self.verifier()),
+                    _ => HashChange::Set(self.verifier()),
                 },
                 members: None,
             },
@@ -306,7 +304,7 @@ impl RandomRaftLogEntryGenerator {
     /// Defines one of a few custom attributes of the schema. After some commands, most of them exist already.
     fn define(&mut self) -> Operation {
         let number = self.chance.in_range(1..=SITE_ATTRIBUTES);
-        let definition = CustomAttributeDefinition::new(CustomAttributeProperties {
+        let definition = Definition::new(AttributeProperties {
             name: format!("site_{number}"),
             accounts: true,
             groups: number == 1,
@@ -314,34 +312,34 @@ impl RandomRaftLogEntryGenerator {
             values_max: 2,
             unique: number == 2,
             indexed: number == 3,
-            changed_by: AttributeWriteAccessLevel::Manager,
-            read_by: AttributeReadAccessLevel::Everyone,
+            changed_by: WriteAccess::Manager,
+            read_by: ReadAccess::Everyone,
         });
         let definition = definition.expect("a site may add it");
         Operation::DefineAttribute { definition }
     }
 
     /// Edits a random attribute of an account or group, with one of a few values.
-    fn edit(&mut self) -> AttributeValuesEdit {
+    fn edit(&mut self) -> AttributeEdit {
         if self.chance.percent(10) {
             let number = AttributeNumber::FIRST_SITE_NUMBER.0;
             let number = u64::from(number) + self.chance.in_range(0..=SITE_ATTRIBUTES - 1);
             let number = AttributeNumber(u32::try_from(number).expect("small"));
             let value = format!("value {}", self.chance.in_range(1..=NAMES));
-            return AttributeValuesEdit::set(number, AttributeValue::Text(value));
+            return AttributeEdit::set(number, AttributeValue::Text(value));
         }
         let attribute = self.chance.choose(Schema::builtin().rows());
         let values: Vec<_> = (0..self.chance.in_range(1..=2))
             .map(|_| self.value(attribute))
             .collect();
         let action = match self.chance.in_range(0..=9) {
-            _ if attribute.never_reused && self.chance.percent(50) => AttributeEditAction::Assign,
-            0 => AttributeEditAction::Clear,
-            1 | 2 => AttributeEditAction::Remove(values),
-            3 | 4 => AttributeEditAction::Add(values),
-            _ => AttributeEditAction::Replace(values),
+            _ if attribute.never_reused && self.chance.percent(50) => EditAction::Assign,
+            0 => EditAction::Clear,
+            1 | 2 => EditAction::Remove(values),
+            3 | 4 => EditAction::Add(values),
+            _ => EditAction::Replace(values),
         };
-        AttributeValuesEdit {
+        AttributeEdit {
             attribute: attribute.number,
             action,
         }
@@ -392,9 +390,9 @@ impl RandomRaftLogEntryGenerator {
         }
     }
 
-    fn group_name(&mut self) -> ValidatedGroupName {
+    fn group_name(&mut self) -> GroupName {
         let name = format!("group {}", self.chance.in_range(1..=GROUPS));
-        ValidatedGroupName::parse(&name).expect("a valid name")
+        GroupName::parse(&name).expect("a valid name")
     }
 
     fn login_name(&mut self) -> LoginName {
@@ -407,9 +405,9 @@ impl RandomRaftLogEntryGenerator {
         RealName::parse("Somebody ".repeat(words).trim()).expect("a valid name")
     }
 
-    fn verifier(&mut self) -> StoredPasswordHash {
+    fn verifier(&mut self) -> StoredHash {
         let text = format!("$argon2id$v=19$x${:016x}", self.chance.next());
-        StoredPasswordHash::parse(&text).expect("a valid verifier")
+        StoredHash::parse(&text).expect("a valid verifier")
     }
 }
 

@@ -8,10 +8,9 @@ mod opening;
 use std::{io, sync::Arc};
 
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport};
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DataDirectory, DurableRaftLog, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions,
-    StateStoreOptions,
+    DataDirectory, DurableRaftLog, LogOptions, LogPayload, RaftLogPosition, StateStoreOptions,
 };
 
 use self::log_writes::PendingSimRaftLogFlush;
@@ -61,7 +60,7 @@ struct ServerStorageUnderTest {
     /// Last flush of the Raft log whose end the server has waited for.
     flushed: Option<PendingSimRaftLogFlush>,
     log: Arc<dyn DurableRaftLog>,
-    store: DirectoryStateStore,
+    store: DirectoryStore,
     /// The open data directory, which keeps its file lock.
     _directory: DataDirectory,
 }
@@ -73,12 +72,12 @@ pub(super) struct StorageSimulationHarness {
     report: TestRunReport,
     disk: SimDisk,
     folder: PowerCutSimulatingLogFolder,
-    options: RaftLogStorageOptions,
+    options: LogOptions,
     state_options: StateStoreOptions,
     log: ExpectedRaftLog,
     /// Log entries that the cluster has committed, by index. The Raft log of the tested server may lack some of them,
     /// and may have uncommitted ones.
-    committed: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+    committed: Vec<(RaftLogPosition, LogPayload)>,
     /// State of the directory that the storage had when it was last opened.
     opened: ExpectedDirectoryState,
     /// State of the directory that the storage must contain now.
@@ -87,7 +86,7 @@ pub(super) struct StorageSimulationHarness {
     durable: Option<RaftLogPosition>,
     /// A second simulated server, whose disk has no faults, and its expected state. It has applied all committed
     /// entries, and the tested server installs its snapshots.
-    sender: (DirectoryStateStore, ExpectedDirectoryState),
+    sender: (DirectoryStore, ExpectedDirectoryState),
     term: u64,
 }
 
@@ -102,8 +101,8 @@ impl StorageSimulationHarness {
             )
         };
         let sender = disk("sender").power_on();
-        let sender = DirectoryStateStore::open(Arc::new(sender), StateStoreOptions::default())?;
-        let options = RaftLogStorageOptions {
+        let sender = DirectoryStore::open(Arc::new(sender), StateStoreOptions::default())?;
+        let options = LogOptions {
             cache_bytes: *chance.choose(&[1, 4 << 10, 1 << 20]),
             file_bytes: *chance.choose(&[600, 2 << 10, 8 << 10, 64 << 10]),
             preallocated_bytes: *chance.choose(&[512, 4 << 10, 16 << 10]),
@@ -202,7 +201,7 @@ impl StorageSimulationHarness {
         self.reopen()
     }
 
-    fn committed_at(&self, index: u64) -> Option<(RaftLogPosition, RaftLogEntryPayload)> {
+    fn committed_at(&self, index: u64) -> Option<(RaftLogPosition, LogPayload)> {
         let index = usize::try_from(index).ok()?;
         self.committed.get(index).cloned()
     }

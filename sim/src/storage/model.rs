@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorid_directory::{
-    CommandOutcomeWithObject, DirectoryObject, DirectoryObjectReader as _,
-    DirectoryStateReader as _, InMemoryDirectoryState, Operation, Revision,
+    CommandReply, DirectoryObject, MemoryState, ObjectView as _, Operation, Revision,
+    StateView as _,
 };
-use quorid_state::{DirectoryStateStore, decode_command};
-use quorid_storage::{Fault, RaftLogEntryPayload, RaftLogPosition, RaftLogSummary};
+use quorid_state::{DirectoryStore, decode_command};
+use quorid_storage::{Fault, LogPayload, RaftLogPosition, RaftLogSummary};
 
 use super::{second_factors, staged_changes};
 use crate::disk::{SimRaftLogContent, SimRaftLogWrite};
@@ -55,7 +55,7 @@ impl ExpectedRaftLog {
     pub(super) fn reopened(
         &mut self,
         state: RaftLogSummary,
-        entries: &[(RaftLogPosition, RaftLogEntryPayload)],
+        entries: &[(RaftLogPosition, LogPayload)],
     ) -> Result<(), String> {
         let mut acknowledged = self.acknowledged.clone();
         loop {
@@ -86,7 +86,7 @@ impl ExpectedRaftLog {
 fn holds(
     content: &SimRaftLogContent,
     state: RaftLogSummary,
-    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
+    entries: &[(RaftLogPosition, LogPayload)],
 ) -> bool {
     content.state == state
         && content.entries.len() == entries.len()
@@ -99,7 +99,7 @@ fn holds(
 #[derive(Clone, Default)]
 pub(super) struct ExpectedDirectoryState {
     pub(super) applied: Option<RaftLogPosition>,
-    directory: InMemoryDirectoryState,
+    directory: MemoryState,
     membership: Vec<u8>,
     /// Number of accepted commands for second factors and staged changes, by the name of their counter in the report.
     pub(super) counted_commands: BTreeMap<&'static str, u64>,
@@ -122,16 +122,16 @@ impl ExpectedDirectoryState {
     pub(super) fn apply(
         &mut self,
         at: RaftLogPosition,
-        payload: &RaftLogEntryPayload,
-    ) -> Result<Option<CommandOutcomeWithObject>, Fault> {
+        payload: &LogPayload,
+    ) -> Result<Option<CommandReply>, Fault> {
         self.applied = Some(at);
         match payload {
-            RaftLogEntryPayload::Blank => Ok(None),
-            RaftLogEntryPayload::Membership(bytes) => {
+            LogPayload::Blank => Ok(None),
+            LogPayload::Membership(bytes) => {
                 self.membership = bytes.to_vec();
                 Ok(None)
             }
-            RaftLogEntryPayload::Command(bytes) => {
+            LogPayload::Command(bytes) => {
                 let command = decode_command(bytes)?;
                 let reply = self.directory.execute(Revision(at.index), &command);
                 let is_retry = reply.outcome.revision.0 != at.index;
@@ -149,7 +149,7 @@ impl ExpectedDirectoryState {
     }
 
     /// Compares the state in a server's store with the model. Returns the first difference as an error.
-    pub(super) fn compare(&self, store: &DirectoryStateStore) -> Result<(), String> {
+    pub(super) fn compare(&self, store: &DirectoryStore) -> Result<(), String> {
         let view = store.read().map_err(|fault| fault.to_string())?;
         let differs = |what: &str| Err(format!("{what} at {:?}", self.applied));
         let durable = view.position().map_err(|fault| fault.to_string())?;

@@ -2,10 +2,10 @@
 //! are used, get wrong codes, and are replaced or removed.
 
 use quorid_directory::{
-    AttributeValuesEdit, CommonName, LoginName, NewSecondFactor, NewTokenSpec, ObjectId,
-    ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision, SecondFactorCredential,
+    AttributeEdit, CommonName, FactorCredential, LoginName, NewSecondFactor, NewTokenSpec,
+    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision,
     SecondFactorKind::{self, Passkey, RecoveryCode, Totp},
-    SecondFactorLogin, SecondFactorProof, StoredPasswordHash, TokenId, TokenLabel, TokenPurpose,
+    SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel, TokenPurpose,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
@@ -155,7 +155,7 @@ impl SimPersonWithFactors {
 }
 
 fn new_factor(kind: SecondFactorKind, chance: &mut SeededRandomGenerator) -> NewSecondFactor {
-    let mut credential = SecondFactorCredential::default();
+    let mut credential = FactorCredential::default();
     match kind {
         Passkey => {
             // The records of some passkeys are longer than several disk sectors.
@@ -186,10 +186,10 @@ pub(super) fn create_person(id: ObjectId, chance: &mut SeededRandomGenerator) ->
         id,
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&LoginName::parse(&name).expect("a valid name")),
-            AttributeValuesEdit::real_name(&RealName::parse(&name).expect("a valid name")),
+            AttributeEdit::login_name(&LoginName::parse(&name).expect("a valid name")),
+            AttributeEdit::real_name(&RealName::parse(&name).expect("a valid name")),
         ],
-        verifier: Some(StoredPasswordHash::parse(&hash).expect("a valid verifier")),
+        verifier: Some(StoredHash::parse(&hash).expect("a valid verifier")),
         members: Vec::new(),
     }
 }

@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use quorid_directory::{
-    AttributeValuesEdit, GroupMemberEdits, ObjectId, ObjectSelector, Operation, PasswordHashChange,
-    StagedChangeCommit, StagedChangeId, StagedChangeStep, ValidatedGroupName,
+    AttributeEdit, GroupMemberEdits, GroupName, HashChange, ObjectId, ObjectSelector, Operation,
+    StagedChangeCommit, StagedChangeId, StagedChangeStep,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
@@ -60,15 +60,14 @@ impl StagedChangeCommandGenerator {
             step: step(0),
             members,
         });
-        let name =
-            ValidatedGroupName::parse(&format!("group {:x}", chance.next())).expect("a valid name");
+        let name = GroupName::parse(&format!("group {:x}", chance.next())).expect("a valid name");
         if chance.percent(80) {
             self.planned
                 .push_back(Operation::CommitStaged(StagedChangeCommit {
                     step: step(1),
                     creates_group,
                     expected_version: None,
-                    edits: vec![AttributeValuesEdit::group_name(&name)],
+                    edits: vec![AttributeEdit::group_name(&name)],
                     subgroups: GroupMemberEdits::default(),
                 }));
         }
@@ -83,7 +82,7 @@ impl StagedChangeCommandGenerator {
                 target: ObjectSelector::GroupId(group),
                 expected_version: None,
                 edits: Vec::new(),
-                verifier: PasswordHashChange::Keep,
+                verifier: HashChange::Keep,
                 members: Some(GroupMemberEdits {
                     add: Vec::new(),
                     remove: vec![leaving],

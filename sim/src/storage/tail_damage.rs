@@ -3,9 +3,7 @@
 use std::{fs, io, path::Path};
 
 use quorid_history::chance::SeededRandomGenerator;
-use quorid_storage::{
-    DataDirectory, RaftLogStorageOptions, ReadOnlyDataDirectory, ServerStorageBackend as _,
-};
+use quorid_storage::{DataDirectory, Disk as _, LogOptions, ReadOnlyDataDirectory};
 use tempfile::TempDir;
 
 use super::log_folder::{LOG, files, without_zeros};
@@ -29,9 +27,7 @@ pub(super) fn check(data: &Path, chance: &mut SeededRandomGenerator) -> io::Resu
     let damage = damage(&mut bytes, chance);
     fs::write(&last, &bytes)?;
 
-    let is_opened = directory
-        .open_log(&RaftLogStorageOptions::default())
-        .is_ok();
+    let is_opened = directory.open_log(&LogOptions::default()).is_ok();
     drop(directory);
     let stopped = ReadOnlyDataDirectory::open(copy.path()).map_err(io::Error::other)?;
     let violation = if is_opened {

@@ -5,15 +5,14 @@ use std::{collections::BTreeMap, path::Path};
 use anyhow::Context as _;
 use quorid_history::witness::CommittedRaftLog;
 use quorid_storage::{
-    DataDirectory, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions, RaftLogSummary,
-    ServerStorageBackend as _,
+    DataDirectory, Disk as _, LogOptions, LogPayload, RaftLogPosition, RaftLogSummary,
 };
 
 /// Raft log of one stopped server.
 pub(crate) struct StoppedServerRaftLog {
     name: String,
     state: RaftLogSummary,
-    entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+    entries: Vec<(RaftLogPosition, LogPayload)>,
     /// Log indexes of checkpoints that were ahead of the Raft log when the server started.
     ahead: Vec<u64>,
 }
@@ -26,7 +25,7 @@ pub(crate) fn read(
     ahead: Vec<u64>,
 ) -> anyhow::Result<StoppedServerRaftLog> {
     let read = || {
-        let log = DataDirectory::open(data_dir)?.open_log(&RaftLogStorageOptions::default())?;
+        let log = DataDirectory::open(data_dir)?.open_log(&LogOptions::default())?;
         Ok::<_, anyhow::Error>(StoppedServerRaftLog {
             name: name.to_owned(),
             state: log.state(),
@@ -46,7 +45,7 @@ pub(crate) fn compare(
     let mut committed = CommittedRaftLog::new();
     let mut violations = Vec::new();
     // Log entries by term and index. These two identify an entry, because a term has at most one leader.
-    let mut made: BTreeMap<RaftLogPosition, &RaftLogEntryPayload> = BTreeMap::new();
+    let mut made: BTreeMap<RaftLogPosition, &LogPayload> = BTreeMap::new();
     // Server id of the leader of each Raft term.
     let mut leaders: BTreeMap<u64, u64> = BTreeMap::new();
     for log in logs {
@@ -123,7 +122,7 @@ pub(crate) fn compare(
 mod tests {
     use bytes::Bytes;
     use quorid_directory::{
-        AttributeValuesEdit, ClientAddress, Command, CommonName, LoginName, ObjectId, ObjectKind,
+        AttributeEdit, ClientAddress, Command, CommonName, LoginName, ObjectId, ObjectKind,
         Operation as Change, Principal, RealName, RequestId, Revision, Time,
     };
     use quorid_history::{
@@ -152,8 +151,8 @@ mod tests {
                 id: ObjectId::from_bytes([number; 16]),
                 kind: ObjectKind::Person,
                 edits: vec![
-                    AttributeValuesEdit::login_name(&login_name(number)),
-                    AttributeValuesEdit::real_name(&RealName::parse("Somebody").unwrap()),
+                    AttributeEdit::login_name(&login_name(number)),
+                    AttributeEdit::real_name(&RealName::parse("Somebody").unwrap()),
                 ],
                 verifier: None,
                 members: Vec::new(),
@@ -161,11 +160,11 @@ mod tests {
         }
     }
 
-    fn entry(number: u8) -> RaftLogEntryPayload {
-        RaftLogEntryPayload::Command(Bytes::from(encode_command(&create(number))))
+    fn entry(number: u8) -> LogPayload {
+        LogPayload::Command(Bytes::from(encode_command(&create(number))))
     }
 
-    fn server(name: &str, entries: &[(u64, RaftLogEntryPayload)]) -> StoppedServerRaftLog {
+    fn server(name: &str, entries: &[(u64, LogPayload)]) -> StoppedServerRaftLog {
         let at = |index: usize| RaftLogPosition {
             term: entries[index].0,
             index: index as u64,
@@ -185,8 +184,8 @@ mod tests {
     }
 
     /// Test data: a Raft log in which one client creates two accounts, one after the other.
-    fn log() -> Vec<(u64, RaftLogEntryPayload)> {
-        let payloads = [RaftLogEntryPayload::Blank, entry(1), entry(2)];
+    fn log() -> Vec<(u64, LogPayload)> {
+        let payloads = [LogPayload::Blank, entry(1), entry(2)];
         payloads.map(|payload| (1, payload)).into()
     }
 
@@ -228,7 +227,7 @@ mod tests {
         }
     }
 
-    fn check(log: &[(u64, RaftLogEntryPayload)]) -> Vec<String> {
+    fn check(log: &[(u64, LogPayload)]) -> Vec<String> {
         let servers = [server("s1", log), server("s2", log)];
         let (committed, mut violations) = compare(&servers, 2);
         let history = [acknowledged(1), acknowledged(2)];
@@ -244,7 +243,7 @@ mod tests {
     #[test]
     fn an_acknowledged_change_that_is_in_no_log_is_found() {
         let mut lost = log();
-        lost[2] = (1, RaftLogEntryPayload::Blank);
+        lost[2] = (1, LogPayload::Blank);
         let violations = check(&lost);
         let told = |violation: &String| violation.starts_with("an acknowledged change is lost");
         assert!(violations.iter().any(told), "{violations:?}");
@@ -322,12 +321,9 @@ mod tests {
     fn what_wasnt_committed_may_differ() {
         let mut behind = server("s2", &[log(), vec![(1, entry(3))]].concat());
         behind.state.committed = Some(RaftLogPosition { term: 1, index: 2 });
-        let ahead = server(
-            "s1",
-            &[log(), vec![(2, RaftLogEntryPayload::Blank)]].concat(),
-        );
+        let ahead = server("s1", &[log(), vec![(2, LogPayload::Blank)]].concat());
         let (committed, violations) = compare(&[ahead, behind], 2);
         assert_eq!(violations, Vec::<String>::new());
-        assert_eq!(committed.get(&3), Some(&(2, RaftLogEntryPayload::Blank)));
+        assert_eq!(committed.get(&3), Some(&(2, LogPayload::Blank)));
     }
 }

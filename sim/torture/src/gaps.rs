@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use quorid_history::report::TestRunReport;
 use quorid_lab::{
     load::LoadTestRequestKind,
-    testbed::{Testbed, TestbedNetworkPartitionKind},
+    testbed::{PartitionKind, Testbed},
 };
 use tokio::time::sleep;
 
@@ -56,13 +56,13 @@ impl fmt::Display for InjectedLeaderLossKind {
 }
 
 impl InjectedLeaderLossKind {
-    fn cut(self) -> Option<TestbedNetworkPartitionKind> {
+    fn cut(self) -> Option<PartitionKind> {
         match self {
             Self::Kill | Self::HandOver => None,
-            Self::All => Some(TestbedNetworkPartitionKind::All),
-            Self::Peers => Some(TestbedNetworkPartitionKind::Peers),
-            Self::In => Some(TestbedNetworkPartitionKind::In),
-            Self::Out => Some(TestbedNetworkPartitionKind::Out),
+            Self::All => Some(PartitionKind::All),
+            Self::Peers => Some(PartitionKind::Peers),
+            Self::In => Some(PartitionKind::In),
+            Self::Out => Some(PartitionKind::Out),
         }
     }
 

@@ -4,7 +4,7 @@
 use std::{fmt, time::Duration};
 
 use quorid_history::chance::SeededRandomGenerator;
-use quorid_lab::testbed::TestbedNetworkPartitionKind;
+use quorid_lab::testbed::PartitionKind;
 use tokio::time::Instant;
 
 use crate::kind::TortureFaultKind;
@@ -65,7 +65,7 @@ pub(crate) enum TortureFault {
         start_full: bool,
     },
     NetworkCut {
-        cut: TestbedNetworkPartitionKind,
+        cut: PartitionKind,
         lasts: Duration,
     },
 }
@@ -227,8 +227,8 @@ impl TortureFaultPlan {
             },
             TortureFaultKind::Cut => TortureFault::NetworkCut {
                 cut: match self.chance.percent(50) {
-                    true => TestbedNetworkPartitionKind::All,
-                    false => TestbedNetworkPartitionKind::Peers,
+                    true => PartitionKind::All,
+                    false => PartitionKind::Peers,
                 },
                 lasts: self.ms(500, 5000),
             },

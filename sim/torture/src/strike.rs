@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use quorid_history::{StaleReadProber, TestClient};
-use quorid_lab::testbed::TestbedNetworkPartitionKind;
+use quorid_lab::testbed::PartitionKind;
 use tokio::{
     sync::{Semaphore, watch},
     task::JoinSet,
@@ -110,11 +110,7 @@ impl ClusterTortureTest {
         self.end_probes(probes).await
     }
 
-    async fn cut_leader(
-        &mut self,
-        cut: TestbedNetworkPartitionKind,
-        lasts: Duration,
-    ) -> anyhow::Result<()> {
+    async fn cut_leader(&mut self, cut: PartitionKind, lasts: Duration) -> anyhow::Result<()> {
         let leader = self.target(FaultTargetRaftRole::Leader).await?;
         let probes = self.probe(leader).await?;
         self.cluster.cut(leader, cut).await?;

@@ -10,7 +10,7 @@ use super::{
     snippet::Issuer,
     spec::AppSpec,
 };
-use crate::{context::CliClientAndOutput, errors::CommandResult};
+use crate::{context::Context, errors::CommandResult};
 
 #[derive(Args, Debug)]
 pub(crate) struct AddAppArgs {
@@ -21,7 +21,7 @@ pub(crate) struct AddAppArgs {
     dry_run: bool,
 }
 
-pub(super) async fn run(args: AddAppArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(args: AddAppArgs, context: &Context) -> CommandResult {
     let AddAppArgs { mut spec, dry_run } = args;
     // A missing flag parses as false, but it leaves the property unchanged.
     spec.public.take_if(|flag| !*flag);

@@ -19,8 +19,8 @@ use super::{
     spec::AppSpec,
 };
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::escape,
 };
 
@@ -41,7 +41,7 @@ struct AppsFile {
     app: Vec<AppSpec>,
 }
 
-pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult {
     let apps = parse(&read(&args.file)?)?;
     let issuer = Issuer::read(context).await?;
     let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;
@@ -74,7 +74,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> Co
     match failed {
         0 => context.out.flush(),
         failed => Err(CommandFailure::partly_done(
-            CliFailureReasonCode::LinesRejected,
+            Cause::LinesRejected,
             format!("{failed} of {} apps failed", plans.len()),
         )
         .hint("the same command again; it continues where it stopped")),
@@ -82,7 +82,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &CliClientAndOutput) -> Co
 }
 
 /// Prints what was done to an app, and its client secret if it got one.
-fn show(settings: &SsoAppSettingsOutput, context: &CliClientAndOutput) -> CommandResult {
+fn show(settings: &SsoAppSettingsOutput, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return settings.show(context);
     }
@@ -95,7 +95,7 @@ fn show(settings: &SsoAppSettingsOutput, context: &CliClientAndOutput) -> Comman
     }
 }
 
-fn report(name: &str, failure: &CommandFailure, context: &CliClientAndOutput) -> CommandResult {
+fn report(name: &str, failure: &CommandFailure, context: &Context) -> CommandResult {
     if context.out.is_json() {
         let error = json!({"name": name, "outcome": "failed", "error": failure.to_json()});
         return context.out.json(&error);

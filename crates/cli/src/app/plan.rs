@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     builtin::Names,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     record::SERVICE,
 };
@@ -77,7 +77,7 @@ impl SsoAppChangePlan {
         spec: AppSpec,
         mode: ExistingAppUpdateMode,
         access: &AllowedGroupsByApp,
-        context: &CliClientAndOutput,
+        context: &Context,
     ) -> CommandResult<Self> {
         let mut spec = spec.check()?;
         let name = AccountName::Login(spec.name.clone());
@@ -136,7 +136,7 @@ impl SsoAppChangePlan {
         &mut self,
         mode: ExistingAppUpdateMode,
         access: &AllowedGroupsByApp,
-        context: &CliClientAndOutput,
+        context: &Context,
     ) -> CommandResult {
         let id = self.present.as_ref().map_or("", |it| it.id.as_str());
         let present: Vec<_> = access.groups_of(id).collect();
@@ -163,7 +163,7 @@ impl SsoAppChangePlan {
     /// Sends the planned requests that register or change the app.
     pub(super) async fn execute(
         &self,
-        context: &CliClientAndOutput,
+        context: &Context,
     ) -> CommandResult<SsoAppRegistrationResult> {
         let account = match &self.present {
             Some(account) => account.clone(),
@@ -184,7 +184,7 @@ impl SsoAppChangePlan {
     async fn finish(
         &self,
         account: Account,
-        context: &CliClientAndOutput,
+        context: &Context,
     ) -> CommandResult<SsoAppRegistrationResult> {
         let client = &context.client;
         let id = account.id.clone();
@@ -231,10 +231,7 @@ impl SsoAppChangePlan {
     }
 
     /// Asks the servers to validate the planned changes of the app, without making them.
-    pub(super) async fn validate(
-        &self,
-        context: &CliClientAndOutput,
-    ) -> CommandResult<SsoAppChangeOutcome> {
+    pub(super) async fn validate(&self, context: &Context) -> CommandResult<SsoAppChangeOutcome> {
         let client = context.client(true);
         match &self.present {
             None => {
@@ -250,7 +247,7 @@ impl SsoAppChangePlan {
 
     /// Creates the app's service account, still without redirect URIs, so that nobody can log in to
     /// the app before its groups are set. In a dry run, the servers validate all attributes.
-    async fn create(&self, context: &CliClientAndOutput, dry_run: bool) -> CommandResult<Account> {
+    async fn create(&self, context: &Context, dry_run: bool) -> CommandResult<Account> {
         let attributes = self.spec.attributes.iter();
         let attributes = attributes
             .filter(|(name, values)| !values.is_empty() && (dry_run || *name != REDIRECT_URI));

@@ -6,12 +6,12 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountName, Group, Read};
 use serde::Serialize;
 
-use super::secret::ClientSecretMetadataOutput;
+use super::secret::SecretRecord;
 use crate::{
     builtin::Names,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
-    record::{self, NameValueTextTable, SERVICE, by_name},
+    record::{self, Fields, SERVICE, by_name},
 };
 
 /// Usual names of the attributes that make a service account an app. [`Names`] translates requests and responses.
@@ -34,7 +34,7 @@ pub(super) struct AllowedGroupsByApp(Vec<Group>);
 impl AllowedGroupsByApp {
     /// Finds the groups with access to each app. Reads all groups, because the directory cannot
     /// search groups by app.
-    pub(super) async fn read(context: &CliClientAndOutput, read: Read) -> CommandResult<Self> {
+    pub(super) async fn read(context: &Context, read: Read) -> CommandResult<Self> {
         let names = Names::read(&context.client, read).await?;
         let opens_apps =
             |group: &Group| ready(!record::values(&group.attributes, OPENS_APP).is_empty());
@@ -106,9 +106,9 @@ impl SsoAppCliOutput {
         open_to(&self.groups)
     }
 
-    pub(super) fn rows(&self, secrets: &[ClientSecretMetadataOutput]) -> NameValueTextTable {
+    pub(super) fn rows(&self, secrets: &[SecretRecord]) -> Fields {
         let yes = |flag| if flag { "yes" } else { "" };
-        let mut rows = NameValueTextTable::default();
+        let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("client id", &self.name);
         rows.push("display name", &self.display_name);
@@ -138,11 +138,7 @@ pub(super) fn open_to(groups: &[String]) -> String {
 }
 
 /// Finds an app by its name. Fails if the account is not an app.
-pub(super) async fn find(
-    name: &str,
-    read: Read,
-    context: &CliClientAndOutput,
-) -> CommandResult<Account> {
+pub(super) async fn find(name: &str, read: Read, context: &Context) -> CommandResult<Account> {
     let mut account = context
         .client
         .get_account(&AccountName::meant_by(name), read)

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::record::{PUBLIC_CLIENT, account_name, find, values};
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     record::{day, time, with_remark},
     terminal::escape,
@@ -18,7 +18,7 @@ use crate::{
 };
 
 #[derive(Args, Debug)]
-pub(crate) struct AppClientSecretCommandArgs {
+pub(crate) struct SecretArgs {
     /// Name of the app, which is its client id
     name: String,
     /// Note about the use of the new client secret, such as the host that has it
@@ -39,7 +39,7 @@ pub(crate) struct AppClientSecretCommandArgs {
 
 /// Properties of a client secret, without its text.
 #[derive(Debug, Serialize)]
-pub(super) struct ClientSecretMetadataOutput {
+pub(super) struct SecretRecord {
     pub(super) id: String,
     label: String,
     create_time: String,
@@ -55,10 +55,10 @@ struct NewClientSecretJson<'a> {
     client_id: &'a str,
     client_secret: &'a str,
     #[serde(flatten)]
-    record: ClientSecretMetadataOutput,
+    record: SecretRecord,
 }
 
-impl From<Token> for ClientSecretMetadataOutput {
+impl From<Token> for SecretRecord {
     fn from(token: Token) -> Self {
         Self {
             id: token.id,
@@ -70,7 +70,7 @@ impl From<Token> for ClientSecretMetadataOutput {
     }
 }
 
-impl ClientSecretMetadataOutput {
+impl SecretRecord {
     /// Describes the client secret in one line.
     pub(super) fn to_text(&self) -> String {
         let name = with_remark(&self.id, &self.label);
@@ -87,10 +87,7 @@ impl ClientSecretMetadataOutput {
     }
 }
 
-pub(super) async fn run(
-    args: AppClientSecretCommandArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
     let app = find(&args.name, Read::Linearizable, context).await?;
     if let Some(id) = args.revoke {
         return revoke(&app, &id, context).await;
@@ -108,7 +105,7 @@ pub(super) async fn run(
         ..NewToken::of(account_name(&app))
     };
     let created = context.client.create_client_secret(new).await?;
-    let record = ClientSecretMetadataOutput::from(created.token.unwrap_or_default());
+    let record = SecretRecord::from(created.token.unwrap_or_default());
     context.out.note(&format!(
         "this client secret is shown only once; `quorid app secret {} --revoke {}` revokes it",
         app.login_name, record.id
@@ -121,7 +118,7 @@ pub(super) async fn run(
     context.show(&json, escape(&created.text).into_owned())
 }
 
-async fn revoke(app: &Account, id: &str, context: &CliClientAndOutput) -> CommandResult {
+async fn revoke(app: &Account, id: &str, context: &Context) -> CommandResult {
     // Accept the whole client secret in place of its id, so that users can revoke a leaked secret.
     let id = PresentedToken::parse(id).map_or_else(|| id.to_owned(), |token| token.id.to_string());
     let secrets = list(app, Read::Linearizable, context).await?;
@@ -144,8 +141,8 @@ async fn revoke(app: &Account, id: &str, context: &CliClientAndOutput) -> Comman
 pub(super) async fn list(
     app: &Account,
     read: Read,
-    context: &CliClientAndOutput,
-) -> CommandResult<Vec<ClientSecretMetadataOutput>> {
+    context: &Context,
+) -> CommandResult<Vec<SecretRecord>> {
     let name = account_name(app);
     let secrets = context.client.client_secrets(Some(&name), read);
     Ok(secrets.map_ok(Token::into).try_collect().await?)

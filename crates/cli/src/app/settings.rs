@@ -8,10 +8,7 @@ use super::{
     record::{REDIRECT_URI, open_to, values},
     snippet::{Issuer, Snippet},
 };
-use crate::{
-    context::CliClientAndOutput, errors::CommandResult, record::NameValueTextTable,
-    terminal::escape,
-};
+use crate::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
 
 /// Scopes with all data that apps usually need.
 const SCOPES: &str = "openid profile email groups";
@@ -44,11 +41,7 @@ pub(super) struct SsoAppSettingsOutput {
 
 impl SsoAppChangeOutcome {
     /// Prints what a command would do to an app.
-    pub(super) fn show(
-        &self,
-        plan: &SsoAppChangePlan,
-        context: &CliClientAndOutput,
-    ) -> CommandResult {
+    pub(super) fn show(&self, plan: &SsoAppChangePlan, context: &Context) -> CommandResult {
         let (outcome, changed) = self.name_and_changes();
         let json = json!({
             "name": plan.spec.name,
@@ -115,8 +108,8 @@ impl SsoAppSettingsOutput {
     }
 
     /// Prints whether the app was created or changed, and the settings to enter in the app.
-    pub(super) fn show(&self, context: &CliClientAndOutput) -> CommandResult {
-        let mut rows = NameValueTextTable::default();
+    pub(super) fn show(&self, context: &Context) -> CommandResult {
+        let mut rows = Fields::default();
         rows.push("issuer", &self.issuer);
         rows.push("discovery URL", &self.discovery_url);
         rows.push("client id", &self.client_id);

@@ -9,13 +9,13 @@ use serde::Serialize;
 use super::{
     presets::{PRESETS, SsoAppPreset},
     record::{APP_ADDRESS, AllowedGroupsByApp, REDIRECT_URI, SsoAppCliOutput, find, values},
-    secret::{self, ClientSecretMetadataOutput},
+    secret::{self, SecretRecord},
     snippet::{Issuer, Snippet},
     spec,
 };
 use crate::{
-    consistency::ReadConsistencyCliOptions,
-    context::CliClientAndOutput,
+    consistency::ConsistencyOptions,
+    context::Context,
     errors::{CommandFailure, CommandResult},
 };
 
@@ -27,14 +27,14 @@ pub(crate) struct ShowAppArgs {
     #[arg(long, value_parser = spec::preset_names())]
     preset: Option<String>,
     #[command(flatten)]
-    read: ReadConsistencyCliOptions,
+    read: ConsistencyOptions,
 }
 
 #[derive(Serialize)]
 struct Output {
     #[serde(flatten)]
     record: SsoAppCliOutput,
-    secrets: Vec<ClientSecretMetadataOutput>,
+    secrets: Vec<SecretRecord>,
     /// Names of the presets that fit.
     presets: Vec<&'static str>,
     /// Empty unless exactly one preset fits.
@@ -42,7 +42,7 @@ struct Output {
     snippet: Snippet,
 }
 
-pub(super) async fn run(args: ShowAppArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let app = find(&args.name, read, context).await?;
     let access = AllowedGroupsByApp::read(context, read).await?;

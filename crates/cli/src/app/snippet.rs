@@ -11,7 +11,7 @@ use super::{
     spec::split_path,
 };
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     record::if_empty,
     terminal::{STRONG, escape},
@@ -31,7 +31,7 @@ pub(super) struct Issuer {
 
 impl Issuer {
     /// Reads the issuer of the directory. Fails if single sign-on is not set up.
-    pub(super) async fn read(context: &CliClientAndOutput) -> CommandResult<Self> {
+    pub(super) async fn read(context: &Context) -> CommandResult<Self> {
         let url = context.client.sso().await?.issuer;
         if url.is_empty() {
             let reason = quorid_api::Reason::InvalidSetting.into();

@@ -2,8 +2,8 @@
 
 use quorid_lab::{
     compare::{
-        BenchmarkComparisonKind, BenchmarkRelativeCostLimit, ComparisonBenchmarkOptions,
-        ComparisonBenchmarkResult,
+        BenchmarkRelativeCostLimit, ComparisonBenchmarkOptions, ComparisonBenchmarkResult,
+        ComparisonKind,
     },
     load::latency_us,
     table::TextTable,
@@ -35,7 +35,7 @@ pub(super) fn show(
     out.line(to_text(options.pair, compared))
 }
 
-fn to_json(pair: BenchmarkComparisonKind, compared: &ComparisonBenchmarkResult) -> Value {
+fn to_json(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> Value {
     let sides = pair
         .sides()
         .into_iter()
@@ -59,7 +59,7 @@ fn to_json(pair: BenchmarkComparisonKind, compared: &ComparisonBenchmarkResult) 
     })
 }
 
-fn to_text(pair: BenchmarkComparisonKind, compared: &ComparisonBenchmarkResult) -> String {
+fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String {
     let mut table = TextTable::new(&["REQUEST", "PER SECOND", "P50 MS", "P99 MS"]);
     for (what, side) in pair.sides().into_iter().zip(&compared.sides) {
         table.row([
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn text_has_both_kinds_their_ratio_and_whether_it_is_within_its_bound() {
         assert_eq!(
-            to_text(BenchmarkComparisonKind::Member, &compared()),
+            to_text(ComparisonKind::Member, &compared()),
             "REQUEST            PER SECOND  P50 MS  P99 MS\n\
              change an account  500         4.00    4.00\n\
              add a member       333         6.00    6.00\n\
@@ -132,14 +132,13 @@ mod tests {
              bound   a ratio of 2.0 at most: held"
         );
         assert!(
-            to_text(BenchmarkComparisonKind::Groups, &compared())
-                .ends_with("1 ms longer at most: NOT HELD")
+            to_text(ComparisonKind::Groups, &compared()).ends_with("1 ms longer at most: NOT HELD")
         );
     }
 
     #[test]
     fn json_has_the_same_values_as_text() {
-        let json = to_json(BenchmarkComparisonKind::Mail, &compared());
+        let json = to_json(ComparisonKind::Mail, &compared());
         assert_eq!(json["sides"][1]["what"], "lookup by mail");
         assert_eq!(json["sides"][0]["succeeded"], 1_000);
         assert_eq!(json["ratio"], 1.5);

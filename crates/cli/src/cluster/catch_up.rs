@@ -6,7 +6,7 @@ use indicatif::HumanBytes;
 use quorid_api::{AddServerRequest, Client, ClusterView, Error, ReplaceServerRequest};
 use tokio::time::{Instant, sleep};
 
-use crate::{context::CliClientAndOutput, terminal::escape};
+use crate::{context::Context, terminal::escape};
 
 /// Time-out of one request. It is longer than the 30 s after which the leader reports that the server is still catching
 /// up.
@@ -19,7 +19,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) async fn add(
     request: AddServerRequest,
     timeout: Option<Duration>,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<ClusterView, Error> {
     let add = async |time_left| {
         let client = context.client.with_deadline(time_left);
@@ -38,7 +38,7 @@ pub(crate) async fn add(
 pub(crate) async fn replace(
     request: ReplaceServerRequest,
     timeout: Option<Duration>,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<ClusterView, Error> {
     let name = match request.new_server_name.as_str() {
         "" => &request.server_name,
@@ -73,18 +73,14 @@ pub(crate) fn is_catching_up(error: &Error) -> bool {
 }
 
 /// Prints the progress of the learner `name` at intervals, until `change` is complete.
-async fn with_progress<T>(
-    change: impl Future<Output = T>,
-    name: &str,
-    context: &CliClientAndOutput,
-) -> T {
+async fn with_progress<T>(change: impl Future<Output = T>, name: &str, context: &Context) -> T {
     tokio::select! {
         result = change => result,
         never = print_progress(name, context) => match never {},
     }
 }
 
-async fn print_progress(name: &str, context: &CliClientAndOutput) -> Infallible {
+async fn print_progress(name: &str, context: &Context) -> Infallible {
     loop {
         sleep(PROGRESS_INTERVAL).await;
         if let Some(note) = progress_note(&context.client, name).await {

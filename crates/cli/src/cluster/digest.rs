@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::status::{ClusterMemberStatus, answers, request_statuses};
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
     terminal::escape,
 };
 
@@ -41,7 +41,7 @@ pub(crate) struct DirectoryDigestsByServer {
 pub(super) async fn compare(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult<DirectoryDigestsByServer> {
     let mut revision = highest(members);
     for attempt in 0..TRIES {
@@ -60,7 +60,7 @@ pub(super) async fn compare(
     let refused = refusal(view, context, revision).await;
     Err(refused.unwrap_or_else(|| {
         CommandFailure::unavailable(
-            CliFailureReasonCode::RevisionsDiffer,
+            Cause::RevisionsDiffer,
             format!(
                 "the servers could not be compared: in {TRIES} tries they never answered for the same \
                  revision"
@@ -72,11 +72,7 @@ pub(super) async fn compare(
 
 /// Asks the servers for their digests again and returns the first refusal, for example because the client is not an
 /// operator. None if a server sends its digest.
-async fn refusal(
-    view: &ClusterView,
-    context: &CliClientAndOutput,
-    revision: u64,
-) -> Option<CommandFailure> {
+async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
     for server in &view.servers {
         let status = context
             .client
@@ -138,7 +134,7 @@ impl DirectoryDigestsByServer {
         };
         if !self.equal() {
             return Err(CommandFailure::check_failed(
-                CliFailureReasonCode::DigestsDiffer,
+                Cause::DigestsDiffer,
                 format!(
                     "the directories of {} differ at revision {}",
                     names(&self.of),
@@ -148,7 +144,7 @@ impl DirectoryDigestsByServer {
         }
         if !self.missing.is_empty() {
             return Err(CommandFailure::unavailable(
-                CliFailureReasonCode::NotCompared,
+                Cause::NotCompared,
                 format!(
                     "{} could not be compared; the others have the same data at revision {}",
                     names(&self.missing),

@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::status::{explain_missing_leader, request_statuses};
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
     record::{now_ms, time_of_ms},
     terminal::escape,
 };
@@ -28,7 +28,7 @@ pub(crate) struct ShowLeaderArgs {
     watch: bool,
 }
 
-pub(super) async fn run(args: ShowLeaderArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResult {
     if args.watch {
         return watch(context).await;
     }
@@ -39,7 +39,7 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &CliClientAndOutput) -> C
         return Err(leaderless.unwrap_or_else(|| {
             let term = view.term;
             CommandFailure::unavailable(
-                CliFailureReasonCode::NoLeader,
+                Cause::NoLeader,
                 format!("the leader of term {term} was removed"),
             )
         }));
@@ -50,7 +50,7 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &CliClientAndOutput) -> C
     context.out.result(&report, text)
 }
 
-async fn watch(context: &CliClientAndOutput) -> CommandResult {
+async fn watch(context: &Context) -> CommandResult {
     let mut changes = pin!(context.client.leader_changes());
     let mut told_by = None;
     while let Some(view) = changes.next().await {

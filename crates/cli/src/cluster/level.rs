@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::{confirmation::ConfirmationOption, context::CliClientAndOutput, errors::CommandResult};
+use crate::{confirmation::ConfirmationOption, context::Context, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -22,10 +22,7 @@ pub(crate) struct RaiseFeatureLevelArgs {
     confirmation: ConfirmationOption,
 }
 
-pub(super) async fn run(
-    args: RaiseFeatureLevelArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> CommandResult {
     if !args.confirmation.yes && would_rise(args.level, context).await? {
         let consequence = "servers of older versions can no longer be members";
         args.confirmation.require(consequence, context).await?;
@@ -36,7 +33,7 @@ pub(super) async fn run(
 }
 
 /// Whether the level of the directory is below the wanted one, and the leader supports that. True if that is unknown.
-async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> CommandResult<bool> {
+async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<bool> {
     let Some((level, supported)) = of_leader(context).await? else {
         return Ok(true);
     };
@@ -45,7 +42,7 @@ async fn would_rise(wanted: Option<u32>, context: &CliClientAndOutput) -> Comman
 
 /// Returns the level of the directory, and the highest one that the leader supports. `None` if no leader answers, which
 /// is no error: it may have just stopped, and requests wait for the next one.
-pub(crate) async fn of_leader(context: &CliClientAndOutput) -> CommandResult<Option<(u32, u32)>> {
+pub(crate) async fn of_leader(context: &Context) -> CommandResult<Option<(u32, u32)>> {
     let view = context.client.cluster().await?;
     let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
         return Ok(None);

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::catch_up;
 use crate::{
     confirmation::ConfirmationOption,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandResult, hints},
     password::can_ask,
     table::TextTable,
@@ -114,7 +114,7 @@ pub(crate) struct TransferLeadershipArgs {
     to: Option<String>,
 }
 
-pub(super) async fn add(args: AddServerArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn add(args: AddServerArgs, context: &Context) -> CommandResult {
     let request = AddServerRequest {
         server_name: args.name,
         client_address: args.client_address,
@@ -127,7 +127,7 @@ pub(super) async fn add(args: AddServerArgs, context: &CliClientAndOutput) -> Co
     )
 }
 
-pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
     let cost = view.cost_of_removal(&args.name);
     if let Some(cost) = &cost {
@@ -149,10 +149,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &CliClientAndOutput)
     show(&context.client.remove_server(&args.name).await?, context)
 }
 
-pub(super) async fn replace(
-    args: ReplaceServerArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn replace(args: ReplaceServerArgs, context: &Context) -> CommandResult {
     confirm_replacement(&args.lost, &args.confirmation, context).await?;
     let request = ReplaceServerRequest {
         server_name: args.lost,
@@ -170,7 +167,7 @@ pub(super) async fn replace(
 pub(crate) async fn confirm_replacement(
     lost: &str,
     confirmation: &ConfirmationOption,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     if confirmation.yes || !is_working(lost, context).await? {
         return Ok(());
@@ -180,7 +177,7 @@ pub(crate) async fn confirm_replacement(
 }
 
 /// Whether a voter of this name answers under its server id. An empty server that waits at the same address does not.
-async fn is_working(name: &str, context: &CliClientAndOutput) -> CommandResult<bool> {
+async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
     let Some(server) = view.servers.iter().find(|it| it.name == name && it.voter) else {
         return Ok(false);
@@ -199,7 +196,7 @@ async fn is_working(name: &str, context: &CliClientAndOutput) -> CommandResult<b
 
 pub(super) async fn move_server(
     args: ChangeServerAddressesArgs,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> CommandResult {
     let request = MoveServerRequest {
         server_name: args.name,
@@ -209,10 +206,7 @@ pub(super) async fn move_server(
     show(&context.client.move_server(request).await?, context)
 }
 
-pub(super) async fn transfer(
-    args: TransferLeadershipArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn transfer(args: TransferLeadershipArgs, context: &Context) -> CommandResult {
     let view = context
         .client
         .transfer_leadership(args.to.as_deref())
@@ -220,7 +214,7 @@ pub(super) async fn transfer(
     show(&view, context)
 }
 
-pub(crate) fn show(view: &ClusterView, context: &CliClientAndOutput) -> CommandResult {
+pub(crate) fn show(view: &ClusterView, context: &Context) -> CommandResult {
     context.out.result(&view_json(view), view_table(view))
 }
 

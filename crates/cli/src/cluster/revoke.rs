@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::{
     confirmation::ConfirmationOption,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     options::value_name,
     record::{now_ms, time_of_seconds},
@@ -59,10 +59,7 @@ impl RevokedHolderRoleOption {
     }
 }
 
-pub(super) async fn run(
-    args: RevokeCertificatesArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> CommandResult {
     let revoked = match (args.role, args.name) {
         (Some(role), Some(name)) => {
             if args.except.is_none() {
@@ -115,7 +112,7 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     }
 }
 
-fn show(revoked: &[Revocation], context: &CliClientAndOutput) -> CommandResult {
+fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
     let rows = revoked.iter().filter_map(|it| {
         let (role, name) = match it.holder.as_ref()? {
             Holder::Server(name) => ("server", name),

@@ -8,7 +8,7 @@ use quorid_directory::VisibleAttributes;
 use serde_json::json;
 
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     factor::LoginRequirementWarnings,
     table::{TextColumn, TextTable},
@@ -27,7 +27,7 @@ Examples:
 Changes need an operator's certificate. They apply to all servers at once.";
 
 #[derive(Args, Debug)]
-pub(crate) struct ClusterSettingsCommandArgs {
+pub(crate) struct SettingsArgs {
     /// Change a setting of the directory: to a duration such as 30d, 12h or 0s, a number, or a list
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, String)>,
@@ -43,10 +43,7 @@ const COLUMNS: &[TextColumn<Setting>] = &[
     ("meaning", |it| it.description.clone()),
 ];
 
-pub(super) async fn run(
-    args: ClusterSettingsCommandArgs,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult {
     let mut settings = context.client.settings().await?;
     if !(args.set.is_empty() && args.reset.is_empty()) {
         let changes = changes(args, &settings)?;
@@ -70,10 +67,7 @@ pub(super) async fn run(
 }
 
 /// Parses the new values of directory settings, each in the unit that the servers report for its setting.
-fn changes(
-    args: ClusterSettingsCommandArgs,
-    known: &[Setting],
-) -> CommandResult<Vec<SettingChange>> {
+fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
     let mut changes = Vec::new();
     for (name, text) in args.set {
         let found = known.iter().find(|setting| setting.name == name);
@@ -157,7 +151,7 @@ mod tests {
             setting("tries", "count"),
             setting("visible", "categories"),
         ];
-        let args = |name: &str, value: &str| ClusterSettingsCommandArgs {
+        let args = |name: &str, value: &str| SettingsArgs {
             set: vec![(name.to_owned(), value.to_owned())],
             reset: Vec::new(),
         };

@@ -5,13 +5,13 @@ use std::{collections::BTreeSet, path::Path};
 use clap::Args;
 use futures_util::future::join_all;
 use quorid_api::{ClusterView, Error, Reason, Server, ServerRole, ServerStatus};
-use quorid_net::certs::CertificateAndKeyPaths;
+use quorid_net::certs::CertPaths;
 use serde_json::{Value, json};
 
 use super::digest::{self, DirectoryDigestsByServer};
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, hints},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult, hints},
     invite::host_of,
     record::{time_of_ms, with_remark},
     table::{TextTable, bytes},
@@ -45,7 +45,7 @@ pub(crate) struct ClusterMemberStatus {
     pub(crate) is_untrusted: bool,
 }
 
-pub(super) async fn run(args: ClusterStatusArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
     let digests = match args.digest {
@@ -73,7 +73,7 @@ impl ClusterMemberStatus {
 /// member's copy of the directory, once the member has applied that revision.
 pub(super) async fn request_statuses(
     view: &ClusterView,
-    context: &CliClientAndOutput,
+    context: &Context,
     digest_at: Option<u64>,
 ) -> Vec<ClusterMemberStatus> {
     let asked = view.servers.iter().map(|server| async move {
@@ -113,7 +113,7 @@ pub(super) fn explain_missing_leader(
             "no server leads in term {}, though a majority answers: an election is under way",
             view.term
         );
-        let failure = CommandFailure::unavailable(CliFailureReasonCode::NoLeader, message);
+        let failure = CommandFailure::unavailable(Cause::NoLeader, message);
         return Some(failure.hint("quorid cluster leader --watch shows when one is elected"));
     }
     let message = format!(
@@ -208,7 +208,7 @@ pub(crate) fn to_text(
         };
         table.row(&row[..shown]);
     }
-    let levels = ActiveAndSupportedFeatureLevels::of(members);
+    let levels = FeatureLevels::of(members);
     let level = levels.map(|levels| format!(", feature level {}", levels.level));
     let version = version.map(|version| format!(", version {version}"));
     let mut lines = vec![format!(
@@ -287,8 +287,8 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
         let at = time_of_ms(own);
         // `quorid cert server --force` takes the host names from the existing certificate. If that file is missing, the
         // suggested command must name the hosts.
-        let made = CertificateAndKeyPaths::named(authority_dir, &server.name);
-        let authority = CertificateAndKeyPaths::authority(authority_dir);
+        let made = CertPaths::named(authority_dir, &server.name);
+        let authority = CertPaths::authority(authority_dir);
         let is_first = authority.key.exists() && !made.certificate.exists();
         let (hosts, others) = match is_first {
             true => (
@@ -314,7 +314,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
 
 /// Feature level of the directory, and feature levels that the servers support.
 #[derive(Debug, Clone, Copy)]
-struct ActiveAndSupportedFeatureLevels {
+struct FeatureLevels {
     /// Current feature level of the directory.
     level: u32,
     /// Highest feature level that all servers support.
@@ -323,7 +323,7 @@ struct ActiveAndSupportedFeatureLevels {
     any: u32,
 }
 
-impl ActiveAndSupportedFeatureLevels {
+impl FeatureLevels {
     /// Collects the feature levels that the members reported. None if no server reported one, as in versions without
     /// feature levels.
     fn of(members: &[ClusterMemberStatus]) -> Option<Self> {
@@ -428,8 +428,8 @@ pub(crate) fn to_json(
         "cluster_id": view.cluster_id,
         "term": view.term,
         "leader_id": view.leader_id,
-        "level": ActiveAndSupportedFeatureLevels::of(members).map(|levels| levels.level),
-        "supported_level": ActiveAndSupportedFeatureLevels::of(members).map(|levels| levels.all),
+        "level": FeatureLevels::of(members).map(|levels| levels.level),
+        "supported_level": FeatureLevels::of(members).map(|levels| levels.all),
         "servers": servers,
     });
     if let Some(digests) = digests {

@@ -1,7 +1,7 @@
 //! `quorid cluster verify`: has every server check its copy of the directory, and compares the copies.
 
 use super::{digest, status::request_statuses};
-use crate::{context::CliClientAndOutput, errors::CommandResult};
+use crate::{context::Context, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -13,7 +13,7 @@ Every server reads its whole directory and checks it. Then the copies are compar
 continue meanwhile. Exit code 0 only if all servers answered and have the same data. `quorid check` checks a stopped
 server.";
 
-pub(super) async fn run(context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn run(context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
     let digests = digest::compare(&view, &members, context).await?;

@@ -10,7 +10,7 @@ macro_rules! causes {
         /// Reason of a failure, which programs match on: `reason` in JSON. docs/reference/command-line.md lists the
         /// reasons that no server sends.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        pub(crate) enum CliFailureReasonCode {
+        pub(crate) enum Cause {
             /// A failure reason that servers send. The command line uses it too, if it detects the same problem itself.
             Reason(Reason),
             /// gRPC status code of an answer without a failure reason. Such an answer does not come from a Quorid
@@ -19,7 +19,7 @@ macro_rules! causes {
             $($(#[$doc])+ $cause,)+
         }
 
-        impl CliFailureReasonCode {
+        impl Cause {
             /// All failure reasons that only the command line uses.
             #[cfg(test)]
             const OWN: &[Self] = &[$(Self::$cause,)+];
@@ -94,7 +94,7 @@ causes! {
     ClosedPipe = "CLOSED_PIPE",
 }
 
-impl CliFailureReasonCode {
+impl Cause {
     /// Failure reason for an error of the client library.
     pub(crate) fn of(error: &Error) -> Self {
         match error {
@@ -128,13 +128,13 @@ impl CliFailureReasonCode {
     }
 }
 
-impl From<Reason> for CliFailureReasonCode {
+impl From<Reason> for Cause {
     fn from(reason: Reason) -> Self {
         Self::Reason(reason)
     }
 }
 
-impl fmt::Display for CliFailureReasonCode {
+impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -155,10 +155,7 @@ mod tests {
             .map_while(|row| row.strip_prefix("| `")?.split_once('`'))
             .map(|(reason, _)| reason)
             .collect();
-        let own: Vec<_> = CliFailureReasonCode::OWN
-            .iter()
-            .map(CliFailureReasonCode::as_str)
-            .collect();
+        let own: Vec<_> = Cause::OWN.iter().map(Cause::as_str).collect();
         assert_eq!(listed, own);
     }
 }

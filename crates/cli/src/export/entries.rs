@@ -10,7 +10,7 @@ use quorid_api::{Account, AccountName, Client, Error, Read, Reason};
 use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
 use quorid_formats::{
     groups::ParsedGroup,
-    ldap::{LdapValueFormat, dn::LdapDistinguishedName},
+    ldap::{LdapValueFormat, dn::Dn},
     ldif::LdifWriter,
 };
 use quorid_ldap::LdapTreeLayout;
@@ -42,7 +42,7 @@ pub(super) struct LdifExporter<'a> {
 }
 
 /// Name and value of an LDAP attribute.
-type LdapAttributeAndValue = (String, String);
+type AttributeLine = (String, String);
 
 impl<'a> LdifExporter<'a> {
     pub(super) fn new(
@@ -95,7 +95,7 @@ impl<'a> LdifExporter<'a> {
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers need before the
     /// entries below them.
     fn units(&mut self, base: &str) -> Result<(), CommandFailure> {
-        let dn = LdapDistinguishedName::parse(base).ok();
+        let dn = Dn::parse(base).ok();
         let own = dn.as_ref().and_then(|dn| dn.parts().first());
         let class = own.and_then(|own| match own.attribute.as_str() {
             "dc" => Some("domain"),
@@ -181,7 +181,7 @@ impl<'a> LdifExporter<'a> {
         let groups = group.member_groups.iter();
         let groups = groups.map(|name| self.tree.entry(ObjectKind::Group, name));
         let members = accounts.chain(groups).map(|dn| ("member".to_owned(), dn));
-        let members: Vec<LdapAttributeAndValue> = members.collect();
+        let members: Vec<AttributeLine> = members.collect();
         let has_members = !members.is_empty();
         said.extend(members);
         let mut filled_in = Vec::new();
@@ -206,12 +206,7 @@ impl<'a> LdifExporter<'a> {
         Ok(())
     }
 
-    fn end(
-        &mut self,
-        said: &[LdapAttributeAndValue],
-        own: &[LdapAttributeAndValue],
-        filled_in: &[(&str, String)],
-    ) {
+    fn end(&mut self, said: &[AttributeLine], own: &[AttributeLine], filled_in: &[(&str, String)]) {
         for (name, value) in said {
             self.text.attribute(name, value);
         }
@@ -230,7 +225,7 @@ impl<'a> LdifExporter<'a> {
         &mut self,
         kind: ObjectKind,
         attributes: impl Iterator<Item = (&'v str, &'v [String])>,
-    ) -> Result<(Vec<LdapAttributeAndValue>, Vec<LdapAttributeAndValue>), CommandFailure> {
+    ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>), CommandFailure> {
         let (mut said, mut own) = (Vec::new(), Vec::new());
         for (name, values) in attributes {
             // An attribute that only newer servers know has no syntax in this program's schema, so the LDIF export

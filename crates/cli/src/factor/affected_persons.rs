@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::{
     builtin::{Names, usual_name},
-    context::CliClientAndOutput,
+    context::Context,
     record::SERVICE,
     terminal::CliOutputWriter,
     token::AccessTokenCliOutput,
@@ -38,22 +38,22 @@ pub(crate) enum LoginRequirementScope {
 
 /// Person whose logins a requirement changes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct PersonAffectedByLoginRequirement {
+pub(super) struct AffectedPerson {
     pub(super) login_name: String,
     pub(super) has_second_factor: bool,
 }
 
 /// All persons whose logins one requirement changes.
-pub(super) struct PersonsAffectedByLoginRequirement {
+pub(super) struct Impact {
     requirement: LoginRequirement,
     is_of_app: bool,
     /// The affected persons, in the order of their login names.
-    pub(super) persons: Vec<PersonAffectedByLoginRequirement>,
+    pub(super) persons: Vec<AffectedPerson>,
     /// Tokens of these persons. They stay valid, although a password alone may have created them.
     pub(super) tokens: Vec<AccessTokenCliOutput>,
 }
 
-impl PersonsAffectedByLoginRequirement {
+impl Impact {
     /// Reads from the directory whom a requirement affects.
     pub(super) async fn read(
         client: &Client,
@@ -143,7 +143,7 @@ impl PersonsAffectedByLoginRequirement {
 }
 
 /// Words the warning that a consequence applies to these persons. `None` if there are none.
-fn warning(consequence: &str, persons: &[&PersonAffectedByLoginRequirement]) -> Option<String> {
+fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
     let named = persons.iter().take(NAMES_IN_WARNING_MAX);
     let names: Vec<_> = named.map(|it| it.login_name.as_str()).collect();
     let (names, more) = (names.join(", "), persons.len() - names.len());
@@ -167,7 +167,7 @@ pub(crate) struct LoginRequirementWarnings(Vec<String>);
 impl LoginRequirementWarnings {
     /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a requirement.
     pub(crate) async fn of_edits(
-        context: &CliClientAndOutput,
+        context: &Context,
         edits: &[AttributeEdit],
         scope: LoginRequirementScope,
     ) -> Self {
@@ -198,10 +198,7 @@ impl LoginRequirementWarnings {
     }
 
     /// Prepares the warnings for changes of the directory's settings. There are none unless a change sets a requirement.
-    pub(crate) async fn of_settings(
-        context: &CliClientAndOutput,
-        changes: &[SettingChange],
-    ) -> Self {
+    pub(crate) async fn of_settings(context: &Context, changes: &[SettingChange]) -> Self {
         let is_set = |requirement: LoginRequirement| {
             let name = requirement.setting_for_roles().as_str();
             let last = changes.iter().rfind(|change| change.name == name);
@@ -217,7 +214,7 @@ impl LoginRequirementWarnings {
     ) -> Self {
         let mut warnings = Vec::new();
         for requirement in LoginRequirement::ALL.into_iter().filter(|it| is_set(*it)) {
-            match PersonsAffectedByLoginRequirement::read(client, requirement, scope).await {
+            match Impact::read(client, requirement, scope).await {
                 Ok(affected) => warnings.extend(affected.warnings()),
                 // The change reports its own error, such as a missing group, and then no warning is printed.
                 Err(error) => warnings.push(format!("cannot list the affected persons: {error}")),
@@ -294,7 +291,7 @@ async fn persons_of_app(
     client: &Client,
     names: &Names,
     app: &AccountName,
-) -> Result<Vec<PersonAffectedByLoginRequirement>, Error> {
+) -> Result<Vec<AffectedPerson>, Error> {
     let id = client.get_account(app, Read::Linearizable).await?.id;
     let opens_app = |group: &Group| names.values(&group.attributes, OPENS_APP).contains(&id);
     let groups = groups_where(client, opens_app).await?;
@@ -302,7 +299,7 @@ async fn persons_of_app(
         return persons_among(client, names, groups).await;
     }
     let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
-    all.map_ok(|it| PersonAffectedByLoginRequirement::new(it, names))
+    all.map_ok(|it| AffectedPerson::new(it, names))
         .try_collect()
         .await
 }
@@ -312,7 +309,7 @@ async fn persons_among(
     client: &Client,
     names: &Names,
     mut pending: Vec<MemberName>,
-) -> Result<Vec<PersonAffectedByLoginRequirement>, Error> {
+) -> Result<Vec<AffectedPerson>, Error> {
     let (mut seen, mut accounts) = (BTreeSet::new(), Vec::new());
     while let Some(member) = pending.pop() {
         if !seen.insert(member.to_string()) {
@@ -331,7 +328,7 @@ async fn persons_among(
     while let Some(read) = reads.next().await {
         match read {
             Ok(account) if account.kind == SERVICE => {}
-            Ok(account) => persons.push(PersonAffectedByLoginRequirement::new(account, names)),
+            Ok(account) => persons.push(AffectedPerson::new(account, names)),
             // The account was deleted after its group was read.
             Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => {}
             Err(error) => return Err(error),
@@ -340,7 +337,7 @@ async fn persons_among(
     Ok(persons)
 }
 
-impl PersonAffectedByLoginRequirement {
+impl AffectedPerson {
     fn new(account: Account, names: &Names) -> Self {
         Self {
             has_second_factor: !names.values(&account.attributes, SECOND_FACTORS).is_empty(),
@@ -355,7 +352,7 @@ mod tests {
 
     #[test]
     fn a_warning_names_twenty_persons_and_counts_the_others() {
-        let person = |number| PersonAffectedByLoginRequirement {
+        let person = |number| AffectedPerson {
             login_name: format!("p{number}"),
             has_second_factor: false,
         };

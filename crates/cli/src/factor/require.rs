@@ -10,12 +10,10 @@ use quorid_directory::{LoginRequirement, REDIRECT_URI};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
-use super::affected_persons::{
-    LoginRequirementScope, PersonsAffectedByLoginRequirement, WITHOUT_SSO,
-};
+use super::affected_persons::{Impact, LoginRequirementScope, WITHOUT_SSO};
 use crate::{
     builtin::Names,
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, CommandResult},
     password::can_ask,
     record::yes_or_no,
@@ -26,7 +24,7 @@ use crate::{
 /// Options that select a requirement for logins, and the group, the app or the roles that it is for.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles"])))]
-pub(crate) struct LoginRequirementCliOptions {
+pub(crate) struct RequirementOptions {
     /// The requirement is for the members of this group, also those of nested groups
     #[arg(long, value_name = "GROUP_NAME")]
     group: Option<String>,
@@ -47,13 +45,13 @@ pub(crate) struct LoginRequirementCliOptions {
 #[derive(Args, Debug)]
 pub(crate) struct RequireLoginArgs {
     #[command(flatten)]
-    requirement: LoginRequirementCliOptions,
+    requirement: RequirementOptions,
     /// Do not ask for a confirmation, even if somebody is affected
     #[arg(long)]
     yes: bool,
 }
 
-pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput) -> CommandResult {
+pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
     let (client, dry_run) = (&context.client, args.requirement.dry_run);
     if client.sso().await?.issuer.is_empty() {
         return Err(
@@ -61,9 +59,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput
         );
     }
     let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
-    let affected =
-        PersonsAffectedByLoginRequirement::read(client, stored.requirement, &stored.scope())
-            .await?;
+    let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
     if !context.out.is_json() && !affected.persons.is_empty() {
         context.out.line(persons_table(&affected))?;
     }
@@ -97,10 +93,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &CliClientAndOutput
     context.out.result(&json, text)
 }
 
-pub(super) async fn waive(
-    args: LoginRequirementCliOptions,
-    context: &CliClientAndOutput,
-) -> CommandResult {
+pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
     let stored = StoredLoginRequirement::read(&args, &context.client).await?;
     if stored.is_set {
         stored.change(false, &context.client(args.dry_run)).await?;
@@ -115,7 +108,7 @@ pub(super) async fn waive(
     context.out.result(&json, text)
 }
 
-fn persons_table(affected: &PersonsAffectedByLoginRequirement) -> String {
+fn persons_table(affected: &Impact) -> String {
     let mut table = TextTable::new(&["affected person", "has a second factor"]);
     for person in &affected.persons {
         table.row([&*person.login_name, yes_or_no(person.has_second_factor)]);
@@ -142,7 +135,7 @@ struct StoredLoginRequirement {
 }
 
 impl StoredLoginRequirement {
-    async fn read(options: &LoginRequirementCliOptions, client: &Client) -> CommandResult<Self> {
+    async fn read(options: &RequirementOptions, client: &Client) -> CommandResult<Self> {
         let requirement = match options.fresh_login {
             true => LoginRequirement::FreshLogin,
             false => LoginRequirement::SecondFactor,

@@ -9,7 +9,7 @@ use quorid_api::proto::{
     invited_answer::Refusal,
 };
 use quorid_net::certs::{
-    self, AUTHORITY_DAYS, CertificateAndKeyPaths, CertificatePurpose, NewCertificateSubject, facts,
+    self, AUTHORITY_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, facts,
 };
 use quorid_runtime::fuzzing::seed;
 use quorid_server::config::{self, ValidatedServerConfig};
@@ -80,7 +80,7 @@ fn token(text: &str) {
     invitation.tls();
     let invited = invitation.invited.as_ref().expect("it was checked");
     if join::check_invited(invited).is_ok() {
-        let files = CertificateAndKeyPaths::named(Path::new("/etc"), invited.name());
+        let files = CertPaths::named(Path::new("/etc"), invited.name());
         assert_eq!(files.certificate.parent(), Some(Path::new("/etc")));
         assert_harmless(&invited.to_string());
     }

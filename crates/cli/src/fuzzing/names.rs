@@ -4,8 +4,8 @@
 use std::{fmt::Debug, str::FromStr};
 
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, LoginName, ObjectId, PresentedToken, RealName, RequestId,
-    RequestIdRevisionOrTime, Schema, StoredPasswordHash,
+    ClearTextPassword, ClientAddress, LoginName, ObjectId, PresentedToken, RealName, RequestEpoch,
+    RequestId, Schema, StoredHash,
 };
 
 const LOGIN_CHARS_MAX: usize = 64;
@@ -28,12 +28,7 @@ pub fn check(data: &[u8]) {
         1 => real_name(text),
         2 => password(text),
         3 => as_given(text, ClientAddress::parse(text), ClientAddress::as_str, 64),
-        4 => as_given(
-            text,
-            StoredPasswordHash::parse(text),
-            StoredPasswordHash::as_str,
-            256,
-        ),
+        4 => as_given(text, StoredHash::parse(text), StoredHash::as_str, 256),
         7 => attribute(text),
         _ => {
             id::<ObjectId>(text);
@@ -150,8 +145,8 @@ fn id_of_bytes(bytes: &[u8]) {
         assert_eq!(request.as_bytes(), &bytes);
         assert_eq!(request.to_string().parse(), Ok(request));
         match request.made_at() {
-            RequestIdRevisionOrTime::Revision(seen) => assert!(seen.0 < 1 << 60),
-            RequestIdRevisionOrTime::Time(time) => assert!(time.0 < 1 << 48),
+            RequestEpoch::Revision(seen) => assert!(seen.0 < 1 << 60),
+            RequestEpoch::Time(time) => assert!(time.0 < 1 << 48),
         }
     }
 }

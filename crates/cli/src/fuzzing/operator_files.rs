@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 
 use quorid_api::{Endpoint, fuzzing::assert_endpoint};
 use quorid_net::{
-    certs::{self, CertificateCreationOptions, CertificatePurpose, facts},
-    named_server::ServerNameAndAddresses,
-    tls::{TlsCertificateHolderRole, holder_of},
+    certs::{self, CertOptions, CertificatePurpose, facts},
+    named_server::NamedServer,
+    tls::{Holder, holder_of},
 };
 use quorid_server::config::{self, ValidatedServerConfig};
-use quorid_storage::ServerIdentityFileContent;
+use quorid_storage::ServerIdentity;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use crate::{
-    options::{ClusterConnectionCliOptions, parse_duration},
+    options::{ConnectionOptions, parse_duration},
     password,
     reverse_lookup::parse_uuid,
     settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
@@ -63,7 +63,7 @@ fn client_config(text: &str) {
     let environment = EnvironmentVariables(&|_| None);
     let settings = parse_config(&path, text).and_then(|file| {
         ResolvedCliClientSettings::over_file(
-            ClusterConnectionCliOptions::default(),
+            ConnectionOptions::default(),
             &environment,
             Some(path),
             file,
@@ -87,10 +87,9 @@ fn client_config(text: &str) {
 
 /// Checks `identity.json`, which is in every data directory.
 fn identity(bytes: &[u8]) {
-    if let Ok(identity) = serde_json::from_slice::<ServerIdentityFileContent>(bytes) {
+    if let Ok(identity) = serde_json::from_slice::<ServerIdentity>(bytes) {
         let written = serde_json::to_vec_pretty(&identity).expect("JSON has every text");
-        let again: ServerIdentityFileContent =
-            serde_json::from_slice(&written).expect("an identity");
+        let again: ServerIdentity = serde_json::from_slice(&written).expect("an identity");
         assert_eq!(again, identity);
     }
 }
@@ -117,8 +116,8 @@ fn option(text: &str) {
             "{duration:?}"
         );
     }
-    if let Ok(server) = text.parse::<ServerNameAndAddresses>() {
-        let again: ServerNameAndAddresses = server.to_string().parse().expect("an initial server");
+    if let Ok(server) = text.parse::<NamedServer>() {
+        let again: NamedServer = server.to_string().parse().expect("an initial server");
         assert_eq!(again, server);
     }
     if let Ok(id) = parse_uuid(text) {
@@ -137,22 +136,22 @@ fn pem(bytes: &[u8]) {
 fn certificate(der: &[u8]) {
     let holder = holder_of(&CertificateDer::from(der));
     match (facts(der), holder) {
-        (Err(_), holder) => assert_eq!(holder, TlsCertificateHolderRole::Other),
-        (Ok(facts), TlsCertificateHolderRole::Server(name)) => {
+        (Err(_), holder) => assert_eq!(holder, Holder::Other),
+        (Ok(facts), Holder::Server(name)) => {
             assert!(matches!(
                 facts.purpose,
                 CertificatePurpose::Server | CertificatePurpose::Authority
             ));
             assert_eq!(facts.name, name);
         }
-        (Ok(facts), TlsCertificateHolderRole::Operator(name)) => {
+        (Ok(facts), Holder::Operator(name)) => {
             assert!(matches!(
                 facts.purpose,
                 CertificatePurpose::Operator | CertificatePurpose::Authority
             ));
             assert_eq!(facts.name, name);
         }
-        (Ok(facts), TlsCertificateHolderRole::Other) => {
+        (Ok(facts), Holder::Other) => {
             assert!(
                 matches!(
                     facts.purpose,
@@ -187,7 +186,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
 fn certificates() -> Vec<Vec<u8>> {
     let folder = tempfile::tempdir().expect("a folder");
     let authority = certs::make_ca(folder.path(), 1).expect("an authority");
-    let options = CertificateCreationOptions::in_dir(folder.path());
+    let options = CertOptions::in_dir(folder.path());
     let hosts = ["10.0.0.1", "::1", "s1.example"].map(str::to_owned);
     let server = certs::make_server("s1", &hosts, &options).expect("a server's");
     let operator = certs::make_operator("ana", &options).expect("an operator's");

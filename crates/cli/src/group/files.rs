@@ -5,10 +5,10 @@ use std::pin::pin;
 use futures_util::StreamExt as _;
 use quorid_api::{Client, Error, Group, GroupName, Read, Reason};
 use quorid_directory::Schema;
-use quorid_formats::groups::{ImportColumnGroupField, ParsedGroup};
+use quorid_formats::groups::{GroupField, ParsedGroup};
 
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     destination::CliOutputDestination,
     errors::CommandFailure,
     export::{ExportFileCliOptions, csv_line, json_line},
@@ -41,7 +41,7 @@ Exit code 7 if something was rejected; the rest is imported.";
 
 pub(super) async fn export(
     args: ExportFileCliOptions,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<(), CommandFailure> {
     let format = args.format(AccountFileFormat::Jsonl)?;
     let read = args.read.read(context)?;
@@ -54,7 +54,7 @@ pub(super) async fn export(
             return Err(CommandFailure::usage(why).hint("quorid export"));
         }
     };
-    let fields: Vec<_> = ImportColumnGroupField::all(schema).collect();
+    let fields: Vec<_> = GroupField::all(schema).collect();
     let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
     if format == AccountFileFormat::Csv {
         let names: Vec<_> = fields.iter().map(|field| field.name()).collect();

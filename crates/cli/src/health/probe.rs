@@ -16,7 +16,7 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-use crate::errors::{CliFailureReasonCode, CommandFailure, CommandResult};
+use crate::errors::{Cause, CommandFailure, CommandResult};
 
 /// Time-out for a whole health check, with connection and answer.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -28,7 +28,7 @@ const ANSWER_MAX: usize = 4096;
 pub(super) async fn check(config: &ValidatedServerConfig) -> CommandResult {
     let tls = ServerTls::load(&config.tls).and_then(|tls| tls.client_config_own());
     let tls = tls.map_err(|error| CommandFailure::usage(error.to_string()))?;
-    let not_ready = |why| CommandFailure::unavailable(CliFailureReasonCode::NotReady, why);
+    let not_ready = |why| CommandFailure::unavailable(Cause::NotReady, why);
     let why = match timeout(PATIENCE, ask(config, &TlsConnector::from(tls))).await {
         Ok(Ok((StatusCode::OK, _))) => return Ok(()),
         Ok(Ok((_, reason))) => return Err(not_ready(reason)),

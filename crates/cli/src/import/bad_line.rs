@@ -2,14 +2,14 @@
 
 use quorid_formats::lines;
 
-use crate::errors::{CliFailureReasonCode, CommandFailure};
+use crate::errors::{Cause, CommandFailure};
 
 /// A rejected line of an import file, with the reason.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RejectedLineWithReason {
     /// Login name in the rejected line, as far as it could be read. For a group, `group:` with the group's name.
     pub(super) login_name: String,
-    pub(super) cause: CliFailureReasonCode,
+    pub(super) cause: Cause,
     pub(super) message: String,
 }
 
@@ -38,7 +38,7 @@ impl From<lines::InvalidImportLine> for RejectedLineWithReason {
     fn from(bad: lines::InvalidImportLine) -> Self {
         Self {
             login_name: bad.login_name,
-            cause: CliFailureReasonCode::InvalidLine,
+            cause: Cause::InvalidLine,
             message: bad.message,
         }
     }

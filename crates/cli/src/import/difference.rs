@@ -13,14 +13,14 @@ use crate::record::SERVICE;
 
 /// Changes that give an account the values of its line in an import file.
 #[derive(Debug, Default)]
-pub(super) struct ImportedAccountDifferences {
+pub(super) struct AccountDiff {
     login_name: Option<String>,
     real_name: Option<String>,
     edits: Vec<AttributeEdit>,
     password: PasswordChange,
 }
 
-impl ImportedAccountDifferences {
+impl AccountDiff {
     /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
     /// With `replaces_password`, the line replaces it.
@@ -194,8 +194,7 @@ mod tests {
                 replaces_password,
                 ..ParsedAccount::default()
             };
-            let fields =
-                ImportedAccountDifferences::of(Schema::builtin(), &account, &line).fields();
+            let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
             assert_eq!(fields.contains(&"password".to_owned()), changes);
         }
     }

@@ -18,7 +18,7 @@ use quorid_formats::{
 };
 
 use super::{
-    AccountFileFormat, FileLineAndOffset, ImportSourceNameAndSize,
+    AccountFileFormat, FilePosition, SourceInfo,
     bad_line::RejectedLineWithReason,
     difference::has_values,
     dry_run::{DryRunCreatedObjects, content_hash},
@@ -27,7 +27,7 @@ use super::{
     source,
 };
 use crate::{
-    context::CliClientAndOutput,
+    context::Context,
     errors::{CommandFailure, IntoCommandFailure as _},
     schema,
 };
@@ -61,7 +61,7 @@ pub(crate) struct ImportGroupsArgs {
 /// Runs `quorid group import`.
 pub(crate) async fn import_groups(
     args: ImportGroupsArgs,
-    context: &CliClientAndOutput,
+    context: &Context,
 ) -> Result<(), CommandFailure> {
     let source = source::open(&args.file, args.format, AccountFileFormat::Jsonl)?;
     let schema = schema::load_schema(context).await?;
@@ -84,7 +84,7 @@ pub(crate) async fn import_groups(
     let lines: Vec<_> = lines
         .collect::<Result<_, _>>()
         .or_failure(CommandFailure::usage, &source.name)?;
-    let origin = ImportSourceNameAndSize {
+    let origin = SourceInfo {
         name: source.name,
         bytes: source.bytes,
         unit: LINES,
@@ -97,7 +97,7 @@ pub(crate) async fn import_groups(
     report.ignored = rules.ignored_others();
     let mut groups = Vec::new();
     for line in lines {
-        let position = FileLineAndOffset {
+        let position = FilePosition {
             line: line.number,
             bytes: line.bytes,
         };
@@ -168,12 +168,12 @@ impl NormalizedGroupMemberName {
 
 /// Request that creates or changes a group, without its members.
 #[derive(Clone)]
-enum GroupCreateOrUpdateRequest {
+enum GroupRequest {
     Create(NewGroup),
     Update(UpdateGroup),
 }
 
-impl GroupCreateOrUpdateRequest {
+impl GroupRequest {
     fn changes_attributes(&self) -> bool {
         match self {
             Self::Create(_) => true,
@@ -241,8 +241,7 @@ impl GroupImporter<'_> {
                     add: later,
                     ..MemberChanges::default()
                 };
-                let request =
-                    GroupCreateOrUpdateRequest::Update(change_of(&group.line, None, Vec::new()));
+                let request = GroupRequest::Update(change_of(&group.line, None, Vec::new()));
                 match self.put(&group.line, request, members).await {
                     Ok((_, further)) => refused.extend(further),
                     Err(failure) => refused.push(failure),
@@ -343,11 +342,7 @@ impl GroupImporter<'_> {
 
     /// Returns the request that creates the group of an import line or updates the existing group,
     /// and the names of the fields that the request sets.
-    fn request(
-        &self,
-        line: &ParsedGroup,
-        group: Option<&Group>,
-    ) -> (GroupCreateOrUpdateRequest, Vec<String>) {
+    fn request(&self, line: &ParsedGroup, group: Option<&Group>) -> (GroupRequest, Vec<String>) {
         let attributes = line.attributes.iter();
         let attributes = attributes.filter(|(_, values)| !values.is_empty());
         let attributes = attributes.map(|(name, values)| Attribute {
@@ -371,7 +366,7 @@ impl GroupImporter<'_> {
                 .into_iter()
                 .chain(fields)
                 .collect();
-            return (GroupCreateOrUpdateRequest::Create(new), fields);
+            return (GroupRequest::Create(new), fields);
         };
         let differs = |it: &Attribute| {
             self.update && !has_values(self.schema, &group.attributes, &group.referenced, it)
@@ -390,7 +385,7 @@ impl GroupImporter<'_> {
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
         let etag = Some(group.etag.clone()).filter(|_| !edits.is_empty());
         let change = change_of(line, etag, edits);
-        (GroupCreateOrUpdateRequest::Update(change), fields)
+        (GroupRequest::Update(change), fields)
     }
 
     /// Creates or changes a group together with its members, in one request if their names fit. A
@@ -399,7 +394,7 @@ impl GroupImporter<'_> {
     async fn put(
         &self,
         line: &ParsedGroup,
-        request: GroupCreateOrUpdateRequest,
+        request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<CommandFailure>), CommandFailure> {
         let (mut next, mut group, mut refused) = (request, None, Vec::new());
@@ -441,13 +436,13 @@ impl GroupImporter<'_> {
     /// Returns the request with which more members are sent after `request` has created or changed
     /// the group. In a dry run, a create request is repeated, because the group still does not
     /// exist.
-    fn after(&self, request: GroupCreateOrUpdateRequest) -> GroupCreateOrUpdateRequest {
+    fn after(&self, request: GroupRequest) -> GroupRequest {
         let name = match request {
-            GroupCreateOrUpdateRequest::Create(_) if self.client.is_dry_run() => return request,
-            GroupCreateOrUpdateRequest::Create(new) => GroupName::Name(new.group_name),
-            GroupCreateOrUpdateRequest::Update(change) => change.group,
+            GroupRequest::Create(_) if self.client.is_dry_run() => return request,
+            GroupRequest::Create(new) => GroupName::Name(new.group_name),
+            GroupRequest::Update(change) => change.group,
         };
-        GroupCreateOrUpdateRequest::Update(UpdateGroup {
+        GroupRequest::Update(UpdateGroup {
             group: name,
             etag: None,
             edits: Vec::new(),
@@ -457,15 +452,13 @@ impl GroupImporter<'_> {
 
     async fn send(
         &self,
-        request: &GroupCreateOrUpdateRequest,
+        request: &GroupRequest,
         members: MemberChanges,
     ) -> Result<Group, CommandFailure> {
         let client = self.client;
         Ok(match request.clone() {
-            GroupCreateOrUpdateRequest::Create(new) => {
-                client.create_group_with_members(new, members.add).await?
-            }
-            GroupCreateOrUpdateRequest::Update(change) => {
+            GroupRequest::Create(new) => client.create_group_with_members(new, members.add).await?,
+            GroupRequest::Update(change) => {
                 client.update_group_with_members(change, members).await?
             }
         })

@@ -18,12 +18,12 @@ use uuid::Uuid;
 
 use super::{
     bad_line::RejectedLineWithReason,
-    difference::{ImportedAccountDifferences, is_as_new, is_missing_reference, is_reference},
+    difference::{AccountDiff, is_as_new, is_missing_reference, is_reference},
     dry_run::content_hash,
     pace::PasswordRequestLimit,
 };
 use crate::{
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{Cause, CommandFailure},
     record::SERVICE,
 };
 
@@ -265,7 +265,7 @@ impl AccountImporter {
                     return Err(other_kind(&account));
                 }
                 Some(account) => {
-                    let difference = ImportedAccountDifferences::of(self.schema, &account, line);
+                    let difference = AccountDiff::of(self.schema, &account, line);
                     let fields = difference.fields();
                     if fields.is_empty() {
                         return Ok((ObjectImportEffect::Unchanged, fields, account));
@@ -382,10 +382,7 @@ fn is_concurrent_change(done: ObjectImportEffect, reason: &Reason) -> bool {
 fn check_new_account(line: &ParsedAccount) -> Result<(), CommandFailure> {
     if line.id.is_none() && line.login_name.is_empty() {
         let why = "the line has neither an id nor a login_name";
-        return Err(CommandFailure::check_failed(
-            CliFailureReasonCode::InvalidLine,
-            why,
-        ));
+        return Err(CommandFailure::check_failed(Cause::InvalidLine, why));
     }
     let why = match (line.id, line.new_real_name()) {
         (Some(id), _) if line.login_name.is_empty() => {
@@ -398,7 +395,7 @@ fn check_new_account(line: &ParsedAccount) -> Result<(), CommandFailure> {
         (_, Some(_)) => return Ok(()),
     };
     Err(CommandFailure::check_failed(
-        CliFailureReasonCode::Reason(Reason::AccountNotFound),
+        Cause::Reason(Reason::AccountNotFound),
         why,
     ))
 }
@@ -423,7 +420,7 @@ fn other_kind(account: &Account) -> CommandFailure {
         ..
     } = account;
     CommandFailure::check_failed(
-        CliFailureReasonCode::KindDiffers,
+        Cause::KindDiffers,
         format!(
             "login name `{login_name}` belongs to account {id} of the kind {kind}, and a kind never changes; \
              choose another name, or give that kind"

@@ -13,7 +13,7 @@ use quorid_formats::{
     groups::ParsedGroup,
 };
 
-use super::{FileLineAndOffset, groups::GroupImporter, report::ImportProgressReporter};
+use super::{FilePosition, groups::GroupImporter, report::ImportProgressReporter};
 use crate::errors::CommandFailure;
 
 /// Memberships that are added when all accounts exist.
@@ -26,12 +26,7 @@ pub(super) struct ImportedMemberships {
 }
 
 impl ImportedMemberships {
-    pub(super) fn add(
-        &mut self,
-        position: FileLineAndOffset,
-        login_name: &str,
-        groups: Vec<String>,
-    ) {
+    pub(super) fn add(&mut self, position: FilePosition, login_name: &str, groups: Vec<String>) {
         for group_name in groups {
             let group = self
                 .groups

@@ -8,7 +8,7 @@ use quorid_api::{AccountName, Attribute, AttributeEdit, UpdateAccount};
 use quorid_formats::account::left_out;
 
 use super::{
-    FileLineAndOffset, LocksByLoginName,
+    FilePosition, LocksByLoginName,
     bad_line::RejectedLineWithReason,
     difference::has,
     importer::{AccountImporter, ObjectImportResult, already_exists},
@@ -18,7 +18,7 @@ use crate::errors::CommandFailure;
 
 /// References of an imported account that are not set yet.
 pub(super) struct DeferredReferences {
-    pub(super) position: FileLineAndOffset,
+    pub(super) position: FilePosition,
     pub(super) login_name: String,
     pub(super) references: Vec<Attribute>,
     /// Result of the line if its account existed before. A new account has been reported already.

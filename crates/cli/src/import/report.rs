@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    FileLineAndOffset, ImportSourceNameAndSize,
+    FilePosition, SourceInfo,
     bad_line::RejectedLineWithReason,
     dry_run::DryRunCreatedObjects,
     groups::GROUP,
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     destination::CliOutputDestination,
-    errors::{CliFailureReasonCode, CommandFailure},
+    errors::{Cause, CommandFailure},
     export::csv_line,
     terminal::{CliOutputWriter, escape, to_json},
 };
@@ -24,18 +24,18 @@ use crate::{
 /// Singular and plural of the noun by which messages call imported items, such as `line` and
 /// `lines`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SingularAndPluralNoun {
+pub(crate) struct Noun {
     one: &'static str,
     many: &'static str,
 }
 
 /// The word for lines of an import file in messages, in the singular and in the plural.
-pub(crate) const LINES: SingularAndPluralNoun = SingularAndPluralNoun {
+pub(crate) const LINES: Noun = Noun {
     one: "line",
     many: "lines",
 };
 /// The word for entries of an LDAP server in messages, in the singular and in the plural.
-pub(crate) const ENTRIES: SingularAndPluralNoun = SingularAndPluralNoun {
+pub(crate) const ENTRIES: Noun = Noun {
     one: "entry",
     many: "entries",
 };
@@ -80,7 +80,7 @@ pub(super) struct ImportProgressReporter {
     /// Number of persons that the import deleted because the migrated LDAP server does not have them. None if nobody
     /// was deleted.
     deleted: Option<u64>,
-    unit: SingularAndPluralNoun,
+    unit: Noun,
     /// Whether the import source has only groups. Then the report's main counts are of groups, not
     /// of accounts.
     pub(super) only_groups: bool,
@@ -95,7 +95,7 @@ pub(super) struct ImportProgressReporter {
 impl ImportProgressReporter {
     pub(super) fn new(
         out: CliOutputWriter,
-        origin: &ImportSourceNameAndSize,
+        origin: &SourceInfo,
         mut file: Option<CliOutputDestination>,
         ledger: Option<DryRunCreatedObjects>,
     ) -> Result<Self, CommandFailure> {
@@ -151,7 +151,7 @@ impl ImportProgressReporter {
     /// line would do.
     pub(super) fn done(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         object: ObjectImportResult,
     ) -> Result<(), CommandFailure> {
         let Some(ledger) = &mut self.ledger else {
@@ -179,7 +179,7 @@ impl ImportProgressReporter {
         self.progress.suspend(|| self.show(&text))
     }
 
-    fn count(&mut self, position: FileLineAndOffset, effect: ObjectImportEffect) {
+    fn count(&mut self, position: FilePosition, effect: ObjectImportEffect) {
         let counts = self.counted();
         match effect {
             ObjectImportEffect::Created => counts.created += 1,
@@ -205,7 +205,7 @@ impl ImportProgressReporter {
 
     pub(super) fn rejected(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         line: &RejectedLineWithReason,
     ) -> Result<(), CommandFailure> {
         self.counted().rejected += 1;
@@ -216,21 +216,21 @@ impl ImportProgressReporter {
     /// Reports a value that an account is imported without.
     pub(super) fn left_out(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         login_name: &str,
         message: String,
     ) -> Result<(), CommandFailure> {
         self.invalid_values += 1;
         let line = RejectedLineWithReason {
             login_name: login_name.to_owned(),
-            cause: CliFailureReasonCode::ValueLeftOut,
+            cause: Cause::ValueLeftOut,
             message,
         };
         self.list(position, &line)
     }
 
     /// Prints a remark on a line that was imported as it is.
-    pub(super) fn warn(&self, position: FileLineAndOffset, login_name: &str, text: &str) {
+    pub(super) fn warn(&self, position: FilePosition, login_name: &str, text: &str) {
         let (unit, name) = (self.unit.one, escape(login_name));
         let text = format!("{unit} {} ({name}): {text}", position.line);
         self.progress.suspend(|| self.out.warn(&text));
@@ -239,7 +239,7 @@ impl ImportProgressReporter {
     /// Writes a rejection to the file of `--rejected`, or to standard error.
     fn list(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         line: &RejectedLineWithReason,
     ) -> Result<(), CommandFailure> {
         if let Some(file) = &mut self.file {
@@ -268,7 +268,7 @@ impl ImportProgressReporter {
         Ok(())
     }
 
-    fn advance(&mut self, position: FileLineAndOffset) {
+    fn advance(&mut self, position: FilePosition) {
         self.last_line = self.last_line.max(position.line);
         self.progress.set_position(position.bytes);
         self.progress.set_message(self.counts());
@@ -375,7 +375,7 @@ impl ImportProgressReporter {
                 if dry_run {
                     return Err(failure.after(&done));
                 }
-                let again = if failure.cause == CliFailureReasonCode::TruncatedFile {
+                let again = if failure.cause == Cause::TruncatedFile {
                     "correct the file and import it again; existing accounts are not created twice"
                 } else {
                     "run the same import again; existing accounts are not created twice"
@@ -396,7 +396,7 @@ impl ImportProgressReporter {
                 ];
                 let clauses: Vec<_> = clauses.into_iter().filter_map(clause).collect();
                 let failure = CommandFailure::partly_done(
-                    CliFailureReasonCode::LinesRejected,
+                    Cause::LinesRejected,
                     format!("{source}: {}", clauses.join(", and ")),
                 );
                 Err(match listed {
@@ -411,7 +411,7 @@ impl ImportProgressReporter {
     }
 }
 
-fn planned_text(unit: SingularAndPluralNoun, number: u64, object: &ObjectImportResult) -> String {
+fn planned_text(unit: Noun, number: u64, object: &ObjectImportResult) -> String {
     let fields = object.fields.join(", ");
     let what = match object.effect {
         ObjectImportEffect::Created => format!("would be created with {fields}"),
@@ -426,11 +426,7 @@ fn planned_text(unit: SingularAndPluralNoun, number: u64, object: &ObjectImportR
     )
 }
 
-fn rejected_text(
-    unit: SingularAndPluralNoun,
-    number: u64,
-    line: &RejectedLineWithReason,
-) -> String {
+fn rejected_text(unit: Noun, number: u64, line: &RejectedLineWithReason) -> String {
     let name = if ["", GROUP].contains(&line.login_name.as_str()) {
         String::new()
     } else {
@@ -465,8 +461,8 @@ mod tests {
 
     use super::*;
 
-    fn origin(bytes: Option<u64>) -> ImportSourceNameAndSize {
-        ImportSourceNameAndSize {
+    fn origin(bytes: Option<u64>) -> SourceInfo {
+        SourceInfo {
             name: "`x.csv`".to_owned(),
             bytes,
             unit: LINES,
@@ -502,7 +498,7 @@ mod tests {
             None,
         )
         .unwrap();
-        let position = FileLineAndOffset { line: 2, bytes: 5 };
+        let position = FilePosition { line: 2, bytes: 5 };
         report.rejected(position, &bad("=a\"b")).unwrap();
         let failure = report.finish("`x.csv`", None).unwrap_err();
         assert_eq!(failure.exit as u8, 7);
@@ -520,11 +516,10 @@ mod tests {
             ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, None)
                 .unwrap();
         report.count(
-            FileLineAndOffset { line: 2, bytes: 5 },
+            FilePosition { line: 2, bytes: 5 },
             ObjectImportEffect::Created,
         );
-        let stopped =
-            CommandFailure::partly_done(CliFailureReasonCode::TruncatedFile, "line 3: cut off");
+        let stopped = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
         let failure = report.finish("`x.csv`", Some(stopped)).unwrap_err();
         assert_eq!(failure.exit as u8, 7);
         assert!(

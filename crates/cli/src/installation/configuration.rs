@@ -2,10 +2,10 @@
 
 use clap::ValueEnum as _;
 use quorid_api::proto::SharedSettings;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
-use quorid_passwords::{NIST_LENGTH_MIN, PasswordHashAndLengthSettings};
-use quorid_server::config::RaftHeartbeatAndElectionTiming;
+use quorid_passwords::{NIST_LENGTH_MIN, PasswordSettings};
+use quorid_server::config::Timing;
 
 use super::{LocalServerInstallation, ServerInstallOptions, listen::ListenAddresses};
 use crate::options::value_name;
@@ -15,7 +15,7 @@ impl LocalServerInstallation {
     /// joining an existing cluster (`join`).
     pub(crate) fn configuration(
         &self,
-        server: &ServerNameAndAddresses,
+        server: &NamedServer,
         beginning: &str,
         shared: &SharedSettings,
     ) -> String {
@@ -110,10 +110,7 @@ impl LocalServerInstallation {
 fn password_table(shared: &SharedSettings) -> String {
     let (mut lines, length_default) = match shared.password_nist {
         true => ("nist = true\n".to_owned(), NIST_LENGTH_MIN),
-        false => (
-            String::new(),
-            PasswordHashAndLengthSettings::for_cores(1).length_min,
-        ),
+        false => (String::new(), PasswordSettings::for_cores(1).length_min),
     };
     if ![0, length_default as u64].contains(&shared.password_length_min) {
         lines += &format!("length_min = {}\n", shared.password_length_min);
@@ -128,7 +125,7 @@ fn password_table(shared: &SharedSettings) -> String {
 /// a preset are written as its name, because explicit numbers would override a
 /// preset that an operator sets later.
 fn timing(shared: &SharedSettings) -> String {
-    let timing = RaftHeartbeatAndElectionTiming {
+    let timing = Timing {
         heartbeat_ms: shared.heartbeat_ms,
         election_min_ms: shared.election_min_ms,
         election_max_ms: shared.election_max_ms,

@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 
 /// The hosts at which this machine can listen.
 pub(super) struct ListenAddresses {
@@ -14,7 +14,7 @@ pub(super) struct ListenAddresses {
 }
 
 impl ListenAddresses {
-    pub(super) fn of(server: &ServerNameAndAddresses) -> Self {
+    pub(super) fn of(server: &NamedServer) -> Self {
         let is_v6 = server.peer_address.starts_with('[');
         // A host name does not count: on its own machine it often leads to a loopback address.
         let is_local =
@@ -75,9 +75,9 @@ mod tests {
     use super::*;
 
     fn at(host: &str) -> ListenAddresses {
-        ListenAddresses::of(&ServerNameAndAddresses {
+        ListenAddresses::of(&NamedServer {
             peer_address: format!("{host}:7401"),
-            ..ServerNameAndAddresses::default()
+            ..NamedServer::default()
         })
     }
 

@@ -3,7 +3,7 @@
 use std::{env, path::PathBuf};
 
 use clap::Args;
-use quorid_net::certs::{CertificateAndKeyPaths, write_file};
+use quorid_net::certs::{CertPaths, write_file};
 
 use crate::{
     errors::{CommandFailure, CommandResult},
@@ -11,7 +11,7 @@ use crate::{
 };
 
 #[derive(Args, Clone, Debug)]
-pub(crate) struct OperatorConfigFolderOption {
+pub(crate) struct ClientDirOption {
     /// Directory for an operator's certificates and client.toml [default: ~/.config/quorid]
     #[arg(long, value_name = "DIR")]
     client_dir: Option<PathBuf>,
@@ -23,7 +23,7 @@ pub(crate) struct OperatorCredentialsFolder {
     pub(crate) dir: PathBuf,
 }
 
-impl OperatorConfigFolderOption {
+impl ClientDirOption {
     /// Returns the directory for an operator's files. Fails if it already has the configuration of a client.
     pub(crate) fn begin(&self) -> CommandResult<OperatorCredentialsFolder> {
         let usual = || settings::usual_dir(&|name| env::var_os(name));
@@ -47,8 +47,8 @@ impl OperatorConfigFolderOption {
 
 impl OperatorCredentialsFolder {
     /// Paths of the operator's certificate and private key.
-    pub(crate) fn certificate(&self, name: &str) -> CertificateAndKeyPaths {
-        CertificateAndKeyPaths::named(&self.dir, name)
+    pub(crate) fn certificate(&self, name: &str) -> CertPaths {
+        CertPaths::named(&self.dir, name)
     }
 
     /// Writes `client.toml`, the configuration file that every client command reads. Paths in it are relative to its

@@ -33,14 +33,14 @@ const OPENS_WITHIN: Duration = Duration::from_secs(30);
 
 /// How an installed server was started: by systemd, or as a process in the background.
 #[derive(Debug)]
-pub(crate) enum InstalledServerLaunchMethod {
+pub(crate) enum LaunchMethod {
     Service,
     Process(Child),
     /// An earlier, interrupted run of `quorid join` has started the server.
     Before,
 }
 
-impl InstalledServerLaunchMethod {
+impl LaunchMethod {
     /// Text such as `, as process 123`, for users who want to stop a server that systemd does not run. Empty if systemd
     /// runs the server, or if its process is unknown.
     pub(crate) fn as_process(&self) -> String {
@@ -80,13 +80,13 @@ fn log(installed: &LocalServerInstallation) -> PathBuf {
 
 impl LocalServerInstallation {
     /// Starts the server, unless it runs already. The server continues to run after this command has ended.
-    pub(crate) fn start(&self) -> CommandResult<InstalledServerLaunchMethod> {
+    pub(crate) fn start(&self) -> CommandResult<LaunchMethod> {
         if self.runs {
-            return Ok(InstalledServerLaunchMethod::Before);
+            return Ok(LaunchMethod::Before);
         }
         match is_service(self) {
-            true => start_service().map(|()| InstalledServerLaunchMethod::Service),
-            false => start_process(self).map(InstalledServerLaunchMethod::Process),
+            true => start_service().map(|()| LaunchMethod::Service),
+            false => start_process(self).map(LaunchMethod::Process),
         }
         .map_err(|failure| failure.hint(self.log_command()))
     }

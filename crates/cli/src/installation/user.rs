@@ -8,14 +8,14 @@ const NAME: &str = "quorid";
 
 /// User id and group id of a user of the operating system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct UnixUidAndGid {
+pub(super) struct UnixUser {
     pub(super) id: u32,
     pub(super) group: u32,
 }
 
 /// Finds the user `quorid` of the operating system, or creates it. None if the system has no command to create users;
 /// the server then runs as root.
-pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUidAndGid>> {
+pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUser>> {
     if let Some(user) = known()? {
         return Ok(Some(user));
     }
@@ -42,18 +42,18 @@ pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUidAndGid>
     }
 }
 
-fn known() -> CommandResult<Option<UnixUidAndGid>> {
+fn known() -> CommandResult<Option<UnixUser>> {
     let passwd = fs::read_to_string("/etc/passwd").or_failure(CommandFailure::io, "/etc/passwd")?;
     Ok(user_in(&passwd))
 }
 
-fn user_in(passwd: &str) -> Option<UnixUidAndGid> {
+fn user_in(passwd: &str) -> Option<UnixUser> {
     passwd.lines().find_map(|line| {
         let fields: Vec<_> = line.split(':').collect();
         let [NAME, _, id, group, ..] = fields[..] else {
             return None;
         };
-        Some(UnixUidAndGid {
+        Some(UnixUser {
             id: id.parse().ok()?,
             group: group.parse().ok()?,
         })
@@ -70,7 +70,7 @@ mod tests {
             "root:x:0:0::/root:/bin/sh\nquorid2:x:5:5::/:/bin/sh\nquorid:x:995:990::/:/bin/sh\n";
         assert_eq!(
             user_in(passwd),
-            Some(UnixUidAndGid {
+            Some(UnixUser {
                 id: 995,
                 group: 990
             })

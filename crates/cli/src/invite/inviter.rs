@@ -13,8 +13,8 @@ use quorid_api::{
     },
 };
 use quorid_net::{
-    certs::{self, CertificateFileError, NewCertificateSubject},
-    named_server::ServerNameAndAddresses,
+    certs::{self, CertError, NewCertificateSubject},
+    named_server::NamedServer,
 };
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -22,8 +22,8 @@ use tokio::time::{Instant, sleep};
 
 use super::InviteCommandOptions;
 use crate::{
-    context::CliClientAndOutput,
-    errors::{CliFailureReasonCode, CommandFailure, CommandResult, IntoCommandFailure as _},
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     record::time_of_seconds,
 };
 
@@ -36,7 +36,7 @@ const HOLD_EVERY: Duration = Duration::from_secs(3);
 
 /// An invitation that the running command keeps open at the leader.
 pub(super) struct InviterSession<'a> {
-    context: &'a CliClientAndOutput,
+    context: &'a Context,
     invitation: Invitation,
     invited: Invited,
     /// Directory with the key of the certificate authority, which signs the invited machine's certificate.
@@ -47,12 +47,12 @@ pub(super) struct InviterSession<'a> {
     /// Name of each server in the cluster, and the host at which clients reach it.
     others: Vec<(String, String)>,
     /// The machine that has used the invitation. None if no machine has used it yet.
-    taken: Option<InviteeKeyAndAddress>,
+    taken: Option<Invitee>,
     /// The last request of the invited machine and the answer to it, each authenticated with the invitation's secret.
     answered: (Vec<u8>, Vec<u8>),
 }
 
-struct InviteeKeyAndAddress {
+struct Invitee {
     public_key: Vec<u8>,
     from: String,
 }
@@ -72,7 +72,7 @@ impl<'a> InviterSession<'a> {
         invited: Invited,
         args: &InviteCommandOptions,
         view: &ClusterView,
-        context: &'a CliClientAndOutput,
+        context: &'a Context,
     ) -> CommandResult<Self> {
         let beside = || context.authority_dir().to_owned();
         let authority = args.authority.clone().unwrap_or_else(beside);
@@ -140,7 +140,7 @@ impl<'a> InviterSession<'a> {
     pub(super) async fn certify(&mut self) -> CommandResult<InvitedRequest> {
         loop {
             let (request, from) = self.next_request().await?;
-            let is_theirs = |taken: &InviteeKeyAndAddress| taken.public_key == request.public_key;
+            let is_theirs = |taken: &Invitee| taken.public_key == request.public_key;
             let answer = match request.settled && self.taken.as_ref().is_some_and(is_theirs) {
                 true => match self.unusable_addresses(&request) {
                     None => return Ok(request),
@@ -158,7 +158,7 @@ impl<'a> InviterSession<'a> {
         let Invited::Server(name) = &self.invited else {
             return None;
         };
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: name.clone(),
             client_address: request.client_address.clone(),
             peer_address: request.peer_address.clone(),
@@ -213,7 +213,7 @@ impl<'a> InviterSession<'a> {
         // Restart the invitation's validity period, so that the invited machine has time to
         // complete its installation.
         self.until = Instant::now() + self.valid;
-        self.taken = Some(InviteeKeyAndAddress {
+        self.taken = Some(Invitee {
             public_key: request.public_key.clone(),
             from,
         });
@@ -252,14 +252,13 @@ impl<'a> InviterSession<'a> {
         match &self.taken {
             None => {
                 let why = format!("nobody has used the invitation of {invited} in time");
-                CommandFailure::check_failed(CliFailureReasonCode::Invitation, why)
-                    .hint("invite again")
+                CommandFailure::check_failed(Cause::Invitation, why).hint("invite again")
             }
-            Some(InviteeKeyAndAddress { from, .. }) => {
+            Some(Invitee { from, .. }) => {
                 let why = format!(
                     "{invited} has a certificate, but `quorid join` did not finish at {from}"
                 );
-                CommandFailure::check_failed(CliFailureReasonCode::Invitation, why).hint(format!(
+                CommandFailure::check_failed(Cause::Invitation, why).hint(format!(
                     "quorid cluster revoke {invited}, and then invite again"
                 ))
             }
@@ -336,7 +335,7 @@ pub(crate) fn host_of(address: &str) -> String {
     endpoint.map_or_else(|_| address.to_owned(), |it| it.host().to_owned())
 }
 
-fn unable_to_sign(error: CertificateFileError) -> CommandFailure {
+fn unable_to_sign(error: CertError) -> CommandFailure {
     CommandFailure::usage(format!("cannot sign a certificate here: {error}"))
         .hint("run this where the authority's key is, or name its directory with --authority")
 }

@@ -26,7 +26,7 @@ use tokio_rustls::{
 };
 use tokio_util::codec::Framed;
 
-use crate::errors::{CliFailureReasonCode, CommandFailure, IntoCommandFailure as _};
+use crate::errors::{Cause, CommandFailure, IntoCommandFailure as _};
 
 /// Time-out for the next message of the LDAP server.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -309,7 +309,7 @@ impl LdapConnection {
 }
 
 fn lost(why: String) -> CommandFailure {
-    CommandFailure::unavailable(CliFailureReasonCode::Unreachable, why)
+    CommandFailure::unavailable(Cause::Unreachable, why)
 }
 
 fn everything() -> LdapFilter {

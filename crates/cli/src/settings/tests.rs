@@ -6,7 +6,7 @@ use crate::{errors::CliExitCode, options::CliOutputOptions};
 struct CliSettingsTestFixture {
     dir: tempfile::TempDir,
     env: BTreeMap<&'static str, String>,
-    options: ClusterConnectionCliOptions,
+    options: ConnectionOptions,
 }
 
 impl CliSettingsTestFixture {
@@ -17,7 +17,7 @@ impl CliSettingsTestFixture {
         Self {
             env: BTreeMap::from([("QUORID_CONFIG", path.display().to_string())]),
             dir,
-            options: ClusterConnectionCliOptions::default(),
+            options: ConnectionOptions::default(),
         }
     }
 
@@ -59,7 +59,7 @@ fn flags_override_the_environment_which_overrides_the_file() {
     assert_eq!(settings.format, CliOutputFormat::Text);
     assert_eq!(settings.timeout, Some(Duration::from_secs(2)));
 
-    given.options = ClusterConnectionCliOptions {
+    given.options = ConnectionOptions {
         servers: vec!["flag:1".to_owned()],
         any_server: true,
         user: Some("flag".to_owned()),
@@ -68,7 +68,7 @@ fn flags_override_the_environment_which_overrides_the_file() {
             output: Some(CliOutputFormat::Json),
             ..CliOutputOptions::default()
         },
-        ..ClusterConnectionCliOptions::default()
+        ..ConnectionOptions::default()
     };
     let settings = given.resolve().unwrap();
     assert_eq!(settings.servers, ["flag:1"]);
@@ -194,15 +194,14 @@ fn a_given_file_must_exist_but_the_default_one_need_not() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().display().to_string();
     let env = |name: &str| (name == "HOME").then(|| OsString::from(&home));
-    let settings =
-        ResolvedCliClientSettings::resolve(ClusterConnectionCliOptions::default(), &env).unwrap();
+    let settings = ResolvedCliClientSettings::resolve(ConnectionOptions::default(), &env).unwrap();
     assert_eq!(
         settings.config,
         Some(dir.path().join(".config/quorid/client.toml"))
     );
-    let options = ClusterConnectionCliOptions {
+    let options = ConnectionOptions {
         config: Some(dir.path().join("missing.toml")),
-        ..ClusterConnectionCliOptions::default()
+        ..ConnectionOptions::default()
     };
     let failure = ResolvedCliClientSettings::resolve(options, &env).unwrap_err();
     assert!(

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, path::Path};
 
 use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, AttributeSyntax, AttributeWriteAccessLevel,
-    CustomAttributeDefinition, CustomAttributeProperties, ObjectKind, Schema, SchemaAttribute,
+    AttributeNumber, AttributeProperties, AttributeSyntax, Definition, ObjectKind, ReadAccess,
+    Schema, SchemaAttribute, WriteAccess,
 };
 use serde_json::Value;
 
@@ -89,7 +89,7 @@ fn with_attributes_of_site(directory: &CliTestCluster) -> Schema {
             "--of",
             "accounts,groups",
         ]);
-        let definition = CustomAttributeDefinition::new(CustomAttributeProperties {
+        let definition = Definition::new(AttributeProperties {
             name,
             accounts: true,
             groups: true,
@@ -97,8 +97,8 @@ fn with_attributes_of_site(directory: &CliTestCluster) -> Schema {
             values_max,
             unique: false,
             indexed: false,
-            changed_by: AttributeWriteAccessLevel::Manager,
-            read_by: AttributeReadAccessLevel::Everyone,
+            changed_by: WriteAccess::Manager,
+            read_by: ReadAccess::Everyone,
         });
         let row = definition.expect("a site may add it");
         schema = schema.with(row.numbered(AttributeNumber(number)));

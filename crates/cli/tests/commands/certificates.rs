@@ -11,7 +11,7 @@ use std::{
 
 use quorid_api::{AccountName, Client, ClientConfig, ClientTlsFiles, NewAccount, Read};
 use quorid_lab::testbed::{ParsedServerLogLine, Testbed};
-use quorid_net::certs::CertificateAndKeyPaths;
+use quorid_net::certs::CertPaths;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     task::JoinSet,
@@ -25,13 +25,13 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 impl CliTestCluster {
     /// Issues a certificate with the test cluster's authority, and replaces an earlier certificate for the same name.
-    fn certify(&self, holder: &[&str]) -> CertificateAndKeyPaths {
+    fn certify(&self, holder: &[&str]) -> CertPaths {
         let authority = self.cluster.authority();
         let certificates = authority.parent().expect("a directory");
         let directory = certificates.to_str().expect("text");
         let options = ["--ca", directory, "--force"];
         self.succeed(&[&["cert"], holder, &options].concat());
-        CertificateAndKeyPaths::named(certificates, holder[1])
+        CertPaths::named(certificates, holder[1])
     }
 
     /// Waits until a server process ends by itself. Returns the server's index, and whether the exit code was 0.
@@ -66,7 +66,7 @@ impl CliTestCluster {
     }
 
     /// Creates a client that authenticates with this operator's certificate.
-    fn client_of(&self, files: &CertificateAndKeyPaths) -> Client {
+    fn client_of(&self, files: &CertPaths) -> Client {
         let mut config = self.cluster.client_config().expect("a configuration");
         let tls = ClientTlsFiles {
             ca: self.cluster.authority(),
@@ -207,7 +207,7 @@ struct BackgroundLoadTestClients {
 
 impl BackgroundLoadTestClients {
     /// Starts test clients that trust the certificate authorities which are in the authority file at this moment.
-    fn begin(name: &str, cluster: &Testbed, operator: &CertificateAndKeyPaths) -> Self {
+    fn begin(name: &str, cluster: &Testbed, operator: &CertPaths) -> Self {
         let tls = quorid_api::tls::load(&ClientTlsFiles {
             ca: cluster.authority(),
             cert: Some(operator.certificate.clone()),
@@ -272,7 +272,7 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
     let new = directory.file("new-certs");
     let new_certs = new.to_str().expect("text");
     directory.succeed(&["cert", "ca", "--out", new_certs]);
-    let new_authority = CertificateAndKeyPaths::authority(&new).certificate;
+    let new_authority = CertPaths::authority(&new).certificate;
     let both = [&authority, &new_authority].map(|file| fs::read(file).expect("read"));
     let began = SystemTime::now();
     fs::write(&authority, both.concat()).expect("written");
@@ -292,13 +292,13 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
             "--ca",
             new_certs,
         ]);
-        let made = CertificateAndKeyPaths::named(&new, name);
-        let used = CertificateAndKeyPaths::named(authority.parent().expect("a directory"), name);
+        let made = CertPaths::named(&new, name);
+        let used = CertPaths::named(authority.parent().expect("a directory"), name);
         fs::copy(made.certificate, used.certificate).expect("copied");
         fs::copy(made.key, used.key).expect("copied");
     }
     directory.succeed(&["cert", "operator", "operator", "--ca", new_certs]);
-    let new_operator = CertificateAndKeyPaths::named(&new, "operator");
+    let new_operator = CertPaths::named(&new, "operator");
     directory.all_renewed(began).await;
     let load = BackgroundLoadTestClients::begin("new", &directory.cluster, &new_operator);
     next.end().await;

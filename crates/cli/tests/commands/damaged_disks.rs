@@ -7,9 +7,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_storage::{
-    DataDirectory, RaftLogEntryPayload, RaftLogStorageOptions, ServerStorageBackend as _,
-};
+use quorid_storage::{DataDirectory, Disk as _, LogOptions, LogPayload};
 use tokio::{process::Command, time::timeout};
 
 use crate::directory::{CliTestCluster, program};
@@ -149,15 +147,15 @@ async fn without_a_sync_mark_recover_does_not_promise_that_nothing_is_lost() {
 
 /// Adds a blank entry to the log, after which a second file begins.
 fn begin_second_file(data: &Path) {
-    let options = RaftLogStorageOptions {
+    let options = LogOptions {
         file_bytes: 500,
-        ..RaftLogStorageOptions::default()
+        ..LogOptions::default()
     };
     let disk = DataDirectory::open(data).expect("a data directory");
     let log = disk.open_log(&options).expect("a log");
     let mut at = log.state().last.expect("an entry");
     at.index += 1;
-    let blank = vec![(at, RaftLogEntryPayload::Blank)];
+    let blank = vec![(at, LogPayload::Blank)];
     log.append(blank, Box::new(drop)).expect("appended");
 }
 

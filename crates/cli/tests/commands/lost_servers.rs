@@ -2,9 +2,7 @@
 
 use std::{io, process::Output};
 
-use quorid_storage::{
-    DataDirectory, RaftLogEntryPayload, RaftLogStorageOptions, ServerStorageBackend as _,
-};
+use quorid_storage::{DataDirectory, Disk as _, LogOptions, LogPayload};
 use tokio::{
     process::Command,
     time::{Duration, Instant, timeout},
@@ -95,12 +93,12 @@ async fn the_third_start_that_cannot_apply_the_log_warns_with_the_remedy() {
     {
         let data = directory.cluster.data_dir(0).expect("a local server");
         let disk = DataDirectory::open(&data).expect("a data directory");
-        let log = disk.open_log(&RaftLogStorageOptions::default());
+        let log = disk.open_log(&LogOptions::default());
         let log = log.expect("a log");
         let mut at = log.state().last.expect("an entry");
         at.index += 1;
         // This command ends the server at every start, as one does that needs too much memory.
-        let undecodable = RaftLogEntryPayload::Command(vec![0xff].into());
+        let undecodable = LogPayload::Command(vec![0xff].into());
         let done = Box::new(|synced: io::Result<()>| synced.expect("synced"));
         log.append(vec![(at, undecodable)], done).expect("appended");
     }

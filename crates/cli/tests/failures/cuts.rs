@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorid_api::{AccountName, Client, Error, NewAccount, Read};
-use quorid_lab::testbed::{Testbed, TestbedNetworkPartitionKind};
+use quorid_lab::testbed::{PartitionKind, Testbed};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
 
@@ -32,8 +32,8 @@ const BACK_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TestNetworkPartitionPattern {
     /// The leader's connections to the other servers and to clients are cut, in the directions that
-    /// [`TestbedNetworkPartitionKind`] states.
-    Leader(TestbedNetworkPartitionKind),
+    /// [`PartitionKind`] states.
+    Leader(PartitionKind),
     /// The network connection between the leader and one follower is cut. The other follower
     /// reaches both.
     Bridge,
@@ -47,10 +47,10 @@ enum TestNetworkPartitionPattern {
 impl fmt::Display for TestNetworkPartitionPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Leader(TestbedNetworkPartitionKind::All) => "the leader from everybody",
-            Self::Leader(TestbedNetworkPartitionKind::Peers) => "the leader from the other servers",
-            Self::Leader(TestbedNetworkPartitionKind::In) => "what the leader hears of the others",
-            Self::Leader(TestbedNetworkPartitionKind::Out) => "what the others hear of the leader",
+            Self::Leader(PartitionKind::All) => "the leader from everybody",
+            Self::Leader(PartitionKind::Peers) => "the leader from the other servers",
+            Self::Leader(PartitionKind::In) => "what the leader hears of the others",
+            Self::Leader(PartitionKind::Out) => "what the others hear of the leader",
             Self::Bridge => "the leader from one follower",
             Self::Follower => "a follower from everybody",
             Self::Everyone => "every server from every other",
@@ -67,7 +67,7 @@ impl TestNetworkPartitionPattern {
                 let since = SystemTime::now();
                 let follower = follower_of(cluster, leader);
                 cluster
-                    .cut(follower, TestbedNetworkPartitionKind::All)
+                    .cut(follower, PartitionKind::All)
                     .await
                     .expect("cut");
                 // Wait until the cut-off follower reports that it has lost the leader. From then on
@@ -80,7 +80,7 @@ impl TestNetworkPartitionPattern {
             Self::Everyone => {
                 for server in 0..cluster.len() {
                     cluster
-                        .cut(server, TestbedNetworkPartitionKind::Peers)
+                        .cut(server, PartitionKind::Peers)
                         .await
                         .expect("cut");
                 }
@@ -93,7 +93,7 @@ impl TestNetworkPartitionPattern {
     /// Returns whether clients can still reach the old leader after the other servers have elected
     /// a new one.
     fn leaves_old_leader_reachable(self) -> bool {
-        self.deposes() && self != Self::Leader(TestbedNetworkPartitionKind::All)
+        self.deposes() && self != Self::Leader(PartitionKind::All)
     }
 
     /// Returns whether the leader keeps its majority during the network cut, and so stays in its
@@ -111,37 +111,25 @@ impl TestNetworkPartitionPattern {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs hosts with a network: make hosts-test"]
 async fn a_leader_cut_off_from_everybody() {
-    again_and_again(TestNetworkPartitionPattern::Leader(
-        TestbedNetworkPartitionKind::All,
-    ))
-    .await;
+    again_and_again(TestNetworkPartitionPattern::Leader(PartitionKind::All)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs hosts with a network: make hosts-test"]
 async fn a_leader_cut_off_from_the_servers_that_clients_still_reach() {
-    again_and_again(TestNetworkPartitionPattern::Leader(
-        TestbedNetworkPartitionKind::Peers,
-    ))
-    .await;
+    again_and_again(TestNetworkPartitionPattern::Leader(PartitionKind::Peers)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs hosts with a network: make hosts-test"]
 async fn a_leader_that_is_heard_and_hears_nothing() {
-    again_and_again(TestNetworkPartitionPattern::Leader(
-        TestbedNetworkPartitionKind::In,
-    ))
-    .await;
+    again_and_again(TestNetworkPartitionPattern::Leader(PartitionKind::In)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs hosts with a network: make hosts-test"]
 async fn a_leader_that_hears_and_is_not_heard() {
-    again_and_again(TestNetworkPartitionPattern::Leader(
-        TestbedNetworkPartitionKind::Out,
-    ))
-    .await;
+    again_and_again(TestNetworkPartitionPattern::Leader(PartitionKind::Out)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,13 +2,11 @@
 
 use sha2::{Digest, Sha256};
 
-use super::{
-    Command, GroupMemberEdits, ObjectSelector, Operation, PasswordHashChange, TokenSelector,
-};
-use crate::definition::CustomAttributeProperties;
-use crate::edit::{AttributeEditAction, AttributeValuesEdit};
+use super::{Command, GroupMemberEdits, HashChange, ObjectSelector, Operation, TokenSelector};
+use crate::definition::AttributeProperties;
+use crate::edit::{AttributeEdit, EditAction};
 use crate::model::Revision;
-use crate::revocation::{CertificateHolderName, CertificateRevocationByHolder};
+use crate::revocation::{HolderName, HolderRevocation};
 use crate::sso::LoginPageAppearance;
 use crate::staged::StagedChangeStep;
 use crate::token::{NewTokenSpec, TokenPurpose};
@@ -67,10 +65,10 @@ impl Command {
             } => {
                 hash.tag(2).selector(target).version(*expected_version);
                 hash.edits(edits).tag(match verifier {
-                    PasswordHashChange::Keep => 0,
-                    PasswordHashChange::Set(_) => 1,
-                    PasswordHashChange::Remove => 2,
-                    PasswordHashChange::Rehash(_) => 3,
+                    HashChange::Keep => 0,
+                    HashChange::Set(_) => 1,
+                    HashChange::Remove => 2,
+                    HashChange::Rehash(_) => 3,
                 });
                 hash.each(members, RequestFieldHasher::members)
             }
@@ -100,13 +98,13 @@ impl Command {
             Operation::DefineAttribute { definition } => {
                 hash.tag(5).properties(&definition.properties())
             }
-            Operation::Revoke(CertificateRevocationByHolder {
+            Operation::Revoke(HolderRevocation {
                 holder,
                 issued_until,
             }) => {
                 hash.tag(13).tag(match holder {
-                    CertificateHolderName::Server(_) => 0,
-                    CertificateHolderName::Operator(_) => 1,
+                    HolderName::Server(_) => 0,
+                    HolderName::Operator(_) => 1,
                 });
                 hash.text(holder.name().as_str()).number(issued_until.0)
             }
@@ -219,17 +217,17 @@ impl RequestFieldHasher {
     }
 
     /// Hashes attribute edits sorted by attribute, because the order of edits of different attributes has no meaning.
-    fn edits(&mut self, edits: &[AttributeValuesEdit]) -> &mut Self {
+    fn edits(&mut self, edits: &[AttributeEdit]) -> &mut Self {
         let mut sorted: Vec<_> = edits.iter().collect();
         sorted.sort_by_key(|edit| edit.attribute);
         self.list(&sorted, |hash, edit| {
             hash.bytes(edit.attribute.0.to_be_bytes());
             hash.tag(match edit.action {
-                AttributeEditAction::Add(_) => 1,
-                AttributeEditAction::Remove(_) => 2,
-                AttributeEditAction::Replace(_) => 3,
-                AttributeEditAction::Clear => 4,
-                AttributeEditAction::Assign => 5,
+                EditAction::Add(_) => 1,
+                EditAction::Remove(_) => 2,
+                EditAction::Replace(_) => 3,
+                EditAction::Clear => 4,
+                EditAction::Assign => 5,
             });
             hash.list(edit.action.values(), |hash, value| match value {
                 AttributeValue::Text(text) => hash.tag(1).text(text),
@@ -271,8 +269,8 @@ impl RequestFieldHasher {
         })
     }
 
-    fn properties(&mut self, properties: &CustomAttributeProperties) -> &mut Self {
-        let CustomAttributeProperties {
+    fn properties(&mut self, properties: &AttributeProperties) -> &mut Self {
+        let AttributeProperties {
             name,
             accounts,
             groups,

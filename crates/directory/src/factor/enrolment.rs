@@ -2,27 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    LoginMethod, NewSecondFactor, SecondFactorCredential, SecondFactorKind, has_second_factor,
-};
-use crate::change_record::ObjectChangeRecord;
+use super::{FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, has_second_factor};
+use crate::change_record::ChangeRecord;
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
-use crate::execute::{
-    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
-};
+use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, check_limit, set_version};
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
-use crate::rights::{AuthorizationAction, check_rights};
+use crate::rights::{Action, check_rights};
 use crate::schema::SECOND_FACTORS;
-use crate::token::{
-    AccountToken, TokenCreationOrRevocation, TokenId, TokenPurpose, TokenScope, end_tokens,
-};
+use crate::token::{AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope, end_tokens};
 use crate::value::AttributeValue;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Time after a login in which a person may change their own second factors, in ms.
 const CHANGE_WITHIN_MS: u64 = 30 * 60 * 1_000;
@@ -54,7 +48,7 @@ pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
     })
 }
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Adds second factors to the account of the client's session. An authenticator app replaces the earlier one,
     /// and recovery codes replace the earlier ones.
     pub(crate) fn add_factors(self, factors: &[NewSecondFactor]) -> RuleResult<V> {
@@ -73,7 +67,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         let first = factors.iter().find(|it| is_lasting(it.kind));
         // A form that is sent twice adds nothing, and recovery codes alone are no second factor.
         if factors.iter().any(is_known) || first.is_none() && !has_second_factor(&account) {
-            return Ok(OperationExecutionResult::unchanged(account));
+            return Ok(Execution::unchanged(account));
         }
         let is_replaced =
             |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
@@ -109,7 +103,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             idle_max_ms: None,
             grant: None,
             login: LoginMethod::Password,
-            credential: Some(SecondFactorCredential {
+            credential: Some(FactorCredential {
                 is_unconfirmed: new.credential.is_unconfirmed && !is_confirmed,
                 ..new.credential.clone()
             }),
@@ -140,7 +134,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         match self.principal.account() == Some(account.id) {
             true => check_own_change(view, self.stamp.time, self.principal, &account)?,
             false => {
-                let action = AuthorizationAction::ChangeFactors(&account);
+                let action = Action::ChangeFactors(&account);
                 self.check_rights(action)?;
             }
         }
@@ -151,7 +145,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         if removed.is_empty() {
             return match only {
                 Some(token) => reject(Rejection::TokenNotFound { token }),
-                None => Ok(OperationExecutionResult::unchanged(account)),
+                None => Ok(Execution::unchanged(account)),
             };
         }
         if lasting_kinds(&kept).is_empty() {
@@ -173,7 +167,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
 
 /// Ends the remembered devices of an account, and its sessions and logins to apps except those of the session `kept`.
 /// They began with the password alone, or perhaps with a factor that was stolen.
-fn end_other_logins<V: DirectoryStateReader>(
+fn end_other_logins<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -187,13 +181,13 @@ fn end_other_logins<V: DirectoryStateReader>(
 }
 
 /// Checks that a person changes their own second factors in a browser, shortly after a login.
-fn check_own_change<V: DirectoryStateReader>(
+fn check_own_change<V: StateView>(
     view: &V,
     now: Time,
     principal: &Principal,
     account: &DirectoryObject,
-) -> Result<(), OperationExecutionError<V::Error>> {
-    let action = AuthorizationAction::ChangeFactors(account);
+) -> Result<(), ExecutionError<V::Error>> {
+    let action = Action::ChangeFactors(account);
     check_rights(view, now, principal, action)?;
     let session = match principal {
         Principal::Token { id, .. } => view.token(id)?,
@@ -210,7 +204,7 @@ fn check_own_change<V: DirectoryStateReader>(
             account: account.id,
         }),
     };
-    checked.map_err(OperationExecutionError::Rejected)
+    checked.map_err(ExecutionError::Rejected)
 }
 
 /// Whether a factor of this kind serves many logins. Recovery codes do not.
@@ -241,7 +235,7 @@ impl SecondFactorChanges {
         stamp: ChangeMetadata,
         mut account: DirectoryObject,
         mut events: Vec<StateChangeEvent>,
-    ) -> OperationExecutionResult {
+    ) -> Execution {
         let before = account.clone();
         set_version(&mut account, revision, stamp);
         let kinds = lasting_kinds(self.kept.iter().chain(&self.added)).into_iter();
@@ -250,25 +244,23 @@ impl SecondFactorChanges {
             kinds if kinds.is_empty() => account.attributes.remove(&SECOND_FACTORS),
             kinds => account.attributes.insert(SECOND_FACTORS, kinds),
         };
-        let record = ObjectChangeRecord {
+        let record = ChangeRecord {
             tokens: [history(&self.removed, false), history(&self.added, true)].concat(),
-            ..ObjectChangeRecord::between(Some(&before), &account)
+            ..ChangeRecord::between(Some(&before), &account)
         };
         events.push(StateChangeEvent::ObjectStored(account.clone()));
         let removed = self.removed.iter();
         events.extend(removed.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
         let added = self.added.into_iter().map(Box::new);
         events.extend(added.map(StateChangeEvent::TokenStored));
-        OperationExecutionResult::object(account, record, events)
+        Execution::object(account, record, events)
     }
 }
 
 /// Describes added or removed factors for the history. One entry stands for all recovery codes.
-fn history(factors: &[AccountToken], created: bool) -> Vec<TokenCreationOrRevocation> {
+fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
     let lasts = |token: &&AccountToken| token.second_factor().is_some_and(is_lasting);
     let recovery_code = factors.iter().find(|token| !lasts(token));
     let listed = factors.iter().filter(lasts).chain(recovery_code);
-    listed
-        .map(|it| TokenCreationOrRevocation::of(it, created))
-        .collect()
+    listed.map(|it| TokenEffect::of(it, created)).collect()
 }

@@ -1,21 +1,21 @@
 //! Rules for logins with a second factor.
 
-use super::{LoginMethod, SecondFactorCredential, SecondFactorKind, SecondFactorLogin};
+use super::{FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin};
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, find, reject};
+use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::model::{Revision, Time};
 use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
-use crate::rights::AuthorizationAction;
+use crate::rights::Action;
 use crate::settings::DirectorySetting;
 use crate::token::{AccountToken, TokenId, TokenPurpose, new_token_events};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Longest lock of one-time codes, in ms: ten days.
 const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
     /// password, or names the passkey if the person used nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
@@ -40,7 +40,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
             _ => return Err(refused(id)),
         };
         if method != LoginMethod::Passkey {
-            let action = AuthorizationAction::CreateToken(&account, TokenPurpose::Session);
+            let action = Action::CreateToken(&account, TokenPurpose::Session);
             self.check_rights(action)?;
         }
         let mut events = Vec::new();
@@ -110,7 +110,7 @@ fn use_factor<E>(
     now: Time,
     mut factor: AccountToken,
     SecondFactorLogin { proof, .. }: &SecondFactorLogin,
-) -> Result<StateChangeEvent, OperationExecutionError<E>> {
+) -> Result<StateChangeEvent, ExecutionError<E>> {
     factor.used = Some(factor.rounded_use_time(now));
     let (TokenPurpose::SecondFactor(kind), Some(credential)) =
         (factor.purpose, &mut factor.credential)
@@ -145,16 +145,13 @@ fn use_factor<E>(
     Ok(StateChangeEvent::TokenStored(Box::new(factor)))
 }
 
-fn check_unlocked<E>(
-    credential: &SecondFactorCredential,
-    now: Time,
-) -> Result<(), OperationExecutionError<E>> {
+fn check_unlocked<E>(credential: &FactorCredential, now: Time) -> Result<(), ExecutionError<E>> {
     match credential.active_lock(now) {
         Some(until) => reject(Rejection::CodesLocked { until }),
         None => Ok(()),
     }
 }
 
-fn refused<E>(token: TokenId) -> OperationExecutionError<E> {
-    OperationExecutionError::Rejected(Rejection::FactorRefused { token })
+fn refused<E>(token: TokenId) -> ExecutionError<E> {
+    ExecutionError::Rejected(Rejection::FactorRefused { token })
 }

@@ -1,12 +1,12 @@
 //! Requirements that apps, groups and roles set for the logins of persons.
 
 use crate::id::ObjectId;
-use crate::object::{AttributeSearchIndexKey, DirectoryObject, ObjectKind};
+use crate::object::{DirectoryObject, ObjectKind, SearchKey};
 use crate::rights::{is_member_of_any, roles_of};
 use crate::schema::{AttributeNumber, NEEDS_FRESH_LOGIN, NEEDS_SECOND_FACTOR, SECOND_FACTORS};
 use crate::settings::DirectorySetting;
 use crate::value::AttributeValue;
-use crate::view::DirectoryObjectReader;
+use crate::view::ObjectView;
 
 /// Condition that an app, a group or all roles can set for logins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,13 +28,13 @@ impl LoginRequirement {
 
     /// Whether a group or a role of the account sets the requirement. Services have no second factors, so no requirement
     /// applies to them.
-    pub fn applies_to<O: DirectoryObjectReader>(
+    pub fn applies_to<O: ObjectView>(
         self,
         objects: &O,
         account: &ObjectId,
     ) -> Result<bool, O::Error> {
         let set = AttributeValue::Text("true".to_owned());
-        let groups = objects.indexed(&AttributeSearchIndexKey::of(self.attribute(), &set))?;
+        let groups = objects.indexed(&SearchKey::of(self.attribute(), &set))?;
         let is_required = !groups.is_empty() && is_member_of_any(objects, account, groups)?
             || objects.setting(self.setting_for_roles())? != 0
                 && !roles_of(objects, account)?.is_empty();
@@ -43,7 +43,7 @@ impl LoginRequirement {
     }
 
     /// Whether the requirement holds when this person opens this app.
-    pub fn applies_at_app<O: DirectoryObjectReader>(
+    pub fn applies_at_app<O: ObjectView>(
         self,
         objects: &O,
         account: &ObjectId,

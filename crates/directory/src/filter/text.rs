@@ -4,7 +4,7 @@ use super::{SearchFilter, WildcardTextPattern};
 use crate::model::Time;
 use crate::object::unix_ms;
 use crate::schema::{Schema, SchemaAttribute, UnknownAttributeError};
-use crate::syntax::InvalidAttributeValue;
+use crate::syntax::ValueError;
 use crate::value::AttributeValue;
 
 impl SearchFilter {
@@ -86,7 +86,7 @@ pub enum InvalidSearchFilter {
         /// Name of the attribute with the invalid value.
         attribute: String,
         /// Reason why the value is not valid for the attribute.
-        why: InvalidAttributeValue,
+        why: ValueError,
     },
 }
 

@@ -17,9 +17,9 @@ use crate::members::DirectoryLimit;
 use crate::model::{Revision, Time};
 use crate::sso::{logout_notices, may_open_app, takes_logout_notices};
 use crate::token::{AccountToken, TokenId, TokenPurpose};
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Ends the sessions and grants of an account that became invalid without a command for that account.
     pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
         let events = Logins::of(self.view, self.stamp.time, account)?.end_stale()?;
@@ -28,7 +28,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
 }
 
 /// Whether [`Operation::EndStaleLogins`](crate::Operation::EndStaleLogins) would change anything for this account.
-pub fn has_stale_logins<V: DirectoryStateReader>(
+pub fn has_stale_logins<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -47,7 +47,7 @@ pub(crate) struct Logins<'a, V> {
     announced: Vec<AccountToken>,
 }
 
-impl<'a, V: DirectoryStateReader> Logins<'a, V> {
+impl<'a, V: StateView> Logins<'a, V> {
     pub(crate) fn of(view: &'a V, now: Time, account: &ObjectId) -> Result<Self, V::Error> {
         Ok(Self::new(view, now, *account, view.tokens_of(account)?))
     }

@@ -3,7 +3,7 @@
 use super::{GrantState, Logins, OauthAppGrant};
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
-use crate::execute::{OperationExecution, OperationExecutionError, RuleResult, find, reject};
+use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::factor::{LoginMethod, LoginRequirement};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
@@ -13,9 +13,9 @@ use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
 use crate::sso::{is_app, may_open_app};
 use crate::token::{AccountToken, TokenId, TokenSecretDigest, revocation_events};
-use crate::view::{DirectoryObjectReader, DirectoryStateReader};
+use crate::view::{ObjectView, StateView};
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Records that a device has fetched its tokens. Its code is then used up.
     pub(crate) fn redeem_grant(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
@@ -79,7 +79,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     fn valid_grant(
         &self,
         id: &TokenId,
-    ) -> Result<(AccountToken, OauthAppGrant), OperationExecutionError<V::Error>> {
+    ) -> Result<(AccountToken, OauthAppGrant), ExecutionError<V::Error>> {
         if let Some(token) = self.view.token(id)?
             && let Some(grant) = token.grant.clone()
             && is_grant_valid(self.view, &token, self.stamp.time)?
@@ -97,12 +97,12 @@ fn stored(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
 
 /// Checks a new OAuth grant for an app: the client must be authenticated by the session that the
 /// grant names, and its account must have access to the app. The login of a device must still be pending.
-pub(crate) fn check_new_grant<V: DirectoryStateReader>(
+pub(crate) fn check_new_grant<V: StateView>(
     view: &V,
     now: Time,
     principal: &Principal,
     grant: &OauthAppGrant,
-) -> Result<(), OperationExecutionError<V::Error>> {
+) -> Result<(), ExecutionError<V::Error>> {
     if is_planted(PlantedBug::AppLoginUnchecked) {
         return Ok(());
     }
@@ -135,7 +135,7 @@ pub(crate) fn check_new_grant<V: DirectoryStateReader>(
 }
 
 /// Whether a login had a second factor, or neither the app nor the person needs one.
-fn is_strong_enough<O: DirectoryObjectReader>(
+fn is_strong_enough<O: ObjectView>(
     objects: &O,
     login: LoginMethod,
     account: &ObjectId,
@@ -147,7 +147,7 @@ fn is_strong_enough<O: DirectoryObjectReader>(
 
 /// Whether an app's OAuth grant is still valid: it has not ended, the person may log in
 /// and has access to the app, and the session has not ended unless the grant outlives it.
-pub fn is_grant_valid<O: DirectoryObjectReader>(
+pub fn is_grant_valid<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
     now: Time,

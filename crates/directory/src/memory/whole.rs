@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::InMemoryDirectoryState;
-use crate::deleted::{TombstoneOrReservation, TombstoneOrReservationExpiry};
+use super::MemoryState;
+use crate::deleted::{ExpiringItem, Expiry};
 use crate::members::{GroupMembership, all_groups_of};
 use crate::object::{ObjectKind, UniqueValueKey};
 use crate::recorded::HistoryRecord;
 use crate::staged::StagedChangePhase;
-use crate::view::DirectoryObjectReader as _;
+use crate::view::ObjectView as _;
 
-impl InMemoryDirectoryState {
+impl MemoryState {
     /// Checks the invariants of the directory state. Each unique value belongs to the object that has it. Exactly the
     /// accounts with a password have a password hash. Memberships connect existing objects unless they are suspended,
     /// and no group contains itself. No password is newer than the last change of its account. Times are not checked,
@@ -50,20 +50,14 @@ impl InMemoryDirectoryState {
             assert!(self.tombstones.contains_key(gone), "{gone} is not deleted");
             assert!([membership.group, membership.member].contains(gone));
         }
-        let of_tombstones =
-            self.tombstones
-                .iter()
-                .map(|(id, tombstone)| TombstoneOrReservationExpiry {
-                    time: tombstone.until,
-                    item: TombstoneOrReservation::Tombstone(*id),
-                });
-        let of_names = self
-            .reserved
-            .iter()
-            .map(|(reserved, until)| TombstoneOrReservationExpiry {
-                time: *until,
-                item: TombstoneOrReservation::Reservation(reserved.clone()),
-            });
+        let of_tombstones = self.tombstones.iter().map(|(id, tombstone)| Expiry {
+            time: tombstone.until,
+            item: ExpiringItem::Tombstone(*id),
+        });
+        let of_names = self.reserved.iter().map(|(reserved, until)| Expiry {
+            time: *until,
+            item: ExpiringItem::Reservation(reserved.clone()),
+        });
         assert_eq!(
             of_tombstones.chain(of_names).collect::<BTreeSet<_>>(),
             self.due

@@ -59,7 +59,7 @@ fn every_character_of_the_class_can_be_in_a_login_name() {
         if class.get_value_from_char(character) == DerivedPropertyValue::PValid {
             let name = login_name(&character.to_string());
             let lone = Err(InvalidNameReason::Direction {
-                kind: LoginOrRealNameKind::Login,
+                kind: NameKind::Login,
             });
             assert!(name.is_ok() || name == lone, "{character:?}: {name:?}");
         }

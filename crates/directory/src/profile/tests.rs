@@ -118,61 +118,36 @@ fn greek_and_cherokee_have_the_form_that_readers_expect() {
 #[test]
 fn invalid_login_names_say_which_character_where() {
     for (text, code_point, position, fault) in [
-        ("ana maria", 0x20, 4, InvalidNameCharacterReason::Space),
-        ("ana\u{A0}maria", 0xA0, 4, InvalidNameCharacterReason::Space),
-        ("　ana", 0x20, 1, InvalidNameCharacterReason::Space),
-        ("ana\n", 0x0A, 4, InvalidNameCharacterReason::Control),
-        ("a\u{0}b", 0x00, 2, InvalidNameCharacterReason::Control),
-        ("\u{1B}[31m", 0x1B, 1, InvalidNameCharacterReason::Control),
-        ("a\u{85}", 0x85, 2, InvalidNameCharacterReason::Control),
-        (
-            "a/b",
-            u32::from('/'),
-            2,
-            InvalidNameCharacterReason::Reserved,
-        ),
-        (
-            "a／b",
-            u32::from('/'),
-            2,
-            InvalidNameCharacterReason::Reserved,
-        ),
-        (
-            "login:a",
-            u32::from(':'),
-            6,
-            InvalidNameCharacterReason::Reserved,
-        ),
-        (
-            "a,b",
-            u32::from(','),
-            2,
-            InvalidNameCharacterReason::Reserved,
-        ),
-        (
-            "é*",
-            u32::from('*'),
-            2,
-            InvalidNameCharacterReason::Reserved,
-        ),
-        ("a\u{202E}b", 0x202E, 2, InvalidNameCharacterReason::Class),
-        ("a\u{200B}b", 0x200B, 2, InvalidNameCharacterReason::Class),
-        ("a\u{FE0F}", 0xFE0F, 2, InvalidNameCharacterReason::Class),
-        ("ana☺", 0x263A, 4, InvalidNameCharacterReason::Class),
-        ("a\u{2013}b", 0x2013, 2, InvalidNameCharacterReason::Class),
-        ("Ⅷ", 0x2167, 1, InvalidNameCharacterReason::Class),
-        ("ﬁn", 0xFB01, 1, InvalidNameCharacterReason::Class),
-        ("x²", 0xB2, 2, InvalidNameCharacterReason::Class),
+        ("ana maria", 0x20, 4, CharacterError::Space),
+        ("ana\u{A0}maria", 0xA0, 4, CharacterError::Space),
+        ("　ana", 0x20, 1, CharacterError::Space),
+        ("ana\n", 0x0A, 4, CharacterError::Control),
+        ("a\u{0}b", 0x00, 2, CharacterError::Control),
+        ("\u{1B}[31m", 0x1B, 1, CharacterError::Control),
+        ("a\u{85}", 0x85, 2, CharacterError::Control),
+        ("a/b", u32::from('/'), 2, CharacterError::Reserved),
+        ("a／b", u32::from('/'), 2, CharacterError::Reserved),
+        ("login:a", u32::from(':'), 6, CharacterError::Reserved),
+        ("a,b", u32::from(','), 2, CharacterError::Reserved),
+        ("é*", u32::from('*'), 2, CharacterError::Reserved),
+        ("a\u{202E}b", 0x202E, 2, CharacterError::Class),
+        ("a\u{200B}b", 0x200B, 2, CharacterError::Class),
+        ("a\u{FE0F}", 0xFE0F, 2, CharacterError::Class),
+        ("ana☺", 0x263A, 4, CharacterError::Class),
+        ("a\u{2013}b", 0x2013, 2, CharacterError::Class),
+        ("Ⅷ", 0x2167, 1, CharacterError::Class),
+        ("ﬁn", 0xFB01, 1, CharacterError::Class),
+        ("x²", 0xB2, 2, CharacterError::Class),
         // The Thai vowel SARA AM is refused, because it has a compatibility decomposition.
-        ("น้ำ", 0xE33, 3, InvalidNameCharacterReason::Class),
-        ("𐍁", 0x10341, 1, InvalidNameCharacterReason::Class),
-        ("a\u{200D}b", 0x200D, 2, InvalidNameCharacterReason::Context),
-        ("\u{200C}a", 0x200C, 1, InvalidNameCharacterReason::Context),
-        ("a·b", 0xB7, 2, InvalidNameCharacterReason::Context),
-        ("l·", 0xB7, 2, InvalidNameCharacterReason::Context),
-        ("a\u{378}", 0x378, 2, InvalidNameCharacterReason::Unknown),
+        ("น้ำ", 0xE33, 3, CharacterError::Class),
+        ("𐍁", 0x10341, 1, CharacterError::Class),
+        ("a\u{200D}b", 0x200D, 2, CharacterError::Context),
+        ("\u{200C}a", 0x200C, 1, CharacterError::Context),
+        ("a·b", 0xB7, 2, CharacterError::Context),
+        ("l·", 0xB7, 2, CharacterError::Context),
+        ("a\u{378}", 0x378, 2, CharacterError::Unknown),
     ] {
-        let kind = LoginOrRealNameKind::Login;
+        let kind = NameKind::Login;
         let expected = InvalidNameReason::Character {
             kind,
             code_point,
@@ -195,7 +170,7 @@ fn reserved_characters_are_refused_wherever_they_stand() {
             let refused = matches!(
                 login_name(&text),
                 Err(InvalidNameReason::Character {
-                    fault: InvalidNameCharacterReason::Reserved,
+                    fault: CharacterError::Reserved,
                     ..
                 })
             );
@@ -221,7 +196,7 @@ fn login_names_that_mix_directions_are_refused() {
         assert_eq!(
             refused,
             Err(InvalidNameReason::Direction {
-                kind: LoginOrRealNameKind::Login
+                kind: NameKind::Login
             }),
             "{text:?}"
         );
@@ -248,7 +223,7 @@ fn uuids_are_no_login_names() {
 
 #[test]
 fn bounds_of_login_names_are_in_characters_of_the_normal_form() {
-    let kind = LoginOrRealNameKind::Login;
+    let kind = NameKind::Login;
     for unit in [
         "a",
         "é",
@@ -297,7 +272,7 @@ fn real_names_keep_case_and_lose_superfluous_spaces() {
 
 #[test]
 fn invalid_real_names_say_why() {
-    let kind = LoginOrRealNameKind::Real;
+    let kind = NameKind::Real;
     for empty in ["", " ", "\u{A0}\u{3000}"] {
         assert_eq!(
             real_name(empty),
@@ -306,16 +281,16 @@ fn invalid_real_names_say_why() {
         );
     }
     for (text, code_point, position, fault) in [
-        ("Ana\nMaría", 0x0A, 4, InvalidNameCharacterReason::Control),
-        ("\tAna", 0x09, 1, InvalidNameCharacterReason::Control),
-        ("Ana\u{7F}", 0x7F, 4, InvalidNameCharacterReason::Control),
-        ("A\u{9B}31m", 0x9B, 2, InvalidNameCharacterReason::Control),
-        ("A\u{2028}B", 0x2028, 2, InvalidNameCharacterReason::Space),
-        ("A\u{202E}B", 0x202E, 2, InvalidNameCharacterReason::Class),
-        ("A\u{FEFF}", 0xFEFF, 2, InvalidNameCharacterReason::Class),
-        ("A\u{E000}", 0xE000, 2, InvalidNameCharacterReason::Class),
-        ("\u{200D}A", 0x200D, 1, InvalidNameCharacterReason::Context),
-        ("A\u{378}", 0x378, 2, InvalidNameCharacterReason::Unknown),
+        ("Ana\nMaría", 0x0A, 4, CharacterError::Control),
+        ("\tAna", 0x09, 1, CharacterError::Control),
+        ("Ana\u{7F}", 0x7F, 4, CharacterError::Control),
+        ("A\u{9B}31m", 0x9B, 2, CharacterError::Control),
+        ("A\u{2028}B", 0x2028, 2, CharacterError::Space),
+        ("A\u{202E}B", 0x202E, 2, CharacterError::Class),
+        ("A\u{FEFF}", 0xFEFF, 2, CharacterError::Class),
+        ("A\u{E000}", 0xE000, 2, CharacterError::Class),
+        ("\u{200D}A", 0x200D, 1, CharacterError::Context),
+        ("A\u{378}", 0x378, 2, CharacterError::Unknown),
     ] {
         let expected = InvalidNameReason::Character {
             kind,

@@ -1,21 +1,21 @@
 //! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
 
-use super::{AuthorizationAction, PasswordChangeToAuthorize, Role, roles_of};
-use crate::execute::{OperationExecutionError, reject};
+use super::{Action, PasswordAction, Role, roles_of};
+use crate::execute::{ExecutionError, reject};
 use crate::factor::LoginRequirement;
 use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, Time};
 use crate::rejection::Rejection;
 use crate::token::{AccountToken, TokenId, TokenPurpose, TokenScope};
-use crate::view::DirectoryObjectReader;
+use crate::view::ObjectView;
 
 /// Checks that a client's token is still valid and allows this operation.
-pub(super) fn check_token<O: DirectoryObjectReader>(
+pub(super) fn check_token<O: ObjectView>(
     objects: &O,
     now: Time,
     (id, account): (&TokenId, &ObjectId),
-    action: AuthorizationAction<'_>,
-) -> Result<(), OperationExecutionError<O::Error>> {
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
     let token = match objects.token(id)? {
         Some(token) if token.account == *account && !token.has_ended(objects, now)? => token,
         Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
@@ -39,15 +39,15 @@ pub(super) fn check_token<O: DirectoryObjectReader>(
 
 /// Checks an operation in a session. A person who needs a second factor but logged in without one can only add a factor
 /// and log out.
-fn check_session<O: DirectoryObjectReader>(
+fn check_session<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
-    action: AuthorizationAction<'_>,
-) -> Result<(), OperationExecutionError<O::Error>> {
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
     let account = session.account;
     let is_always_allowed = matches!(
         action,
-        AuthorizationAction::ChangeFactors(target) | AuthorizationAction::RevokeTokens(target) if target.id == account
+        Action::ChangeFactors(target) | Action::RevokeTokens(target) if target.id == account
     );
     let is_allowed = is_always_allowed
         || session.login.is_multi_factor()
@@ -60,12 +60,12 @@ fn check_session<O: DirectoryObjectReader>(
 
 /// Checks an operation with a password reset link. The link allows setting the password of its account. The same
 /// request can also change attributes that owners change, such as the account's name.
-fn check_link<O: DirectoryObjectReader>(
+fn check_link<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
-    action: AuthorizationAction<'_>,
-) -> Result<(), OperationExecutionError<O::Error>> {
-    let sets = matches!(action, AuthorizationAction::Change(target, _, PasswordChangeToAuthorize::Set) if target.id == token.account);
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    let sets = matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == token.account);
     if !sets {
         return reject(Rejection::OutOfScope { needed: None });
     }
@@ -77,10 +77,7 @@ fn check_link<O: DirectoryObjectReader>(
 
 /// Whether the creator of a password reset link still has the right to set the account's password.
 /// If the account has gained a role since, a help desk member could use the link to get that role.
-fn has_entitled_maker<O: DirectoryObjectReader>(
-    objects: &O,
-    link: &AccountToken,
-) -> Result<bool, O::Error> {
+fn has_entitled_maker<O: ObjectView>(objects: &O, link: &AccountToken) -> Result<bool, O::Error> {
     Ok(match &link.created.actor {
         ChangeAuthor::Operator(_) => true,
         ChangeAuthor::Account(id) if *id == link.account => true,
@@ -92,19 +89,16 @@ fn has_entitled_maker<O: DirectoryObjectReader>(
 }
 
 /// Whether the scope of a token allows this operation. The rights of the token's account are checked separately.
-fn check_scope<E>(
-    token: &AccountToken,
-    action: AuthorizationAction<'_>,
-) -> Result<(), OperationExecutionError<E>> {
+fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
     let needed = match action {
-        AuthorizationAction::ReadHistory(_) => Some(TokenScope::Read),
+        Action::ReadHistory(_) => Some(TokenScope::Read),
         // Creating a password reset link also needs the right to set the password, which is checked separately.
-        AuthorizationAction::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
+        Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
         // Only a browser session can authorize a login to an app; a program's access token cannot.
-        AuthorizationAction::CreateToken(_, TokenPurpose::Grant) => {
+        Action::CreateToken(_, TokenPurpose::Grant) => {
             (token.purpose == TokenPurpose::Session).then_some(TokenScope::Read)
         }
-        AuthorizationAction::CreateToken(
+        Action::CreateToken(
             _,
             TokenPurpose::Program
             | TokenPurpose::Session
@@ -113,20 +107,20 @@ fn check_scope<E>(
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice,
         ) => None,
-        AuthorizationAction::Change(target, _, password)
-            if target.id == token.account && password != PasswordChangeToAuthorize::Keep =>
+        Action::Change(target, _, password)
+            if target.id == token.account && password != PasswordAction::Keep =>
         {
             None
         }
-        AuthorizationAction::Delete(target) if target.id == token.account => None,
-        AuthorizationAction::Create(..)
-        | AuthorizationAction::Change(..)
-        | AuthorizationAction::Delete(_)
-        | AuthorizationAction::Restore(_)
-        | AuthorizationAction::ChangeMembers(_)
-        | AuthorizationAction::RevokeTokens(_)
-        | AuthorizationAction::ChangeFactors(_)
-        | AuthorizationAction::Operate => Some(TokenScope::Write),
+        Action::Delete(target) if target.id == token.account => None,
+        Action::Create(..)
+        | Action::Change(..)
+        | Action::Delete(_)
+        | Action::Restore(_)
+        | Action::ChangeMembers(_)
+        | Action::RevokeTokens(_)
+        | Action::ChangeFactors(_)
+        | Action::Operate => Some(TokenScope::Write),
     };
     match needed {
         Some(needed) if token.scope >= needed => Ok(()),

@@ -2,7 +2,7 @@
 //!
 //! The mark is a part of the account, because the history expires, and the stranger can change the password again.
 
-use crate::change_record::PasswordChangeInHistory;
+use crate::change_record::PasswordEffect;
 use crate::command::Principal;
 use crate::factor::has_second_factor;
 use crate::history::DirectoryHistoryReader;
@@ -10,13 +10,13 @@ use crate::level::FeatureLevel;
 use crate::model::ChangeAuthor;
 use crate::object::DirectoryObject;
 use crate::token::TokenPurpose;
-use crate::view::DirectoryStateReader;
+use crate::view::StateView;
 
 /// Number of an account's own changes of its password behind which a stranger is assumed.
 const OWN_PASSWORDS_MAX: usize = 100;
 
 /// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its password.
-pub(crate) fn vouched_after<V: DirectoryStateReader>(
+pub(crate) fn vouched_after<V: StateView>(
     view: &V,
     principal: &Principal,
     account: &DirectoryObject,
@@ -66,7 +66,7 @@ pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
             return Ok(false);
         };
         if record.stamp.actor == ChangeAuthor::Account(account.id)
-            && let PasswordChangeInHistory::Set { before } = record.password
+            && let PasswordEffect::Set { before } = record.password
         {
             version = before;
         } else {

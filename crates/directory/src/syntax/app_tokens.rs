@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::InvalidAttributeValue;
+use super::ValueError;
 
 const MINUTE_MS: u64 = 60 * 1_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -31,9 +31,9 @@ pub fn token_lifetime_ms(text: &str) -> Option<u64> {
 }
 
 /// Normalises a token lifetime: to whole hours if possible, and otherwise to minutes.
-pub(super) fn token_lifetime(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn token_lifetime(text: &str) -> Result<String, ValueError> {
     let expected = "minutes or hours from 1m to 24h, such as 90m or 8h";
-    let lifetime_ms = token_lifetime_ms(text).ok_or(InvalidAttributeValue::Shape { expected })?;
+    let lifetime_ms = token_lifetime_ms(text).ok_or(ValueError::Shape { expected })?;
     Ok(match lifetime_ms % HOUR_MS {
         0 => format!("{}h", lifetime_ms / HOUR_MS),
         _ => format!("{}m", lifetime_ms / MINUTE_MS),
@@ -41,7 +41,7 @@ pub(super) fn token_lifetime(text: &str) -> Result<String, InvalidAttributeValue
 }
 
 /// Normalises the name of a signing algorithm to upper case.
-pub(super) fn signing_algorithm(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn signing_algorithm(text: &str) -> Result<String, ValueError> {
     let (name, expected) = (text.to_ascii_uppercase(), "RS256 or ES256");
     super::shape(SIGNING_ALGORITHMS.contains(&name.as_str()), expected)?;
     Ok(name)

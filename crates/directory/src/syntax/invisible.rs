@@ -1,10 +1,10 @@
 //! Characters that readers cannot see. They get into values when people paste text from documents and web pages.
 
-use super::InvalidAttributeValue;
+use super::ValueError;
 use crate::value::AttributeValue;
 
 /// A directory may have values with invisible characters or U+FFFD from the time when they were accepted.
-impl InvalidAttributeValue {
+impl ValueError {
     /// Returns the text as a value to search for if it was refused only for such a character, otherwise this error.
     pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
         match matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
@@ -60,14 +60,14 @@ pub(super) fn trim(text: &str) -> &str {
 }
 
 /// Refuses a name that would look like another one because of an invisible character or an unusual space.
-pub(super) fn check_visible(name: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn check_visible(name: String) -> Result<String, ValueError> {
     let mut before = ' ';
     for (index, character) in name.chars().enumerate() {
         // The ideographic space is wider than the plain one, and usual in Chinese and Japanese.
         let is_odd_space = character.is_whitespace() && !matches!(character, ' ' | '\u{3000}');
         let has_no_effect = is_joiner_or_selector(character) && before.is_ascii();
         if is_invisible(character) || is_odd_space || has_no_effect {
-            return Err(InvalidAttributeValue::Invisible {
+            return Err(ValueError::Invisible {
                 code_point: character.into(),
                 position: index + 1,
             });
@@ -78,10 +78,10 @@ pub(super) fn check_visible(name: String) -> Result<String, InvalidAttributeValu
 }
 
 /// Refuses a text with the replacement character, which only a failed conversion leaves.
-pub(super) fn check_undamaged(text: &str) -> Result<(), InvalidAttributeValue> {
+pub(super) fn check_undamaged(text: &str) -> Result<(), ValueError> {
     match text.split_once(char::REPLACEMENT_CHARACTER) {
         None => Ok(()),
-        Some((before, _)) => Err(InvalidAttributeValue::Damaged {
+        Some((before, _)) => Err(ValueError::Damaged {
             position: before.chars().count() + 1,
         }),
     }

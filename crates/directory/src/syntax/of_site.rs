@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use super::{AttributeSyntax, InvalidAttributeValue, all, shape, within};
+use super::{AttributeSyntax, ValueError, all, shape, within};
 use crate::id::ObjectId;
 use crate::name::LoginName;
 use crate::value::AttributeValue;
@@ -23,10 +23,10 @@ const SSH_KEY: &str = "a public key such as `ssh-ed25519 AAAA... ana@laptop`, wi
 
 /// Parses a mail address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of
 /// RFC 6531. The domain is checked after its conversion to lower case, which may change its length and characters.
-pub(super) fn mail(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn mail(text: &str) -> Result<String, ValueError> {
     let text = match text.rsplit_once('@') {
         Some((local, domain)) => format!("{local}@{}", domain.to_lowercase().nfc()),
-        None => return Err(InvalidAttributeValue::Shape { expected: MAIL }),
+        None => return Err(ValueError::Shape { expected: MAIL }),
     };
     within(&text, AttributeSyntax::Mail.bytes_max())?;
     // Indic scripts and Thai write vowels and tones as combining marks.
@@ -46,31 +46,31 @@ pub(super) fn mail(text: &str) -> Result<String, InvalidAttributeValue> {
     Ok(text)
 }
 
-pub(super) fn flag(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn flag(text: &str) -> Result<String, ValueError> {
     let text = text.to_ascii_lowercase();
     shape(["true", "false"].contains(&text.as_str()), FLAG)?;
     Ok(text)
 }
 
 /// Parses a time in UTC. A date without a time means the start of that day.
-pub(super) fn time(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn time(text: &str) -> Result<String, ValueError> {
     let whole = match text.len() {
         10 => format!("{text}T00:00:00Z"),
         _ => text.to_owned(),
     };
     match humantime::parse_rfc3339(&whole) {
         Ok(time) => Ok(humantime::format_rfc3339_seconds(time).to_string()),
-        Err(_) => Err(InvalidAttributeValue::Shape { expected: TIME }),
+        Err(_) => Err(ValueError::Shape { expected: TIME }),
     }
 }
 
-pub(super) fn path(text: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn path(text: String) -> Result<String, ValueError> {
     all(&text, PATH, |c| c != ':')?;
     shape(text.starts_with('/'), PATH)?;
     Ok(text)
 }
 
-pub(super) fn gecos(text: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn gecos(text: String) -> Result<String, ValueError> {
     all(&text, GECOS, |c| {
         (c.is_ascii_graphic() || c == ' ') && c != ':'
     })?;
@@ -78,7 +78,7 @@ pub(super) fn gecos(text: String) -> Result<String, InvalidAttributeValue> {
 }
 
 /// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`, however it is written.
-pub(super) fn phone(text: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn phone(text: String) -> Result<String, ValueError> {
     let ascii = text.chars().map(|c| match c {
         '\u{2010}'..='\u{2015}' => '-',
         c if c.is_whitespace() => ' ',
@@ -125,7 +125,7 @@ fn most_preferred(list: &str) -> &str {
 
 /// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`, `zh-Hant-TW`. Also
 /// accepts a POSIX locale such as `pt_BR.UTF-8`, and a list of languages.
-pub(super) fn language(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn language(text: &str) -> Result<String, ValueError> {
     let text = most_preferred(text);
     let text = text.split_once('.').map_or(text, |(locale, _)| locale);
     within(text, AttributeSyntax::Language.bytes_max())?;
@@ -153,7 +153,7 @@ pub(super) fn language(text: &str) -> Result<String, InvalidAttributeValue> {
     Ok(tag)
 }
 
-pub(super) fn zone(text: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn zone(text: String) -> Result<String, ValueError> {
     all(&text, ZONE, |c| {
         c.is_ascii_alphanumeric() || "_+-/".contains(c)
     })?;
@@ -164,7 +164,7 @@ pub(super) fn zone(text: String) -> Result<String, InvalidAttributeValue> {
 
 /// Parses an SSH public key. The key data begins with the key type (RFC 4253, section 6.6), which must match the key
 /// type before the data.
-pub(super) fn ssh_key(text: String) -> Result<String, InvalidAttributeValue> {
+pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let mut fields = text.split_ascii_whitespace();
     let (name, key) = (
         fields.next().unwrap_or_default(),
@@ -179,13 +179,13 @@ pub(super) fn ssh_key(text: String) -> Result<String, InvalidAttributeValue> {
 }
 
 /// Parses the id or the login name of an account. The two cannot be confused, because a UUID is not a valid login name.
-pub(super) fn reference(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     within(text, AttributeSyntax::Reference.bytes_max())?;
     match (text.parse::<ObjectId>(), LoginName::parse(text)) {
         (Ok(id), _) => Ok(id.to_string()),
         (Err(_), Ok(name)) => Ok(name.as_str().to_owned()),
-        (Err(_), Err(_)) => Err(InvalidAttributeValue::Shape {
+        (Err(_), Err(_)) => Err(ValueError::Shape {
             expected: REFERENCE,
         }),
     }

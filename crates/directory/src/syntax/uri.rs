@@ -3,7 +3,7 @@
 //! They only trim white space and normalise nothing else, because the addresses in requests are
 //! compared with them as strings.
 
-use super::{AttributeSyntax, InvalidAttributeValue, all, shape, within};
+use super::{AttributeSyntax, ValueError, all, shape, within};
 
 const REDIRECT_URI: &str =
     "a complete address such as https://app.example.org/callback, without `#` and `*`";
@@ -21,7 +21,7 @@ const REFUSED_SCHEMES: [&str; 7] = [
     "view-source",
 ];
 
-pub(super) fn redirect_uri(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn redirect_uri(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     within(text, AttributeSyntax::RedirectUri.bytes_max())?;
     let is_allowed = |c: char| c.is_ascii_graphic() && !"#*\"<>\\^`{|}".contains(c);
@@ -39,7 +39,7 @@ pub(super) fn redirect_uri(text: &str) -> Result<String, InvalidAttributeValue> 
     Ok(text.to_owned())
 }
 
-pub(super) fn web_address(text: &str) -> Result<String, InvalidAttributeValue> {
+pub(super) fn web_address(text: &str) -> Result<String, ValueError> {
     let text = redirect_uri(text)?;
     let scheme = text.split(':').next().unwrap_or_default();
     shape(is_web(scheme), WEB_ADDRESS)?;

@@ -2,12 +2,10 @@
 
 use std::cmp::Reverse;
 
-use crate::change_record::ObjectChangeRecord;
+use crate::change_record::ChangeRecord;
 use crate::command::{Principal, TokenSelector};
 use crate::event::StateChangeEvent;
-use crate::execute::{
-    OperationExecution, OperationExecutionError, OperationExecutionResult, RuleResult, find, reject,
-};
+use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::factor::{LoginMethod, has_second_factor};
 use crate::grant::Logins;
 use crate::id::ObjectId;
@@ -19,14 +17,14 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
 use crate::settings::DirectorySetting;
 use crate::sso::logout_notices;
-use crate::token::{AccountToken, NewTokenSpec, TokenCreationOrRevocation, TokenId, TokenPurpose};
-use crate::view::DirectoryStateReader;
+use crate::token::{AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose};
+use crate::view::StateView;
 
 /// Minimum time between two password reset links that unauthenticated clients can have mailed to one account, in ms.
 /// Without it, these clients could fill the mailbox.
 const MAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
 
-impl<V: DirectoryStateReader> OperationExecution<'_, V> {
+impl<V: StateView> OperationExecution<'_, V> {
     /// Creates a token for an account and removes the account's expired tokens.
     pub(crate) fn create_token(
         self,
@@ -61,7 +59,7 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
         tokens: &[AccountToken],
     ) -> RuleResult<V> {
         if tokens.is_empty() {
-            return Ok(OperationExecutionResult::unchanged(account));
+            return Ok(Execution::unchanged(account));
         }
         let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
         let changes = tokens.iter().filter_map(|token| change(token, false));
@@ -99,26 +97,26 @@ impl<V: DirectoryStateReader> OperationExecution<'_, V> {
     fn recorded(
         self,
         mut account: DirectoryObject,
-        tokens: Vec<TokenCreationOrRevocation>,
+        tokens: Vec<TokenEffect>,
         mut events: Vec<StateChangeEvent>,
-    ) -> OperationExecutionResult {
+    ) -> Execution {
         if tokens.is_empty() {
             return self.directory_result(None, events);
         }
         let before = account.clone();
         set_version(&mut account, self.revision, self.stamp);
         events.insert(0, StateChangeEvent::ObjectStored(account.clone()));
-        let record = ObjectChangeRecord {
+        let record = ChangeRecord {
             tokens,
-            ..ObjectChangeRecord::between(Some(&before), &account)
+            ..ChangeRecord::between(Some(&before), &account)
         };
-        OperationExecutionResult::object(account, record, events)
+        Execution::object(account, record, events)
     }
 }
 
 /// Whether a new session may have the id of a stored one: the same account logs in again in the same browser. The session
 /// gets a new secret and login time, and the apps that were opened in it keep their access.
-pub(crate) fn continues_session<V: DirectoryStateReader>(
+pub(crate) fn continues_session<V: StateView>(
     view: &V,
     principal: &Principal,
     stored: &AccountToken,
@@ -130,13 +128,13 @@ pub(crate) fn continues_session<V: DirectoryStateReader>(
 }
 
 /// Events that store a new token, and remove the account's expired tokens and those that the new one replaces.
-pub(crate) fn new_token_events<V: DirectoryStateReader>(
+pub(crate) fn new_token_events<V: StateView>(
     view: &V,
     stamp: &ChangeMetadata,
     account: &DirectoryObject,
     new: &NewTokenSpec,
     login: LoginMethod,
-) -> Result<Vec<StateChangeEvent>, OperationExecutionError<V::Error>> {
+) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
     let now = stamp.time;
     let has_own_idle_time =
         new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
@@ -190,7 +188,7 @@ fn replaced_tokens<E>(
     tokens: Vec<AccountToken>,
     new: &NewTokenSpec,
     has_states: bool,
-) -> Result<Vec<TokenId>, OperationExecutionError<E>> {
+) -> Result<Vec<TokenId>, ExecutionError<E>> {
     let now = stamp.time;
     let (mut expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
@@ -261,10 +259,10 @@ fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
 /// Finds the tokens that a request selects, and the account that owns them. Selecting a session
 /// also selects the grants that apps received in that session.
 /// Second factors are never selected: they have their own operations.
-pub(crate) fn find_tokens<V: DirectoryStateReader>(
+pub(crate) fn find_tokens<V: StateView>(
     view: &V,
     named: &TokenSelector,
-) -> Result<(DirectoryObject, Vec<AccountToken>), OperationExecutionError<V::Error>> {
+) -> Result<(DirectoryObject, Vec<AccountToken>), ExecutionError<V::Error>> {
     match named {
         TokenSelector::AllOfAccount(account) => {
             let account = find(view, account)?;
@@ -273,8 +271,7 @@ pub(crate) fn find_tokens<V: DirectoryStateReader>(
             Ok((account, tokens))
         }
         TokenSelector::Id(id) => {
-            let missing =
-                || OperationExecutionError::Rejected(Rejection::TokenNotFound { token: *id });
+            let missing = || ExecutionError::Rejected(Rejection::TokenNotFound { token: *id });
             let token = view.token(id)?.filter(|it| it.second_factor().is_none());
             let token = token.ok_or_else(missing)?;
             let account = view.object(&token.account)?.ok_or_else(missing)?;
@@ -314,7 +311,7 @@ pub(crate) fn revokes_itself(
 }
 
 /// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
-pub fn end_sessions<V: DirectoryStateReader>(
+pub fn end_sessions<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -332,7 +329,7 @@ pub fn end_sessions<V: DirectoryStateReader>(
 }
 
 /// Events that remove the selected tokens of an account, and tell apps about the logins that end.
-pub(crate) fn end_tokens<V: DirectoryStateReader>(
+pub(crate) fn end_tokens<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -344,7 +341,7 @@ pub(crate) fn end_tokens<V: DirectoryStateReader>(
 }
 
 /// Events that revoke these tokens of an account, and tell apps about the logins that end.
-pub(crate) fn revocation_events<V: DirectoryStateReader>(
+pub(crate) fn revocation_events<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -376,7 +373,7 @@ fn removed(id: TokenId) -> StateChangeEvent {
 /// The history record for the creation or revocation of a token. `None` for sessions, logins to
 /// apps, and password reset links that unauthenticated clients requested: any client can read how
 /// often an account changed, so recording these would reveal the account's activity.
-fn change(token: &AccountToken, created: bool) -> Option<TokenCreationOrRevocation> {
+fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
     let is_change = match token.purpose {
         TokenPurpose::Program | TokenPurpose::ClientSecret | TokenPurpose::SecondFactor(_) => true,
         TokenPurpose::PasswordLink => token.created.actor != ChangeAuthor::Unauthenticated,
@@ -385,10 +382,10 @@ fn change(token: &AccountToken, created: bool) -> Option<TokenCreationOrRevocati
         | TokenPurpose::DeviceLogin
         | TokenPurpose::RememberedDevice => false,
     };
-    is_change.then(|| TokenCreationOrRevocation::of(token, created))
+    is_change.then(|| TokenEffect::of(token, created))
 }
 
-fn check_kind<E>(object: &DirectoryObject) -> Result<(), OperationExecutionError<E>> {
+fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
     match object.kind.is_account() {
         true => Ok(()),
         false => reject(Rejection::WrongKind {

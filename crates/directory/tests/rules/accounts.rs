@@ -6,9 +6,9 @@ use crate::support::{
     request_at, set, set_real_name, value, verifier,
 };
 use quorid_directory::{
-    AttributeValue, DirectoryObject, LOGIN_NAME, ObjectChangeKind, ObjectKind, ObjectSelector,
-    Operation, PasswordHashChange, Principal, Rejection, Revision, Role, StateChangeEvent, Time,
-    UniqueValueOwnershipReason,
+    AttributeValue, DirectoryObject, HashChange, LOGIN_NAME, ObjectChangeKind, ObjectKind,
+    ObjectSelector, Operation, OwnershipReason, Principal, Rejection, Revision, Role,
+    StateChangeEvent, Time,
 };
 
 fn account(result: Result<TestCommandObjectChange, Rejection>) -> DirectoryObject {
@@ -21,7 +21,7 @@ fn taken(name: &str, holder: u8) -> Result<TestCommandObjectChange, Rejection> {
         value: value("login_name", name),
         kind: ObjectKind::Person,
         holder: account_id(holder),
-        held: UniqueValueOwnershipReason::Current,
+        held: OwnershipReason::Current,
     })
 }
 
@@ -139,8 +139,8 @@ fn modify_without_difference_changes_neither_account_nor_version() {
     for operation in [
         rename(by_login("ana"), "ANA"),
         set_real_name(by_login("ana"), Some(1), "Someone"),
-        change_verifier(by_login("ana"), PasswordHashChange::Keep),
-        change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("x"))),
+        change_verifier(by_login("ana"), HashChange::Keep),
+        change_verifier(by_login("ana"), HashChange::Set(verifier("x"))),
     ] {
         assert_eq!(account(log.run(operation)), before);
         let of_account =
@@ -278,7 +278,7 @@ fn a_checked_password_is_valid_until_it_changes() {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with_password(1, "ana", "x")).expect("done");
     log.run(rename(by_login("ana"), "anna")).expect("done");
-    let set = change_verifier(by_login("anna"), PasswordHashChange::Set(verifier("y")));
+    let set = change_verifier(by_login("anna"), HashChange::Set(verifier("y")));
     let renewed = account(log.run_as(&logged_in(1, 1), set.clone()));
     assert_eq!(renewed.password_version, Some(Revision(3)));
     let late = log.run_as(&logged_in(1, 1), set);
@@ -288,13 +288,13 @@ fn a_checked_password_is_valid_until_it_changes() {
             account: account_id(1)
         })
     );
-    let remove = change_verifier(by_login("anna"), PasswordHashChange::Remove);
+    let remove = change_verifier(by_login("anna"), HashChange::Remove);
     let removed = account(log.run_as(&logged_in(1, 3), remove));
     assert_eq!(
         (removed.password_version, removed.version),
         (None, Revision(5))
     );
-    let keep = change_verifier(by_login("anna"), PasswordHashChange::Keep);
+    let keep = change_verifier(by_login("anna"), HashChange::Keep);
     log.run_as(&Principal::Unauthenticated, keep)
         .expect("no password needed");
 }
@@ -305,7 +305,7 @@ fn checks_are_in_order_account_right_version_name() {
         target,
         expected_version: Some(Revision(version)),
         edits: vec![set("login_name", "ben")],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: None,
     };
     let mut log = CommandExecutingTestDirectory::new();
@@ -345,7 +345,7 @@ fn rejections_say_which_thing_and_why() {
                 value: AttributeValue::Text("ana".to_owned()),
                 kind: ObjectKind::Person,
                 holder,
-                held: UniqueValueOwnershipReason::Current,
+                held: OwnershipReason::Current,
             },
             [
                 "login name `ana`",

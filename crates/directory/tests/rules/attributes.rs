@@ -5,30 +5,29 @@ use crate::support::{
     create_with_password, delete, logged_in, names, number, set, value,
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeValue, AttributeValuesEdit, DirectoryObject,
-    ObjectKind, ObjectSelector, Operation, Rejection, Revision, SchemaViolation,
-    UniqueValueOwnershipReason,
+    AttributeEdit, AttributeNumber, AttributeValue, DirectoryObject, EditAction, ObjectKind,
+    ObjectSelector, Operation, OwnershipReason, Rejection, Revision, SchemaViolation,
 };
 
 fn edit(
     name: &str,
-    action: fn(Vec<AttributeValue>) -> AttributeEditAction,
+    action: fn(Vec<AttributeValue>) -> EditAction,
     texts: &[&str],
-) -> AttributeValuesEdit {
-    AttributeValuesEdit {
+) -> AttributeEdit {
+    AttributeEdit {
         attribute: number(name),
         action: action(texts.iter().map(|text| value(name, text)).collect()),
     }
 }
 
-fn clear(name: &str) -> AttributeValuesEdit {
-    AttributeValuesEdit {
+fn clear(name: &str) -> AttributeEdit {
+    AttributeEdit {
         attribute: number(name),
-        action: AttributeEditAction::Clear,
+        action: EditAction::Clear,
     }
 }
 
-fn by_operator(name: &str, edits: Vec<AttributeValuesEdit>) -> Operation {
+fn by_operator(name: &str, edits: Vec<AttributeEdit>) -> Operation {
     change(by_login(name), edits)
 }
 
@@ -47,7 +46,7 @@ fn texts(object: &DirectoryObject, name: &str) -> Vec<String> {
 
 #[test]
 fn edits_do_what_they_say_one_after_the_other() {
-    use AttributeEditAction::{Add, Remove, Replace};
+    use EditAction::{Add, Remove, Replace};
     let phone = |action, texts: &[&str]| edit("phone", action, texts);
     for (edits, after) in [
         (vec![], vec!["11", "22"]),
@@ -84,12 +83,8 @@ fn an_edit_that_makes_no_difference_is_no_change() {
         .expect("done");
     for edits in [
         vec![set("mail", "ana@example.org")],
-        vec![edit("mail", AttributeEditAction::Add, &["ANA@example.org"])],
-        vec![edit(
-            "mail",
-            AttributeEditAction::Remove,
-            &["ben@example.org"],
-        )],
+        vec![edit("mail", EditAction::Add, &["ANA@example.org"])],
+        vec![edit("mail", EditAction::Remove, &["ben@example.org"])],
         vec![clear("title")],
     ] {
         let object = log.run(by_operator("ana", edits)).expect("done").object;
@@ -102,9 +97,9 @@ fn schema_violations_are_refused_and_change_nothing() {
     let many: Vec<_> = (10..27).map(|n| n.to_string()).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();
     let newer = AttributeNumber(4_000_000);
-    let with = |attribute, value| AttributeValuesEdit {
+    let with = |attribute, value| AttributeEdit {
         attribute,
-        action: AttributeEditAction::Replace(vec![value]),
+        action: EditAction::Replace(vec![value]),
     };
     let title = number("title");
     for (refused, attribute, violation) in [
@@ -119,12 +114,12 @@ fn schema_violations_are_refused_and_change_nothing() {
             SchemaViolation::Required,
         ),
         (
-            edit("title", AttributeEditAction::Replace, &["one", "two"]),
+            edit("title", EditAction::Replace, &["one", "two"]),
             title,
             SchemaViolation::TooMany { values_max: 1 },
         ),
         (
-            edit("phone", AttributeEditAction::Add, &many),
+            edit("phone", EditAction::Add, &many),
             number("phone"),
             SchemaViolation::TooMany { values_max: 16 },
         ),
@@ -196,7 +191,7 @@ fn no_two_accounts_have_the_same_unique_value() {
             value: value(name, same),
             kind: ObjectKind::Person,
             holder: account_id(1),
-            held: UniqueValueOwnershipReason::Current,
+            held: OwnershipReason::Current,
         };
         assert_eq!(log.run(ben(same)), Err(taken), "{name}");
         log.run(ben(other)).expect("another value is free");
@@ -211,12 +206,8 @@ fn a_value_that_moves_within_an_account_stays_its_own() {
     let mut log = ana_and_ben();
     let mails = ["a@example.org", "b@example.org"];
     let turned = ["b@example.org", "A@example.org"];
-    let replace = |mails: &[&str]| {
-        by_operator(
-            "ana",
-            vec![edit("mail", AttributeEditAction::Replace, mails)],
-        )
-    };
+    let replace =
+        |mails: &[&str]| by_operator("ana", vec![edit("mail", EditAction::Replace, mails)]);
     log.run(replace(&mails)).expect("done");
     let object = log.run(replace(&turned)).expect("done").object;
     assert_eq!(texts(&object, "mail"), turned);
@@ -256,7 +247,7 @@ fn a_disabled_or_expired_account_cannot_log_in() {
 #[test]
 fn the_total_size_of_an_objects_attributes_is_limited() {
     let mut log = ana_and_ben();
-    let described = AttributeValuesEdit::set(
+    let described = AttributeEdit::set(
         number("description"),
         AttributeValue::Text("x".repeat(4_000)),
     );
@@ -264,9 +255,9 @@ fn the_total_size_of_an_objects_attributes_is_limited() {
         .expect("changed");
     let before = log.directory.objects().clone();
     let keys = (0..9).map(|n| AttributeValue::Text(format!("{n}{}", "x".repeat(8_000))));
-    let too_much = AttributeValuesEdit {
+    let too_much = AttributeEdit {
         attribute: number("ssh_public_key"),
-        action: AttributeEditAction::Add(keys.collect()),
+        action: EditAction::Add(keys.collect()),
     };
     let limit = quorid_directory::DirectoryLimit::ObjectBytes;
     let refused = log.run(by_operator("ana", vec![too_much]));

@@ -1,10 +1,10 @@
 //! Tests of deleted objects, which can be restored or erased, and of reserved login names.
 
 use quorid_directory::{
-    CommandOutcome, DirectoryHistoryReader as _, DirectoryLimit, FeatureLevel, GroupMembership,
-    InMemoryDirectoryState, IrreversibleChangeReason, ObjectChangeKind, ObjectChangeRecord,
-    ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation, Principal, Rejection,
-    Revision, Time, UniqueValueOwnershipReason, object_in_first_answer,
+    ChangeRecord, CommandOutcome, DirectoryHistoryReader as _, DirectoryLimit, Effect,
+    FeatureLevel, GroupMembership, Irreversible, MemoryState, ObjectChangeKind, ObjectKind,
+    ObjectSelector, Operation, OwnershipReason, Principal, Rejection, Revision, Time,
+    object_in_first_answer,
 };
 
 use crate::support::{
@@ -52,13 +52,13 @@ fn run_at(
     log: &mut CommandExecutingTestDirectory,
     ms: u64,
     operation: Operation,
-) -> Result<ObjectOrDirectoryChangeSummary, Rejection> {
+) -> Result<Effect, Rejection> {
     let CommandOutcome { result, .. } = log.execute(&command(request_at(ms, 0), ms, operation));
     log.directory.assert_invariants();
     result
 }
 
-fn record(log: &CommandExecutingTestDirectory, revision: u64) -> ObjectChangeRecord {
+fn record(log: &CommandExecutingTestDirectory, revision: u64) -> ChangeRecord {
     let Ok(record) = log.directory.change(Revision(revision));
     record.expect("a record")
 }
@@ -123,7 +123,7 @@ fn a_restored_object_continues_its_history_with_all_earlier_versions() {
     );
     assert_eq!(record(&log, 8).previous, Some(Revision(7)));
     // A retry of the deletion gets the answer to the first attempt.
-    let Ok(ObjectOrDirectoryChangeSummary::Object(change)) = deleted.result else {
+    let Ok(Effect::Object(change)) = deleted.result else {
         panic!("{deleted:?}");
     };
     let Ok(answer) = object_in_first_answer(&log.directory, &change);
@@ -146,7 +146,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
             value: value(name, text),
             kind: ObjectKind::Person,
             holder: account_id(1),
-            held: UniqueValueOwnershipReason::Deleted,
+            held: OwnershipReason::Deleted,
         };
         assert!(taken.to_string().contains("deleted and can be restored"));
         assert_eq!(log.run(ben).map(|made| made.object), Err(taken), "{name}");
@@ -166,7 +166,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     run_at(&mut log, 100 + KEPT + 2, change(by_login("ben"), mail)).expect("free");
     let again = |log: &mut CommandExecutingTestDirectory, ms| run_at(log, ms, create(9, "ana"));
     let refused = again(&mut log, 100 + RESERVED - 1).expect_err("reserved");
-    let held = UniqueValueOwnershipReason::Reserved(Time(START + 100 + RESERVED));
+    let held = OwnershipReason::Reserved(Time(START + 100 + RESERVED));
     assert!(
         matches!(&refused, Rejection::ValueTaken { held: it, .. } if *it == held),
         "{refused:?}"
@@ -202,10 +202,7 @@ fn an_operator_frees_a_name_before_its_time() {
         let ms = log.revision + 1;
         run_at(log, ms, free_name(name))
     };
-    assert_eq!(
-        free(&mut log, "ana"),
-        Ok(ObjectOrDirectoryChangeSummary::Directory)
-    );
+    assert_eq!(free(&mut log, "ana"), Ok(Effect::Directory));
     log.run(create(9, "ana")).expect("free");
     log.run(delete(by_login("ben"))).expect("deleted");
     for name in ["ana", "anna", "ben", "nobody"] {
@@ -267,7 +264,7 @@ fn a_purge_leaves_no_value_of_it_anywhere() {
     for revision in [1, 9, 10] {
         let revision = Revision(revision);
         let refused = log.run(Operation::Revert { revision });
-        let why = IrreversibleChangeReason::Erased;
+        let why = Irreversible::Erased;
         let erased = Rejection::NotReversible { revision, why };
         assert_eq!(refused.map(|made| made.object), Err(erased));
     }
@@ -281,7 +278,7 @@ fn a_retried_purge_gets_the_first_answer() {
     let first = log.execute(&purge);
     let object = log.object.clone();
     assert_eq!(log.execute(&purge), first);
-    let Ok(ObjectOrDirectoryChangeSummary::Object(change)) = first.result else {
+    let Ok(Effect::Object(change)) = first.result else {
         panic!("{first:?}");
     };
     let Ok(again) = object_in_first_answer(&log.directory, &change);
@@ -479,7 +476,7 @@ fn a_freed_name_is_in_no_record_after_a_purge() {
 #[test]
 fn a_directory_at_the_first_level_keeps_no_deleted_objects_or_names() {
     let mut log = CommandExecutingTestDirectory {
-        directory: InMemoryDirectoryState::at_level(FeatureLevel(1)),
+        directory: MemoryState::at_level(FeatureLevel(1)),
         ..CommandExecutingTestDirectory::new()
     };
     log.run(create(1, "ana")).expect("made");

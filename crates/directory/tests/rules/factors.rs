@@ -1,14 +1,13 @@
 //! Tests of second factors: each code and signature is accepted once, wrong codes lock, and who changes factors.
 
 use quorid_directory::{
-    Command, DirectoryLimit, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, FeatureLevel, IrreversibleChangeReason, LoginMethod,
-    LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant, ObjectKind, Operation,
-    PasswordHashChange, Principal, Rejection, RequestId, Revision, Role, SECOND_FACTORS,
-    SchemaViolation, SecondFactorCredential,
+    Command, DirectoryLimit, DirectorySetting, FactorCredential, FeatureLevel, HashChange,
+    Irreversible, LoginMethod, LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant,
+    ObjectKind, ObjectView as _, Operation, Principal, Rejection, RequestId, Revision, Role,
+    SECOND_FACTORS, SchemaViolation,
     SecondFactorKind::{self, Passkey, RecoveryCode, Totp},
-    SecondFactorLogin, SecondFactorProof, SettingChange, StateChangeEvent, Time, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecretDigest, has_confirmed_factor, is_grant_valid,
+    SecondFactorLogin, SecondFactorProof, SettingChange, StateChangeEvent, StateView as _, Time,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, has_confirmed_factor, is_grant_valid,
 };
 
 use crate::support::{
@@ -159,7 +158,7 @@ fn factor(number: u8, kind: SecondFactorKind) -> NewSecondFactor {
         kind,
         label: TokenLabel::default(),
         digest: TokenSecretDigest::from_bytes([number; 32]),
-        credential: SecondFactorCredential::default(),
+        credential: FactorCredential::default(),
     }
 }
 
@@ -327,7 +326,7 @@ fn a_login_that_remembers_its_device_removes_expired_tokens_once() {
 
 #[test]
 fn a_remembered_device_ends_with_a_new_password_a_removed_factor_and_a_reset() {
-    let new_password = change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("z")));
+    let new_password = change_verifier(by_login("ana"), HashChange::Set(verifier("z")));
     for operation in [new_password, remove(Some(PASSKEY)), remove(None)] {
         let mut directory = FactorTestDirectory::enrolled();
         directory.remember_device();
@@ -439,7 +438,7 @@ fn the_list_of_factors_is_neither_edited_nor_undone_nor_restored() {
     let mut directory = FactorTestDirectory::enrolled();
     let revision = Revision(directory.log.revision);
     let undone = directory.run(&operator(), Operation::Revert { revision });
-    let why = IrreversibleChangeReason::Token;
+    let why = Irreversible::Token;
     assert_eq!(undone, Err(Rejection::NotReversible { revision, why }));
 
     let edit = change(by_login("ana"), vec![set("second_factors", "totp")]);
@@ -540,9 +539,9 @@ fn a_password_alone_cannot_have_factors_dropped_by_a_deletion() {
         not_permitted
     );
 
-    let remove_password = change_verifier(by_login("ana"), PasswordHashChange::Remove);
+    let remove_password = change_verifier(by_login("ana"), HashChange::Remove);
     assert_eq!(directory.run(&by_password(), remove_password), Ok(()));
-    let set_password = change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("z")));
+    let set_password = change_verifier(by_login("ana"), HashChange::Set(verifier("z")));
     for operation in [delete(by_login("ana")), set_password] {
         assert_eq!(
             directory.run(&Principal::Unauthenticated, operation),

@@ -2,8 +2,8 @@
 
 use crate::support::{CommandExecutingTestDirectory, by_login, change, create, set};
 use quorid_directory::{
-    AttributeNumber, AttributeValue, DirectoryObject, InMemoryDirectoryState, InvalidSearchFilter,
-    ObjectKind, Schema, SearchFilter, WildcardTextPattern,
+    AttributeNumber, AttributeValue, DirectoryObject, InvalidSearchFilter, MemoryState, ObjectKind,
+    Schema, SearchFilter, WildcardTextPattern,
 };
 
 fn parse(text: &str) -> Result<SearchFilter, InvalidSearchFilter> {
@@ -11,7 +11,7 @@ fn parse(text: &str) -> Result<SearchFilter, InvalidSearchFilter> {
 }
 
 /// Creates a directory with the accounts `ana` (Head of Sales), `ben` (in IT) and `cleo` (without optional attributes).
-fn directory() -> InMemoryDirectoryState {
+fn directory() -> MemoryState {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben"), (3, "cleo")] {
         log.run(create(id, name)).expect("created");
@@ -37,7 +37,7 @@ fn directory() -> InMemoryDirectoryState {
 }
 
 /// Login names of the accounts that match the filter.
-fn found(filter: &SearchFilter, directory: &InMemoryDirectoryState) -> String {
+fn found(filter: &SearchFilter, directory: &MemoryState) -> String {
     let objects = directory.objects().values();
     let found = objects.filter(|object| {
         let Ok(fits) = filter.matches(directory, object);

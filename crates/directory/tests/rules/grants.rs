@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::{prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
 use quorid_directory::{
-    Command, DirectoryObjectReader as _, DirectoryStateReader as _, LoginPageAppearance,
-    NewTokenSpec, OauthAppGrant, ObjectId, ObjectKind, ObjectSelector, Operation, Principal,
-    Revision, SsoConfiguration, StateChangeEvent, Time, TokenId, TokenPurpose, TokenScope,
-    TokenSecretDigest, TokenSelector, has_stale_logins, is_grant_valid,
+    Command, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, Revision, SsoConfiguration,
+    StateChangeEvent, StateView as _, Time, TokenId, TokenPurpose, TokenScope, TokenSecretDigest,
+    TokenSelector, has_stale_logins, is_grant_valid,
 };
 
 use crate::support::{

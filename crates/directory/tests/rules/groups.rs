@@ -5,9 +5,8 @@ use crate::support::{
     create_group, delete, members, names, set, value,
 };
 use quorid_directory::{
-    DirectoryLimit, GroupMemberEdits, ObjectChangeKind, ObjectKind, ObjectSelector, Operation,
-    PasswordHashChange, Principal, Rejection, Revision, SchemaViolation,
-    UniqueValueOwnershipReason, all_groups_of,
+    DirectoryLimit, GroupMemberEdits, HashChange, ObjectChangeKind, ObjectKind, ObjectSelector,
+    Operation, OwnershipReason, Principal, Rejection, Revision, SchemaViolation, all_groups_of,
 };
 
 /// Creates a directory with the accounts `ana` (id 1) and `ben` (id 2) and the groups `staff` (id 11), `dev` (id 12)
@@ -77,7 +76,7 @@ fn describe_with_members(
         target: by_group_name("staff"),
         expected_version: None,
         edits: vec![set("description", text)],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits { add, remove }),
     }
 }
@@ -382,7 +381,7 @@ fn no_two_groups_have_one_name_but_a_group_and_an_account_may() {
         value: value("group_name", "STAFF"),
         kind: ObjectKind::Group,
         holder,
-        held: UniqueValueOwnershipReason::Current,
+        held: OwnershipReason::Current,
     };
     assert!(taken_name.to_string().contains("belongs to group"));
     assert_eq!(taken, Err(taken_name));

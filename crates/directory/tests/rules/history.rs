@@ -8,10 +8,9 @@ use crate::support::{
     request_at, set, value, verifier,
 };
 use quorid_directory::{
-    AttributeValuesChange, DirectoryHistoryReader as _, GroupMemberChange, GroupWithChangedMembers,
-    HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectId, ObjectKind,
-    OutcomeAndHistoryRetention, PasswordChangeInHistory, PasswordHashChange, Revision,
-    object_at_version, object_in_first_answer,
+    AttributeValuesChange, ChangeRecord, DirectoryHistoryReader as _, GroupMemberChange,
+    GroupWithChangedMembers, HashChange, HistoryRecord, ObjectChangeKind, ObjectId, ObjectKind,
+    PasswordEffect, Retention, Revision, object_at_version, object_in_first_answer,
 };
 
 /// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the group `staff` (id 11),
@@ -28,7 +27,7 @@ fn log() -> CommandExecutingTestDirectory {
     log
 }
 
-fn record(log: &CommandExecutingTestDirectory, revision: u64) -> ObjectChangeRecord {
+fn record(log: &CommandExecutingTestDirectory, revision: u64) -> ChangeRecord {
     let Ok(record) = log.directory.change(Revision(revision));
     record.expect("a record")
 }
@@ -58,10 +57,7 @@ fn a_creation_records_attributes_and_author() {
     assert_eq!(record.stamp.actor.to_string(), "operator olga");
     assert_eq!(record.stamp.client.as_str(), "192.0.2.1");
     assert_eq!(record.previous, None);
-    assert_eq!(
-        record.password,
-        PasswordChangeInHistory::Set { before: None }
-    );
+    assert_eq!(record.password, PasswordEffect::Set { before: None });
     let expected = BTreeMap::from([
         (number("login_name"), from_to("login_name", &[], &["ana"])),
         (number("real_name"), from_to("real_name", &[], &["Someone"])),
@@ -87,7 +83,7 @@ fn a_change_records_old_and_new_values_of_changed_attributes() {
         (ObjectChangeKind::Changed, "anna")
     );
     assert_eq!(record.previous, Some(Revision(4)));
-    assert_eq!(record.password, PasswordChangeInHistory::Kept);
+    assert_eq!(record.password, PasswordEffect::Kept);
     let expected = BTreeMap::from([
         (
             number("login_name"),
@@ -105,19 +101,13 @@ fn a_change_records_old_and_new_values_of_changed_attributes() {
 fn a_password_is_recorded_as_kept_set_or_removed_and_no_more() {
     let mut log = log();
     let change = |to| change_verifier(by_login("ana"), to);
-    log.run(change(PasswordHashChange::Set(verifier("secret"))))
+    log.run(change(HashChange::Set(verifier("secret"))))
         .expect("done");
-    log.run(change(PasswordHashChange::Remove)).expect("done");
+    log.run(change(HashChange::Remove)).expect("done");
     let before = Some(Revision(1));
-    assert_eq!(
-        record(&log, 4).password,
-        PasswordChangeInHistory::Set { before }
-    );
+    assert_eq!(record(&log, 4).password, PasswordEffect::Set { before });
     let before = Revision(4);
-    assert_eq!(
-        record(&log, 5).password,
-        PasswordChangeInHistory::Removed { before }
-    );
+    assert_eq!(record(&log, 5).password, PasswordEffect::Removed { before });
     let shown = format!("{:?}", log.directory.changes());
     assert!(!shown.contains("argon2") && !shown.contains("secret"));
 }
@@ -188,10 +178,10 @@ fn the_oldest_changes_are_forgotten_beyond_age_and_size_a_few_with_each_command(
         let name = format!("n{id}");
         log.execute(&command(request_at(ms, id), ms, create(id, &name)));
     };
-    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+    let mut log = CommandExecutingTestDirectory::with(Retention {
         history_ms: 1000,
         forgotten_max: 2,
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     });
     for id in 1..=5 {
         at(&mut log, u64::from(id), id);
@@ -203,9 +193,9 @@ fn the_oldest_changes_are_forgotten_beyond_age_and_size_a_few_with_each_command(
     assert_eq!(revisions(&log), [4, 5, 6, 7], "the one of 4 is not too old");
 
     let one = log.directory.changes().values().map(HistoryRecord::bytes);
-    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+    let mut log = CommandExecutingTestDirectory::with(Retention {
         history_bytes: 3 * one.max().expect("some"),
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     });
     for id in 1..=5 {
         at(&mut log, u64::from(id), id);
@@ -224,11 +214,8 @@ fn a_retry_gets_the_object_as_it_was_in_the_first_answer() {
     );
     let made = log.made(&first).expect("done");
     log.run(rename(by_login("ana"), "anna")).expect("done");
-    log.run(change_verifier(
-        by_login("anna"),
-        PasswordHashChange::Remove,
-    ))
-    .expect("done");
+    log.run(change_verifier(by_login("anna"), HashChange::Remove))
+        .expect("done");
     let told = |log: &mut CommandExecutingTestDirectory| {
         let change = changed(log.execute(&first)).expect("known");
         assert_eq!(log.object, None, "nothing was executed");
@@ -272,9 +259,9 @@ fn every_version_of_an_object_can_be_seen_again() {
         members("staff", vec![by_login("ana"), by_login("ben")], vec![]),
         rename(by_login("ana"), "anna"),
         change(staff(), vec![set("group_name", "crew")]),
-        change_verifier(by_login("anna"), PasswordHashChange::Set(verifier("y"))),
+        change_verifier(by_login("anna"), HashChange::Set(verifier("y"))),
         delete(by_login("ben")),
-        change_verifier(by_login("anna"), PasswordHashChange::Remove),
+        change_verifier(by_login("anna"), HashChange::Remove),
         rename(by_login("anna"), "ana"),
         members("crew", vec![], vec![by_login("ana")]),
     ] {

@@ -10,10 +10,9 @@ use crate::support::{
 };
 use proptest::prelude::*;
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, Command, CommandOutcome, DirectoryStateReader,
-    GroupMemberEdits, InMemoryDirectoryState, NewTokenSpec, ObjectChangeKind, ObjectId, ObjectKind,
-    ObjectOrDirectoryChangeSummary, ObjectSelector, Operation, OutcomeAndHistoryRetention,
-    PasswordHashChange, Principal, Rejection, RequestId, Revision, StateChangeEvent, Time,
+    AttributeEdit, Command, CommandOutcome, EditAction, Effect, GroupMemberEdits, HashChange,
+    MemoryState, NewTokenSpec, ObjectChangeKind, ObjectId, ObjectKind, ObjectSelector, Operation,
+    Principal, Rejection, RequestId, Retention, Revision, StateChangeEvent, StateView, Time,
     TokenPurpose, TokenScope,
 };
 
@@ -22,7 +21,7 @@ const NAMES: [&str; 6] = ["ana", "ANA", "ben", "josé", "JOSE\u{301}", "νίκο
 const GROUPS: [&str; 4] = ["staff", "Staff", "dev", "ops"];
 
 /// Low retention limits, so that the commands of a test remove many outcomes and history records.
-const SMALL: OutcomeAndHistoryRetention = OutcomeAndHistoryRetention {
+const SMALL: Retention = Retention {
     window: 6,
     behind_max_ms: 10,
     forgotten_max: 2,
@@ -60,12 +59,12 @@ fn principals() -> impl Strategy<Value = Principal> {
     ]
 }
 
-fn verifier_changes() -> impl Strategy<Value = PasswordHashChange> {
+fn verifier_changes() -> impl Strategy<Value = HashChange> {
     prop_oneof![
-        Just(PasswordHashChange::Keep),
-        "[xy]".prop_map(|salt| PasswordHashChange::Set(verifier(&salt))),
-        "[xy]".prop_map(|salt| PasswordHashChange::Rehash(verifier(&salt))),
-        Just(PasswordHashChange::Remove),
+        Just(HashChange::Keep),
+        "[xy]".prop_map(|salt| HashChange::Set(verifier(&salt))),
+        "[xy]".prop_map(|salt| HashChange::Rehash(verifier(&salt))),
+        Just(HashChange::Remove),
     ]
 }
 
@@ -74,7 +73,7 @@ fn versions() -> impl Strategy<Value = Option<Revision>> {
 }
 
 /// Generates random edits of every kind, for required, unique and multi-valued attributes and for references.
-fn edits() -> impl Strategy<Value = AttributeValuesEdit> {
+fn edits() -> impl Strategy<Value = AttributeEdit> {
     let named = |name: &'static str, texts: &'static [&'static str]| {
         let values = prop::sample::subsequence(texts, 1..=texts.len().min(2));
         (
@@ -109,14 +108,14 @@ fn edits() -> impl Strategy<Value = AttributeValuesEdit> {
         named("posix_number", &["65536", "65537", "500"]),
         named("role", &["user_manager", "help_desk", "operator"]),
     ];
-    (attribute, 0..8_u8).prop_map(|((attribute, values), action)| AttributeValuesEdit {
+    (attribute, 0..8_u8).prop_map(|((attribute, values), action)| AttributeEdit {
         attribute,
         action: match action {
-            0 => AttributeEditAction::Clear,
-            1 => AttributeEditAction::Remove(values),
-            7 => AttributeEditAction::Assign,
-            2 | 3 => AttributeEditAction::Add(values),
-            _ => AttributeEditAction::Replace(values),
+            0 => EditAction::Clear,
+            1 => EditAction::Remove(values),
+            7 => EditAction::Assign,
+            2 | 3 => EditAction::Add(values),
+            _ => EditAction::Replace(values),
         },
     })
 }
@@ -163,7 +162,7 @@ fn operations() -> impl Strategy<Value = Operation> {
             target,
             expected_version,
             edits: Vec::from_iter(described.map(|text| set("description", &text))),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(GroupMemberEdits { add, remove }),
         },
     );
@@ -268,10 +267,7 @@ fn commands() -> impl Strategy<Value = Vec<Command>> {
 
 /// Checks that the outcome of a command matches its events.
 fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
-    if matches!(
-        outcome.result,
-        Ok(ObjectOrDirectoryChangeSummary::Directory)
-    ) {
+    if matches!(outcome.result, Ok(Effect::Directory)) {
         let objects = |event: &StateChangeEvent| {
             matches!(
                 event,
@@ -472,7 +468,7 @@ proptest! {
     #[test]
     fn state_is_the_same_from_commands_and_from_events(commands in commands()) {
         let mut log = CommandExecutingTestDirectory::with(SMALL);
-        let mut copy = InMemoryDirectoryState::new();
+        let mut copy = MemoryState::new();
         for command in &commands {
             log.execute(command);
             for event in &log.events {

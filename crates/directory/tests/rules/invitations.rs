@@ -1,6 +1,6 @@
 //! Tests of the accounts that wait for a new operator: when they are deleted, and when they stay.
 
-use quorid_directory::{Operation, PasswordHashChange, Principal};
+use quorid_directory::{HashChange, Operation, Principal};
 
 use crate::{
     support::{
@@ -51,7 +51,7 @@ fn the_account_is_deleted_when_its_link_has_expired_or_was_revoked() {
 #[test]
 fn an_account_that_somebody_has_taken_over_stays() {
     for sign_of_use in [
-        change_verifier(by_login(NAME), PasswordHashChange::Set(verifier("own"))),
+        change_verifier(by_login(NAME), HashChange::Set(verifier("own"))),
         rename(by_login(NAME), "olga"),
         set_real_name(by_login(NAME), None, "Olga"),
         Operation::NoteLogin {

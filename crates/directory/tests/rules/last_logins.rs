@@ -1,8 +1,7 @@
 //! Tests of the day of an account's last login.
 
 use quorid_directory::{
-    DirectoryObjectReader as _, FeatureLevel, InMemoryDirectoryState, Operation, Principal, Time,
-    TokenScope,
+    FeatureLevel, MemoryState, ObjectView as _, Operation, Principal, Time, TokenScope,
 };
 
 use crate::{
@@ -16,7 +15,7 @@ use crate::{
 /// Creates a directory with the account `ana`, which has a password and token 1.
 fn log_at(level: FeatureLevel) -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory {
-        directory: InMemoryDirectoryState::at_level(level),
+        directory: MemoryState::at_level(level),
         ..CommandExecutingTestDirectory::new()
     };
     log.run(create_with_password(1, "ana", "x")).expect("made");

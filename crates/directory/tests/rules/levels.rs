@@ -1,13 +1,12 @@
 //! Tests of feature levels: the commands that a directory accepts at each level.
 
 use quorid_directory::{
-    AttributeNumber, AttributeValue, AttributeValuesEdit, CertificateHolderName,
-    CertificateRevocationByHolder, Command, CommonName, CustomAttributeDefinition,
-    DirectoryObjectReader as _, DirectorySetting, DirectoryStateReader as _, FeatureLevel,
-    GroupMemberEdits, InMemoryDirectoryState, LoginPageAppearance, NewTokenSpec, ObjectKind,
-    ObjectOrDirectoryChangeSummary, Operation, PasswordHashChange, Principal, Rejection, Revision,
-    SettingChange, SsoConfiguration, SsoSigningKey, StateChangeEvent, Time, TokenPurpose,
-    TokenScope, TokenSecretDigest, reject_above_level,
+    AttributeEdit, AttributeNumber, AttributeValue, Command, CommonName, Definition,
+    DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,
+    HolderRevocation, LoginPageAppearance, MemoryState, NewTokenSpec, ObjectKind, ObjectView as _,
+    Operation, Principal, Rejection, Revision, SettingChange, SsoConfiguration, SsoSigningKey,
+    StateChangeEvent, StateView as _, Time, TokenPurpose, TokenScope, TokenSecretDigest,
+    reject_above_level,
 };
 
 use crate::{
@@ -29,7 +28,7 @@ fn raise(to: FeatureLevel) -> Operation {
 
 pub(crate) fn log_at(level: FeatureLevel) -> CommandExecutingTestDirectory {
     CommandExecutingTestDirectory {
-        directory: InMemoryDirectoryState::at_level(level),
+        directory: MemoryState::at_level(level),
         ..CommandExecutingTestDirectory::new()
     }
 }
@@ -43,7 +42,7 @@ fn run(
     log: &mut CommandExecutingTestDirectory,
     principal: &Principal,
     operation: Operation,
-) -> Result<ObjectOrDirectoryChangeSummary, Rejection> {
+) -> Result<Effect, Rejection> {
     let ms = log.revision + 1;
     let command = Command {
         principal: principal.clone(),
@@ -59,8 +58,8 @@ fn configure() -> Operation {
 }
 
 fn revoke() -> Operation {
-    Operation::Revoke(CertificateRevocationByHolder {
-        holder: CertificateHolderName::Operator(CommonName::of_certificate("ana")),
+    Operation::Revoke(HolderRevocation {
+        holder: HolderName::Operator(CommonName::of_certificate("ana")),
         issued_until: Time(START),
     })
 }
@@ -84,7 +83,7 @@ fn configure_lockout() -> Operation {
 }
 
 fn define() -> Operation {
-    let definition = CustomAttributeDefinition::new(badge()).expect("as a site may define it");
+    let definition = Definition::new(badge()).expect("as a site may define it");
     Operation::DefineAttribute { definition }
 }
 
@@ -106,7 +105,7 @@ fn describe_with_members() -> Operation {
         target: crate::support::by_group_name("staff"),
         expected_version: None,
         edits: vec![set("description", "All")],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits::default()),
     }
 }
@@ -153,8 +152,8 @@ fn configure_sso_with_key(algorithm: &str) -> Operation {
 }
 
 /// An edit of the first custom attribute.
-fn of_site() -> AttributeValuesEdit {
-    AttributeValuesEdit::set(
+fn of_site() -> AttributeEdit {
+    AttributeEdit::set(
         AttributeNumber(1000),
         AttributeValue::Text("B 7".to_owned()),
     )
@@ -162,8 +161,8 @@ fn of_site() -> AttributeValuesEdit {
 
 /// All kinds of operations, each with the feature level that it needs.
 fn operations() -> Vec<(Operation, FeatureLevel)> {
-    let keep = PasswordHashChange::Remove;
-    let renewed = PasswordHashChange::Rehash(verifier("x"));
+    let keep = HashChange::Remove;
+    let renewed = HashChange::Rehash(verifier("x"));
     vec![
         (create(1, "ana"), FeatureLevel::BASE),
         (create_group(2, "staff"), FeatureLevel::BASE),
@@ -370,13 +369,13 @@ fn the_level_is_raised_by_operators_and_stays() {
         assert_eq!(level(&log), FeatureLevel::BASE);
     }
     let raised = run(&mut log, &operator(), raise(FeatureLevel::SUPPORTED));
-    assert_eq!(raised, Ok(ObjectOrDirectoryChangeSummary::Directory));
+    assert_eq!(raised, Ok(Effect::Directory));
     let to = FeatureLevel::SUPPORTED;
     assert!(log.events.contains(&StateChangeEvent::LevelRaised { to }));
     assert_eq!(level(&log), to);
 
     let again = run(&mut log, &operator(), raise(to));
-    assert_eq!(again, Ok(ObjectOrDirectoryChangeSummary::Directory));
+    assert_eq!(again, Ok(Effect::Directory));
     assert!(!log.events.contains(&StateChangeEvent::LevelRaised { to }));
 }
 
@@ -399,10 +398,7 @@ fn a_request_refused_for_its_level_is_executed_after_the_level_was_raised() {
         "{refused:?}"
     );
     run(&mut log, &operator(), raise(FeatureLevel::SUPPORTED)).expect("raised");
-    assert_eq!(
-        log.execute(&asked).result,
-        Ok(ObjectOrDirectoryChangeSummary::Directory)
-    );
+    assert_eq!(log.execute(&asked).result, Ok(Effect::Directory));
     let Ok(set) = log.directory.setting(DirectorySetting::History);
     assert_eq!(set, 3_600_000);
 }
@@ -413,7 +409,7 @@ fn a_custom_attribute_may_have_the_name_of_a_built_in_one_of_a_higher_level_and_
     let define = || {
         let mut properties = badge();
         properties.name = name.to_owned();
-        let definition = CustomAttributeDefinition::new(properties).expect("a valid definition");
+        let definition = Definition::new(properties).expect("a valid definition");
         Operation::DefineAttribute { definition }
     };
     let refused = run(&mut log_at(FeatureLevel(9)), &operator(), define());
@@ -432,11 +428,11 @@ fn a_custom_attribute_may_have_the_name_of_a_built_in_one_of_a_higher_level_and_
 #[test]
 fn a_renamed_account_keeps_its_default_home_from_level_10_on() {
     use crate::support::{account_id, by_login, change, create, rename};
-    use quorid_directory::{AttributeValuesEdit, HOME, Revision};
+    use quorid_directory::{AttributeEdit, HOME, Revision};
 
     for (level, expected) in [(9, ""), (10, "/home/ana")] {
         let mut log = log_at(FeatureLevel(level));
-        let posix = vec![AttributeValuesEdit::assign_posix_number()];
+        let posix = vec![AttributeEdit::assign_posix_number()];
         for operation in [
             create(1, "ana"),
             change(by_login("ana"), posix),
@@ -462,11 +458,11 @@ fn a_renamed_account_keeps_its_default_home_from_level_10_on() {
 #[test]
 fn hashes_that_older_servers_cannot_verify_need_level_10() {
     use crate::support::{by_login, change_verifier};
-    use quorid_directory::{PasswordHashChange, StoredPasswordHash};
+    use quorid_directory::{HashChange, StoredHash};
 
     for (hash, level) in [("$6$a$b", 1), ("$y$j9T$a$b", 10), ("$wp$2y$10$a", 10)] {
-        let hash = StoredPasswordHash::parse(hash).expect("a hash");
-        let operation = change_verifier(by_login("ana"), PasswordHashChange::Set(hash));
+        let hash = StoredHash::parse(hash).expect("a hash");
+        let operation = change_verifier(by_login("ana"), HashChange::Set(hash));
         assert_eq!(operation.level(), FeatureLevel(level));
     }
 }

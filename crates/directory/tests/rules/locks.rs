@@ -1,8 +1,7 @@
 //! Tests of locks after too many wrong passwords: their effect on an account, and how they end.
 
 use quorid_directory::{
-    Command, DirectoryObject, DirectoryObjectReader as _, Operation, PasswordHashChange, Principal,
-    Rejection, Time,
+    Command, DirectoryObject, HashChange, ObjectView as _, Operation, Principal, Rejection, Time,
 };
 
 use crate::support::{
@@ -62,11 +61,11 @@ fn a_shorter_lock_does_not_end_a_longer_one() {
 
 #[test]
 fn a_new_password_or_clearing_the_attribute_ends_a_lock() {
-    let cleared = quorid_directory::AttributeValuesEdit {
-        action: quorid_directory::AttributeEditAction::Clear,
+    let cleared = quorid_directory::AttributeEdit {
+        action: quorid_directory::EditAction::Clear,
         ..set("locked_until", "2026-12-31")
     };
-    let new = PasswordHashChange::Set(verifier("pepper"));
+    let new = HashChange::Set(verifier("pepper"));
     for lifts in [
         change(by_login("ana"), vec![cleared]),
         change_verifier(by_login("ana"), new),

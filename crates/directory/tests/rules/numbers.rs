@@ -5,13 +5,12 @@ use crate::support::{
     create_group, delete, names, number, purge, set, value,
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, GROUP_NAME, LOGIN_NAME, NUMBERS_FROM,
-    ObjectKind, ObjectSelector, Operation, POSIX_NUMBER, Rejection, SchemaViolation,
-    UniqueValueOwnershipReason,
+    AttributeEdit, AttributeValue, EditAction, GROUP_NAME, LOGIN_NAME, NUMBERS_FROM, ObjectKind,
+    ObjectSelector, Operation, OwnershipReason, POSIX_NUMBER, Rejection, SchemaViolation,
 };
 
 fn assign(target: ObjectSelector) -> Operation {
-    change(target, vec![AttributeValuesEdit::assign_posix_number()])
+    change(target, vec![AttributeEdit::assign_posix_number()])
 }
 
 fn give(target: ObjectSelector, number: &str) -> Operation {
@@ -19,9 +18,9 @@ fn give(target: ObjectSelector, number: &str) -> Operation {
 }
 
 fn take_away(target: ObjectSelector) -> Operation {
-    let edit = AttributeValuesEdit {
+    let edit = AttributeEdit {
         attribute: POSIX_NUMBER,
-        action: AttributeEditAction::Clear,
+        action: EditAction::Clear,
     };
     change(target, vec![edit])
 }
@@ -64,7 +63,7 @@ fn a_new_account_gets_its_number_at_once() {
     let mut log = CommandExecutingTestDirectory::new();
     let edits = [
         names("ana", "Ana"),
-        vec![AttributeValuesEdit::assign_posix_number()],
+        vec![AttributeEdit::assign_posix_number()],
     ]
     .concat();
     let new = Operation::Create {
@@ -108,7 +107,7 @@ fn an_operator_gives_any_number_that_nobody_has() {
         value: value("posix_number", "500"),
         kind: ObjectKind::Person,
         holder: account_id(1),
-        held: UniqueValueOwnershipReason::Current,
+        held: OwnershipReason::Current,
     };
     assert_eq!(log.run(give(by_group_name("staff"), "500")), Err(taken));
     // An object can get its former POSIX number again. Another object can get the number only after the former owner
@@ -155,9 +154,9 @@ fn an_object_with_a_posix_number_needs_a_posix_name() {
 #[test]
 fn only_numbers_are_assigned() {
     let mut log = log();
-    let edit = AttributeValuesEdit {
+    let edit = AttributeEdit {
         attribute: number("title"),
-        action: AttributeEditAction::Assign,
+        action: EditAction::Assign,
     };
     let refused = log.run(change(by_login("ana"), vec![edit]));
     assert!(matches!(

@@ -1,6 +1,6 @@
 //! Tests of password reset links: the clients that can create them, and when they become invalid.
 
-use quorid_directory::{FeatureLevel, Operation, PasswordHashChange, Principal, Rejection, Role};
+use quorid_directory::{FeatureLevel, HashChange, Operation, Principal, Rejection, Role};
 
 use crate::{
     levels::log_at,
@@ -60,7 +60,7 @@ fn a_link_for_a_privileged_account_must_come_from_the_account_or_an_operator() {
         made.result.expect("created");
         give(&mut log, 7, Role::Reader, "ana");
         assert_eq!(ids(&log), [token_id(9)]);
-        let set = change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("new")));
+        let set = change_verifier(by_login("ana"), HashChange::Set(verifier("new")));
         let answer = log.run_as(&with_token(9, 1), set).map(|_| ());
         let token = token_id(9);
         let expected = match is_good {

@@ -5,9 +5,8 @@ use crate::support::{
     create_group, delete, names, number, rename, request_at, set, value,
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, DirectoryObject,
-    DirectoryObjectReader as _, InMemoryDirectoryState, ObjectId, ObjectKind, Operation, Rejection,
-    Schema, SearchFilter,
+    AttributeEdit, AttributeValue, DirectoryObject, EditAction, MemoryState, ObjectId, ObjectKind,
+    ObjectView as _, Operation, Rejection, Schema, SearchFilter,
 };
 
 const NOBODY: &str = "63636363-6363-6363-6363-636363636363";
@@ -87,14 +86,11 @@ fn an_account_that_is_not_there_and_a_group_are_refused_and_nothing_is_changed()
     let mut log = filled();
     for by in ["staff", "cleo", NOBODY, &id(11)] {
         for action in [
-            AttributeEditAction::Add(vec![value("manager", by)]),
-            AttributeEditAction::Replace(vec![value("manager", by)]),
+            EditAction::Add(vec![value("manager", by)]),
+            EditAction::Replace(vec![value("manager", by)]),
         ] {
             let attribute = number("manager");
-            let edits = vec![
-                set("title", "Head"),
-                AttributeValuesEdit { attribute, action },
-            ];
+            let edits = vec![set("title", "Head"), AttributeEdit { attribute, action }];
             let refused = log.run(change(by_login("ana"), edits)).expect_err(by);
             let expected = Rejection::ReferenceInvalid {
                 attribute: attribute.into(),
@@ -133,14 +129,11 @@ fn a_reference_outlives_its_account_and_is_cleared_or_removed_like_others() {
         "what it has already, it may keep"
     );
     for (of, action) in [
-        (
-            "ana",
-            AttributeEditAction::Remove(vec![value("manager", &id(2))]),
-        ),
-        ("gitea", AttributeEditAction::Clear),
+        ("ana", EditAction::Remove(vec![value("manager", &id(2))])),
+        ("gitea", EditAction::Clear),
     ] {
         let attribute = number("manager");
-        let edits = vec![AttributeValuesEdit { attribute, action }];
+        let edits = vec![AttributeEdit { attribute, action }];
         let made = log.run(change(by_login(of), edits)).expect("changed");
         assert!(manager(&made.object).is_empty());
     }
@@ -154,7 +147,7 @@ fn a_search_finds_references_by_login_name_and_uses_the_index() {
     let mut log = filled();
     let asked = vec![set("manager", "ben")];
     log.run(change(by_login("ana"), asked)).expect("changed");
-    let found = |text: &str, directory: &InMemoryDirectoryState| -> Vec<ObjectId> {
+    let found = |text: &str, directory: &MemoryState| -> Vec<ObjectId> {
         let filter = SearchFilter::parse(Schema::builtin(), text).expect("a filter");
         let Ok(filter) = filter.resolved(directory);
         assert!(filter.index_key(directory.schema()).is_some(), "{text}");

@@ -6,16 +6,16 @@ use crate::support::{
     request_at, request_seen, request_timed, set, set_real_name, value, verifier,
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, ClientAddress, Command, ObjectId, ObjectSelector,
-    Operation, OutcomeAndHistoryRetention, PasswordHashChange, Principal, Rejection, RequestId,
-    RequestIdRevisionOrTime, Revision, StateChangeEvent, Time,
+    AttributeEdit, ClientAddress, Command, EditAction, HashChange, ObjectId, ObjectSelector,
+    Operation, Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
+    StateChangeEvent, Time,
 };
 
-const SMALL: OutcomeAndHistoryRetention = OutcomeAndHistoryRetention {
+const SMALL: Retention = Retention {
     window: 3,
     behind_max_ms: 100,
     forgotten_max: 2,
-    ..OutcomeAndHistoryRetention::STANDARD
+    ..Retention::STANDARD
 };
 
 fn rejection(log: &mut CommandExecutingTestDirectory, command: &Command) -> Option<Rejection> {
@@ -133,7 +133,7 @@ fn a_reused_request_id_is_rejected_and_the_rejection_is_not_stored() {
 fn different_operations() -> Vec<Operation> {
     let id = ObjectSelector::AccountId(ObjectId::from_bytes(*b"fourfourfourfour"));
     let with = |edits| change(id.clone(), edits);
-    let phone = |action: fn(_) -> AttributeEditAction| AttributeValuesEdit {
+    let phone = |action: fn(_) -> EditAction| AttributeEdit {
         attribute: number("phone"),
         action: action(vec![value("phone", "12")]),
     };
@@ -141,7 +141,7 @@ fn different_operations() -> Vec<Operation> {
         target: id.clone(),
         expected_version: Some(Revision(version)),
         edits: vec![],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: None,
     };
     vec![
@@ -159,22 +159,16 @@ fn different_operations() -> Vec<Operation> {
         with(vec![set("login_name", "ana")]),
         with(vec![set("real_name", "ana")]),
         with(vec![set("login_name", "ana"), set("real_name", "ana")]),
-        with(vec![phone(AttributeEditAction::Add)]),
-        with(vec![phone(AttributeEditAction::Remove)]),
-        with(vec![phone(AttributeEditAction::Replace)]),
-        with(vec![phone(|_| AttributeEditAction::Clear)]),
-        with(vec![
-            phone(AttributeEditAction::Add),
-            phone(AttributeEditAction::Remove),
-        ]),
-        with(vec![
-            phone(AttributeEditAction::Remove),
-            phone(AttributeEditAction::Add),
-        ]),
+        with(vec![phone(EditAction::Add)]),
+        with(vec![phone(EditAction::Remove)]),
+        with(vec![phone(EditAction::Replace)]),
+        with(vec![phone(|_| EditAction::Clear)]),
+        with(vec![phone(EditAction::Add), phone(EditAction::Remove)]),
+        with(vec![phone(EditAction::Remove), phone(EditAction::Add)]),
         expecting(0),
         expecting(1),
-        change_verifier(id.clone(), PasswordHashChange::Remove),
-        change_verifier(id.clone(), PasswordHashChange::Set(verifier("x"))),
+        change_verifier(id.clone(), HashChange::Remove),
+        change_verifier(id.clone(), HashChange::Set(verifier("x"))),
         change(by_login("ana"), vec![]),
     ]
 }
@@ -197,7 +191,7 @@ fn the_fingerprint_excludes_whatever_a_retry_changes() {
     let id = ObjectSelector::AccountId(account_id(1));
     let mut turned = names("ana", "Someone");
     turned.reverse();
-    let set = |salt| PasswordHashChange::Set(verifier(salt));
+    let set = |salt| HashChange::Set(verifier(salt));
     for (one, other) in [
         (create(1, "ana"), create(2, "ANA")),
         (create(1, "ana"), create_with(1, turned, None)),
@@ -221,10 +215,7 @@ fn fingerprints_stay_the_same_across_versions() {
             .map(|byte| format!("{byte:02x}"))
             .collect::<String>()
     };
-    let change = change_verifier(
-        ObjectSelector::AccountId(account_id(1)),
-        PasswordHashChange::Remove,
-    );
+    let change = change_verifier(ObjectSelector::AccountId(account_id(1)), HashChange::Remove);
     assert_eq!(
         fingerprint(create(1, "ana")),
         "55e56e0437d555ab1cc763b6ca3c1005"
@@ -243,7 +234,7 @@ fn request_ids_begin_with_the_revision_that_was_seen_and_are_in_its_order() {
     for revision in revisions {
         for random in [0, u64::MAX] {
             let request = RequestId::new(Revision(revision), random);
-            let made_at = RequestIdRevisionOrTime::Revision(Revision(revision));
+            let made_at = RequestEpoch::Revision(Revision(revision));
             assert_eq!(request.made_at(), made_at, "{request}");
             assert_eq!(RequestId::from_uuid(request.uuid()), Ok(request));
             assert_eq!(request.to_string().parse(), Ok(request));
@@ -254,7 +245,7 @@ fn request_ids_begin_with_the_revision_that_was_seen_and_are_in_its_order() {
 }
 
 /// Creates a directory with three accounts, at revision 3.
-fn with_three(retention: OutcomeAndHistoryRetention) -> CommandExecutingTestDirectory {
+fn with_three(retention: Retention) -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::with(retention);
     for id in 1..=3 {
         log.run(create(id, &format!("n{id}"))).expect("done");
@@ -265,7 +256,7 @@ fn with_three(retention: OutcomeAndHistoryRetention) -> CommandExecutingTestDire
 #[test]
 fn requests_of_another_directory_are_rejected_and_not_recorded() {
     for (seen, accepted) in [(0, true), (3, true), (4, false), (1 << 40, false)] {
-        let mut log = with_three(OutcomeAndHistoryRetention::STANDARD);
+        let mut log = with_three(Retention::STANDARD);
         let request = request_seen(seen, 0);
         let rejected = rejection(&mut log, &command(request, 0, create(9, "ana")));
         let (seen, revision) = (Revision(seen), Revision(4));
@@ -349,7 +340,7 @@ fn a_request_whose_id_has_a_time_is_executed_once() {
 
 #[test]
 fn a_request_whose_outcome_may_be_forgotten_is_refused_by_its_time() {
-    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+    let mut log = CommandExecutingTestDirectory::with(Retention {
         outcomes_max: 3,
         ..SMALL
     });
@@ -374,7 +365,7 @@ fn a_request_whose_outcome_may_be_forgotten_is_refused_by_its_time() {
 fn a_client_whose_clock_is_far_ahead_is_refused() {
     let (mut log, ahead) = (
         CommandExecutingTestDirectory::new(),
-        OutcomeAndHistoryRetention::STANDARD.ahead_max_ms,
+        Retention::STANDARD.ahead_max_ms,
     );
     for (ms, accepted) in [(ahead, true), (ahead + 1, false)] {
         let id = u8::from(accepted);

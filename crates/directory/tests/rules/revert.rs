@@ -6,9 +6,8 @@ use crate::support::{
     logged_in, members, request_at, set, verifier,
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, DirectoryHistoryReader as _,
-    IrreversibleChangeReason, ObjectChangeKind, ObjectKind, Operation, PasswordHashChange,
-    Rejection, Revision, Role, Schema,
+    AttributeEdit, DirectoryHistoryReader as _, EditAction, HashChange, Irreversible,
+    ObjectChangeKind, ObjectKind, Operation, Rejection, Revision, Role, Schema,
 };
 
 /// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the group `staff` (id 11).
@@ -146,15 +145,12 @@ fn a_creation_is_reverted_only_if_the_object_did_not_change_since() {
 fn passwords_and_deletions_without_a_tombstone_cannot_be_reverted() {
     let mut log = log().that_keeps_nothing();
     let set_password = |salt| {
-        let to = PasswordHashChange::Set(verifier(salt));
+        let to = HashChange::Set(verifier(salt));
         change_verifier(by_login("ana"), to)
     };
     log.run(set_password("y")).expect("5");
     log.run(delete(by_login("ben"))).expect("6");
-    for (revision, why) in [
-        (5, IrreversibleChangeReason::Password),
-        (6, IrreversibleChangeReason::Deletion),
-    ] {
+    for (revision, why) in [(5, Irreversible::Password), (6, Irreversible::Deletion)] {
         let refused = log.run(revert(revision)).expect_err("not reversible");
         let revision = Revision(revision);
         assert_eq!(refused, Rejection::NotReversible { revision, why });
@@ -208,9 +204,9 @@ fn a_retried_revert_is_executed_once() {
     log.run(phone("+351 21")).expect("5");
     let undo = command(request_at(50, 0), 50, revert(5));
     let first = log.execute(&undo);
-    let clear = AttributeValuesEdit {
+    let clear = AttributeEdit {
         attribute: Schema::builtin().by_name("phone").expect("one").number,
-        action: AttributeEditAction::Clear,
+        action: EditAction::Clear,
     };
     log.run(change(by_login("ana"), vec![clear])).expect("done");
     assert_eq!(log.execute(&undo), first);

@@ -3,11 +3,11 @@
 use std::{cell::Cell, collections::BTreeSet, convert::Infallible};
 
 use quorid_directory::{
-    AccountToken, AttributeSearchIndexKey, ChangeAuthor, Command, DirectoryLimit, DirectoryObject,
-    DirectoryObjectReader, DirectorySetting, GroupMemberEdits, GroupMembership,
-    InMemoryDirectoryState, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation,
-    PasswordHashChange, Principal, Rejection, Revision, Role, Schema, StateChangeEvent, TokenId,
-    TokenPurpose, TokenScope, Tombstone, UniqueValueKey, all_groups_of, roles_of,
+    AccountToken, ChangeAuthor, Command, DirectoryLimit, DirectoryObject, DirectorySetting,
+    GroupMemberEdits, GroupMembership, HashChange, MemoryState, NewTokenSpec, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView, Operation, Principal, Rejection, Revision, Role, Schema, SearchKey,
+    StateChangeEvent, TokenId, TokenPurpose, TokenScope, Tombstone, UniqueValueKey, all_groups_of,
+    roles_of,
 };
 
 use crate::support::{
@@ -79,7 +79,7 @@ fn log() -> CommandExecutingTestDirectory {
 fn create_object(
     id: u8,
     kind: ObjectKind,
-    edits: Vec<quorid_directory::AttributeValuesEdit>,
+    edits: Vec<quorid_directory::AttributeEdit>,
 ) -> Operation {
     Operation::Create {
         id: account_id(id),
@@ -125,8 +125,8 @@ fn password_link() -> NewTokenSpec {
     }
 }
 
-fn new_password() -> PasswordHashChange {
-    PasswordHashChange::Set(verifier("y"))
+fn new_password() -> HashChange {
+    HashChange::Set(verifier("y"))
 }
 
 /// A row of the rights table: name of the operation, number of the target account if it can log in, the operation, and
@@ -210,13 +210,13 @@ fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
             (
                 "no password",
                 itself,
-                change_verifier(target.clone(), PasswordHashChange::Remove),
+                change_verifier(target.clone(), HashChange::Remove),
                 all,
             ),
             (
                 "nothing",
                 itself,
-                change_verifier(target.clone(), PasswordHashChange::Keep),
+                change_verifier(target.clone(), HashChange::Keep),
                 all,
             ),
             ("deletion", itself, delete(target), all),
@@ -346,7 +346,7 @@ fn is_for_no_token(operation: &Operation, account: usize) -> bool {
         target, verifier, ..
     } = operation
     {
-        return *target == itself && *verifier != PasswordHashChange::Keep;
+        return *target == itself && *verifier != HashChange::Keep;
     }
     // With a token, a client can create password reset links only for other accounts.
     if let Operation::CreateToken { account, token } = operation {
@@ -415,7 +415,7 @@ fn check(table: Vec<AuthorizationTestCase>, log: impl Fn() -> CommandExecutingTe
 
 /// A directory that counts the group memberships that the rules read from it.
 struct ReadCountingTestDirectory<'d> {
-    directory: &'d InMemoryDirectoryState,
+    directory: &'d MemoryState,
     read: Cell<usize>,
 }
 
@@ -426,7 +426,7 @@ impl ReadCountingTestDirectory<'_> {
     }
 }
 
-impl DirectoryObjectReader for ReadCountingTestDirectory<'_> {
+impl ObjectView for ReadCountingTestDirectory<'_> {
     type Error = Infallible;
 
     fn schema(&self) -> &Schema {
@@ -449,7 +449,7 @@ impl DirectoryObjectReader for ReadCountingTestDirectory<'_> {
         Ok(self.count(self.directory.nested_groups(group)?))
     }
 
-    fn indexed(&self, key: &AttributeSearchIndexKey) -> Result<Vec<ObjectId>, Infallible> {
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Infallible> {
         Ok(self.count(self.directory.indexed(key)?))
     }
 
@@ -546,7 +546,7 @@ fn a_refusal_for_missing_rights_reveals_no_version_and_stores_no_outcome() {
             target: target.clone(),
             expected_version,
             edits: vec![set("real_name", "X")],
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: None,
         },
         Operation::Delete {
@@ -557,7 +557,7 @@ fn a_refusal_for_missing_rights_reveals_no_version_and_stores_no_outcome() {
             target: group,
             expected_version,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(GroupMemberEdits {
                 add: vec![by_login("xena")],
                 remove: Vec::new(),

@@ -5,8 +5,7 @@ use crate::support::{
     members, set, verifier,
 };
 use quorid_directory::{
-    AuthorizationAction, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, Time,
-    authorize,
+    Action, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, Time, authorize,
 };
 
 fn create_service(id: u8, name: &str) -> Operation {
@@ -69,7 +68,7 @@ fn only_user_managers_create_services_and_unauthenticated_clients_cannot_change_
         members: Vec::new(),
     };
     let made = log.run(unguarded).expect("created").object;
-    let action = AuthorizationAction::Delete(&made);
+    let action = Action::Delete(&made);
     let Ok(may) = authorize(&log.directory, Time(0), &Principal::Unauthenticated, action);
     assert_eq!(
         may,

@@ -1,9 +1,9 @@
 //! Tests of the directory's settings: the clients that can change them, and the effect.
 
 use quorid_directory::{
-    Command, DirectoryHistoryReader as _, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryWideChange, FeatureLevel, HistoryRecord, ObjectOrDirectoryChangeSummary, Operation,
-    Principal, Rejection, Revision, Role, SettingChange, SettingValueBeforeAndAfter,
+    Command, DirectoryHistoryReader as _, DirectorySetting, DirectoryWideChange, Effect,
+    FeatureLevel, HistoryRecord, ObjectView as _, Operation, Principal, Rejection, Revision, Role,
+    SettingChange, SettingDiff,
 };
 
 use crate::levels::log_at;
@@ -33,10 +33,7 @@ fn a_setting_has_its_default_until_it_is_set_and_after_it_is_reset() {
         (3, None, default),
     ] {
         let outcome = log.execute(&configure(request, value));
-        assert_eq!(
-            outcome.result,
-            Ok(ObjectOrDirectoryChangeSummary::Directory)
-        );
+        assert_eq!(outcome.result, Ok(Effect::Directory));
         assert_eq!(history_ms(&log), expected);
     }
 }
@@ -50,10 +47,7 @@ fn a_retry_of_an_older_change_leaves_a_newer_one() {
         configure(1, Some(HOUR_MS)),
     ] {
         let outcome = log.execute(&command);
-        assert_eq!(
-            outcome.result,
-            Ok(ObjectOrDirectoryChangeSummary::Directory)
-        );
+        assert_eq!(outcome.result, Ok(Effect::Directory));
     }
     assert_eq!(history_ms(&log), 2 * HOUR_MS);
 }
@@ -77,7 +71,7 @@ fn a_change_of_settings_is_recorded_with_the_values_before_and_after() {
         });
         let setting = DirectorySetting::History;
         let expected = expected.map(|(before, after)| {
-            let record = SettingValueBeforeAndAfter {
+            let record = SettingDiff {
                 setting,
                 before,
                 after,

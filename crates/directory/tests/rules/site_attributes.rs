@@ -6,14 +6,13 @@ use crate::support::{
     operator, request_at,
 };
 use quorid_directory::{
-    AttributeNumber, AttributeReadAccessLevel, AttributeValue, AttributeValuesEdit,
-    AttributeWriteAccessLevel, CustomAttributeDefinition, CustomAttributeProperties,
-    DirectoryLimit, DirectoryObjectReader as _, FeatureLevel, InvalidAttributeDefinition,
-    ObjectOrDirectoryChangeSummary, Operation, Principal, Rejection, Schema, SchemaViolation,
+    AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue, Definition,
+    DirectoryLimit, Effect, FeatureLevel, InvalidAttributeDefinition, ObjectView as _, Operation,
+    Principal, ReadAccess, Rejection, Schema, SchemaViolation, WriteAccess,
 };
 
-pub(crate) fn badge() -> CustomAttributeProperties {
-    CustomAttributeProperties {
+pub(crate) fn badge() -> AttributeProperties {
+    AttributeProperties {
         name: "badge_number".to_owned(),
         accounts: true,
         groups: false,
@@ -21,13 +20,13 @@ pub(crate) fn badge() -> CustomAttributeProperties {
         values_max: 1,
         unique: true,
         indexed: false,
-        changed_by: AttributeWriteAccessLevel::Operator,
-        read_by: AttributeReadAccessLevel::Staff,
+        changed_by: WriteAccess::Operator,
+        read_by: ReadAccess::Staff,
     }
 }
 
-fn named(name: &str) -> CustomAttributeProperties {
-    CustomAttributeProperties {
+fn named(name: &str) -> AttributeProperties {
+    AttributeProperties {
         name: name.to_owned(),
         ..badge()
     }
@@ -36,9 +35,9 @@ fn named(name: &str) -> CustomAttributeProperties {
 fn define(
     log: &mut CommandExecutingTestDirectory,
     principal: &Principal,
-    properties: CustomAttributeProperties,
+    properties: AttributeProperties,
 ) -> Result<(), Rejection> {
-    let definition = CustomAttributeDefinition::new(properties).expect("a site may add it");
+    let definition = Definition::new(properties).expect("a site may add it");
     let ms = log.revision + 1;
     let mut command = command(
         request_at(ms, 0),
@@ -47,14 +46,14 @@ fn define(
     );
     command.principal = principal.clone();
     match log.execute(&command).result {
-        Ok(ObjectOrDirectoryChangeSummary::Directory) => Ok(()),
-        Ok(ObjectOrDirectoryChangeSummary::Object(_)) => panic!("no object was changed"),
+        Ok(Effect::Directory) => Ok(()),
+        Ok(Effect::Object(_)) => panic!("no object was changed"),
         Err(rejection) => Err(rejection),
     }
 }
 
-fn set(number: u32, text: &str) -> AttributeValuesEdit {
-    AttributeValuesEdit::set(
+fn set(number: u32, text: &str) -> AttributeEdit {
+    AttributeEdit::set(
         AttributeNumber(number),
         AttributeValue::Text(text.to_owned()),
     )
@@ -156,7 +155,7 @@ fn invalid_attribute_definitions_are_refused_with_the_reason() {
         "b\u{e4}dge",
         long.as_str(),
     ] {
-        let error = CustomAttributeDefinition::new(named(name)).expect_err(name);
+        let error = Definition::new(named(name)).expect_err(name);
         assert!(
             matches!(error, InvalidAttributeDefinition::Name { .. }),
             "{name}: {error}"
@@ -171,45 +170,45 @@ fn invalid_attribute_definitions_are_refused_with_the_reason() {
         "number",
         "",
     ] {
-        let asked = CustomAttributeProperties {
+        let asked = AttributeProperties {
             syntax: syntax.to_owned(),
             ..badge()
         };
-        let error = CustomAttributeDefinition::new(asked).expect_err(syntax);
+        let error = Definition::new(asked).expect_err(syntax);
         assert!(
             matches!(error, InvalidAttributeDefinition::Syntax { .. }),
             "{syntax}: {error}"
         );
     }
     for values_max in [0, 257] {
-        let asked = CustomAttributeProperties {
+        let asked = AttributeProperties {
             values_max,
             ..badge()
         };
         assert_eq!(
-            CustomAttributeDefinition::new(asked),
+            Definition::new(asked),
             Err(InvalidAttributeDefinition::ValuesMax { values_max })
         );
     }
     for (unique, indexed) in [(true, false), (false, true)] {
-        let asked = CustomAttributeProperties {
+        let asked = AttributeProperties {
             syntax: "text".to_owned(),
             unique,
             indexed,
             ..badge()
         };
         assert_eq!(
-            CustomAttributeDefinition::new(asked),
+            Definition::new(asked),
             Err(InvalidAttributeDefinition::TooLong { syntax: "text" })
         );
     }
-    let asked = CustomAttributeProperties {
+    let asked = AttributeProperties {
         accounts: false,
         groups: false,
         ..badge()
     };
     assert_eq!(
-        CustomAttributeDefinition::new(asked),
+        Definition::new(asked),
         Err(InvalidAttributeDefinition::Kinds)
     );
 }

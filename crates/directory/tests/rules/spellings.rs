@@ -1,8 +1,8 @@
 //! Tests of login names and mail addresses that have several spellings.
 
 use quorid_directory::{
-    AttributeEditAction, AttributeValuesEdit, FeatureLevel, MAIL, Operation, Rejection,
-    SearchFilter, StateChangeEvent, WildcardTextPattern,
+    AttributeEdit, EditAction, FeatureLevel, MAIL, Operation, Rejection, SearchFilter,
+    StateChangeEvent, WildcardTextPattern,
 };
 
 use crate::{
@@ -94,9 +94,9 @@ fn a_mailbox_has_one_owner_who_is_found_by_every_spelling() {
                 "{text}"
             );
         }
-        let removal = AttributeValuesEdit {
+        let removal = AttributeEdit {
             attribute: MAIL,
-            action: AttributeEditAction::Remove(vec![value("mail", typed)]),
+            action: EditAction::Remove(vec![value("mail", typed)]),
         };
         log.run(change(by_login("ana"), vec![removal]))
             .expect("removed");

@@ -1,11 +1,10 @@
 //! Tests of single sign-on: who can open an app, how long the app keeps its access, and its refresh tokens.
 
 use quorid_directory::{
-    ClientAddress, Command, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, InMemoryDirectoryState, LoginPageAppearance, NewTokenSpec,
-    OauthAppGrant, ObjectKind, ObjectOrDirectoryChangeSummary, Operation, PasswordHashChange,
-    Principal, Rejection, Revision, SchemaViolation, SettingChange, SsoConfiguration, Time,
-    TokenPurpose, TokenScope, TokenSecretDigest, is_grant_valid,
+    ClientAddress, Command, DirectorySetting, Effect, HashChange, LoginPageAppearance, MemoryState,
+    NewTokenSpec, OauthAppGrant, ObjectKind, ObjectView as _, Operation, Principal, Rejection,
+    Revision, SchemaViolation, SettingChange, SsoConfiguration, StateView as _, Time, TokenPurpose,
+    TokenScope, TokenSecretDigest, is_grant_valid,
 };
 
 use crate::support::{
@@ -201,7 +200,7 @@ fn one_request_makes_one_grant_whichever_server_proposes_it() {
         ..command(request, ms, open_app(GRANT, "openid"))
     };
     let first = log.execute(&ask(50));
-    assert_eq!(first.result, Ok(ObjectOrDirectoryChangeSummary::Directory));
+    assert_eq!(first.result, Ok(Effect::Directory));
     assert_eq!(log.execute(&ask(60)), first);
     run(
         &mut log,
@@ -231,7 +230,7 @@ fn access_ends_with_the_session_unless_it_is_offline_and_always_with_the_account
         ),
         (
             "another password",
-            change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("y"))),
+            change_verifier(by_login("ana"), HashChange::Set(verifier("y"))),
             false,
         ),
         (
@@ -313,7 +312,7 @@ fn a_session_ends_after_the_configured_time_without_use() {
     assert!(is_expired(11, 9));
 }
 
-fn configuration(directory: &InMemoryDirectoryState) -> Option<SsoConfiguration> {
+fn configuration(directory: &MemoryState) -> Option<SsoConfiguration> {
     let Ok(sso) = directory.sso_configuration();
     sso
 }

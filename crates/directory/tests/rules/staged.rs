@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, GroupMemberEdits, ObjectChangeKind,
-    ObjectId, ObjectSelector, Operation, OutcomeAndHistoryRetention, Principal, Rejection,
-    Revision, StagedChangeCommit, StagedChangeId, StagedChangeStep,
+    GroupMemberEdits, ObjectChangeKind, ObjectId, ObjectSelector, ObjectView as _, Operation,
+    Principal, Rejection, Retention, Revision, StagedChangeCommit, StagedChangeId,
+    StagedChangeStep, StateView as _,
 };
 
 use crate::support::{
@@ -66,9 +66,9 @@ fn edits(
 
 /// A directory with 40 accounts, of which the first 20 are in the group `staff`. A command settles two members.
 fn filled() -> CommandExecutingTestDirectory {
-    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+    let mut log = CommandExecutingTestDirectory::with(Retention {
         settled_members_max: 2,
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     });
     for number in 0..40 {
         log.run(create(number, &format!("a{number}")))

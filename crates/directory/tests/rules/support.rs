@@ -1,14 +1,13 @@
 //! Test support: short functions that build commands, and an in-memory directory that executes them.
 
 use quorid_directory::{
-    AttributeNumber, AttributeValue, AttributeValuesEdit, ClientAddress, Command, CommandOutcome,
-    CommonName, DirectoryObject, DirectorySetting, GroupMemberEdits, InMemoryDirectoryState,
-    LOGIN_NAME, LoginName, NewTokenSpec, ObjectChangeKind, ObjectChangeSummary, ObjectId,
-    ObjectKind, ObjectOrDirectoryChangeSummary, ObjectSelector, Operation,
-    OutcomeAndHistoryRetention, PasswordHashChange, Principal, REAL_NAME, Rejection, RequestId,
-    Revision, Schema, SettingChange, StateChangeEvent, StoredPasswordHash, Time, TokenId,
+    AttributeEdit, AttributeNumber, AttributeValue, ClientAddress, Command, CommandOutcome,
+    CommonName, DirectoryObject, DirectorySetting, Effect, GroupMemberEdits, GroupName, HashChange,
+    LOGIN_NAME, LoginName, MemoryState, NewTokenSpec, ObjectChangeKind, ObjectChangeSummary,
+    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, Rejection, RequestId,
+    Retention, Revision, Schema, SettingChange, StateChangeEvent, StoredHash, Time, TokenId,
     TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, UniqueValueKey,
-    ValidatedGroupName, decide_with,
+    decide_with,
 };
 
 /// Time at which the tests begin, in Unix milliseconds.
@@ -51,12 +50,12 @@ pub(crate) fn number(name: &str) -> AttributeNumber {
 }
 
 /// An edit that replaces all values of an attribute by a single one.
-pub(crate) fn set(name: &str, text: &str) -> AttributeValuesEdit {
-    AttributeValuesEdit::set(number(name), value(name, text))
+pub(crate) fn set(name: &str, text: &str) -> AttributeEdit {
+    AttributeEdit::set(number(name), value(name, text))
 }
 
-pub(crate) fn verifier(salt: &str) -> StoredPasswordHash {
-    StoredPasswordHash::parse(&format!("$argon2id${salt}")).expect("a verifier")
+pub(crate) fn verifier(salt: &str) -> StoredHash {
+    StoredHash::parse(&format!("$argon2id${salt}")).expect("a verifier")
 }
 
 pub(crate) fn by_login(text: &str) -> ObjectSelector {
@@ -64,7 +63,7 @@ pub(crate) fn by_login(text: &str) -> ObjectSelector {
 }
 
 pub(crate) fn by_group_name(text: &str) -> ObjectSelector {
-    ObjectSelector::GroupName(ValidatedGroupName::parse(text).expect("a group's name"))
+    ObjectSelector::GroupName(GroupName::parse(text).expect("a group's name"))
 }
 
 pub(crate) fn create_group(id: u8, name: &str) -> Operation {
@@ -86,7 +85,7 @@ pub(crate) fn members(
         target: by_group_name(group),
         expected_version: None,
         edits: Vec::new(),
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits { add, remove }),
     }
 }
@@ -102,8 +101,8 @@ pub(crate) fn create_with_password(id: u8, name: &str, salt: &str) -> Operation 
 
 pub(crate) fn create_with(
     id: u8,
-    edits: Vec<AttributeValuesEdit>,
-    verifier: Option<StoredPasswordHash>,
+    edits: Vec<AttributeEdit>,
+    verifier: Option<StoredHash>,
 ) -> Operation {
     Operation::Create {
         id: account_id(id),
@@ -115,19 +114,19 @@ pub(crate) fn create_with(
 }
 
 /// Edits that set the required attributes of a person: login name and real name.
-pub(crate) fn names(login_name: &str, real_name: &str) -> Vec<AttributeValuesEdit> {
+pub(crate) fn names(login_name: &str, real_name: &str) -> Vec<AttributeEdit> {
     vec![
-        AttributeValuesEdit::set(LOGIN_NAME, value("login_name", login_name)),
-        AttributeValuesEdit::set(REAL_NAME, value("real_name", real_name)),
+        AttributeEdit::set(LOGIN_NAME, value("login_name", login_name)),
+        AttributeEdit::set(REAL_NAME, value("real_name", real_name)),
     ]
 }
 
-pub(crate) fn change(target: ObjectSelector, edits: Vec<AttributeValuesEdit>) -> Operation {
+pub(crate) fn change(target: ObjectSelector, edits: Vec<AttributeEdit>) -> Operation {
     Operation::Change {
         target,
         expected_version: None,
         edits,
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: None,
     }
 }
@@ -145,12 +144,12 @@ pub(crate) fn set_real_name(
         target,
         expected_version: expected_version.map(Revision),
         edits: vec![set("real_name", to)],
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: None,
     }
 }
 
-pub(crate) fn change_verifier(target: ObjectSelector, verifier: PasswordHashChange) -> Operation {
+pub(crate) fn change_verifier(target: ObjectSelector, verifier: HashChange) -> Operation {
     Operation::Change {
         target,
         expected_version: None,
@@ -253,8 +252,8 @@ pub(crate) fn command(request: RequestId, ms: u64, operation: Operation) -> Comm
 /// The change of an object in a command's outcome. Panics if the command changed no object.
 pub(crate) fn changed(outcome: CommandOutcome) -> Result<ObjectChangeSummary, Rejection> {
     outcome.result.map(|accepted| match accepted {
-        ObjectOrDirectoryChangeSummary::Object(change) => change,
-        ObjectOrDirectoryChangeSummary::Directory => panic!("no object was changed"),
+        Effect::Object(change) => change,
+        Effect::Directory => panic!("no object was changed"),
     })
 }
 
@@ -267,8 +266,8 @@ pub(crate) struct TestCommandObjectChange {
 
 /// An in-memory directory that executes commands as if they came from the Raft log.
 pub(crate) struct CommandExecutingTestDirectory {
-    pub(crate) directory: InMemoryDirectoryState,
-    pub(crate) retention: OutcomeAndHistoryRetention,
+    pub(crate) directory: MemoryState,
+    pub(crate) retention: Retention,
     pub(crate) revision: u64,
     /// The object that the last command changed. `None` if that command was a retry or was rejected.
     pub(crate) object: Option<DirectoryObject>,
@@ -278,12 +277,12 @@ pub(crate) struct CommandExecutingTestDirectory {
 
 impl CommandExecutingTestDirectory {
     pub(crate) fn new() -> Self {
-        Self::with(OutcomeAndHistoryRetention::STANDARD)
+        Self::with(Retention::STANDARD)
     }
 
-    pub(crate) fn with(retention: OutcomeAndHistoryRetention) -> Self {
+    pub(crate) fn with(retention: Retention) -> Self {
         Self {
-            directory: InMemoryDirectoryState::new(),
+            directory: MemoryState::new(),
             retention,
             revision: 0,
             object: None,

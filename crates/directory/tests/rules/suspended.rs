@@ -2,9 +2,8 @@
 
 use proptest::prelude::*;
 use quorid_directory::{
-    DirectoryHistoryReader as _, DirectoryLimit, DirectoryObjectReader as _,
-    DirectoryStateReader as _, FeatureLevel, InMemoryDirectoryState, ObjectSelector, Operation,
-    OutcomeAndHistoryRetention, Rejection,
+    DirectoryHistoryReader as _, DirectoryLimit, FeatureLevel, MemoryState, ObjectSelector,
+    ObjectView as _, Operation, Rejection, Retention, StateView as _,
 };
 
 use crate::support::{
@@ -29,11 +28,11 @@ fn filled(
     ended_memberships_max: usize,
     accounts: u8,
 ) -> CommandExecutingTestDirectory {
-    let mut log = CommandExecutingTestDirectory::with(OutcomeAndHistoryRetention {
+    let mut log = CommandExecutingTestDirectory::with(Retention {
         ended_memberships_max,
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     });
-    log.directory = InMemoryDirectoryState::at_level(level);
+    log.directory = MemoryState::at_level(level);
     for number in 0..accounts {
         log.run(create(number, &format!("a{number}")))
             .expect("created");

@@ -1,11 +1,9 @@
 //! Tests of tokens: the limit for one account, their expiry, and their records in the history.
 
 use quorid_directory::{
-    AccountToken, AttributeEditAction, AttributeValuesEdit, Command, CommandOutcome,
-    DirectoryLimit, DirectoryObjectReader as _, DirectoryStateReader as _,
-    IrreversibleChangeReason, NewTokenSpec, ObjectOrDirectoryChangeSummary, Operation,
-    PasswordHashChange, Principal, Rejection, Revision, Role, StateChangeEvent, Time, TokenId,
-    TokenPurpose, TokenScope,
+    AccountToken, AttributeEdit, Command, CommandOutcome, DirectoryLimit, EditAction, Effect,
+    HashChange, Irreversible, NewTokenSpec, ObjectView as _, Operation, Principal, Rejection,
+    Revision, Role, StateChangeEvent, StateView as _, Time, TokenId, TokenPurpose, TokenScope,
 };
 
 use crate::support::{
@@ -43,7 +41,7 @@ fn phone() -> Operation {
     change(by_login("gitea"), vec![set("phone", "112")])
 }
 
-fn set_phone() -> AttributeValuesEdit {
+fn set_phone() -> AttributeEdit {
     set("phone", "112")
 }
 
@@ -153,7 +151,7 @@ fn tokens_are_limited_and_one_session_too_many_ends_the_oldest() {
     for number in 2..=most + 2 {
         let begun = create_token(by_login("ana"), session(number));
         let begun = ask_at(&mut log, number.into(), logged_in(2, 2), begun);
-        assert_eq!(begun.result, Ok(ObjectOrDirectoryChangeSummary::Directory));
+        assert_eq!(begun.result, Ok(Effect::Directory));
     }
     let left: Vec<_> = (3..=most + 2).map(token_id).collect();
     assert_eq!(ids(&log)[1..], left);
@@ -188,10 +186,7 @@ fn the_day_of_the_last_use_is_kept_and_nothing_else_changes() {
         let token = token_id(1);
         let used = Operation::NoteTokenUse { token };
         let outcome = ask_at(&mut log, ms, Principal::Unauthenticated, used);
-        assert_eq!(
-            outcome.result,
-            Ok(ObjectOrDirectoryChangeSummary::Directory)
-        );
+        assert_eq!(outcome.result, Ok(Effect::Directory));
         let stored = log.events.iter();
         let stored = stored.filter(|event| matches!(event, StateChangeEvent::TokenStored(_)));
         assert_eq!(stored.count(), noted, "{ms}");
@@ -213,7 +208,7 @@ fn the_history_records_tokens_and_a_revert_cannot_restore_them() {
         .map(|it| (it.id, it.label.as_str(), it.created));
     assert_eq!(told.collect::<Vec<_>>(), [(token_id(1), "token 1", false)]);
     let back = log.run(Operation::Revert { revision });
-    let why = IrreversibleChangeReason::Token;
+    let why = Irreversible::Token;
     assert_eq!(back, Err(Rejection::NotReversible { revision, why }));
     let again = log.run(revoke_tokens(by_login("gitea"), Some(1)));
     let token = token_id(1);
@@ -237,8 +232,8 @@ fn a_revoked_role_has_no_effect_through_a_token_either() {
     let mut log = log();
     log.run(create_group(5, "managers")).expect("made");
     let given = set("role", Role::UserManager.as_str());
-    let cleared = AttributeValuesEdit {
-        action: AttributeEditAction::Clear,
+    let cleared = AttributeEdit {
+        action: EditAction::Clear,
         ..given.clone()
     };
     let role = |edit| change(by_group_name("managers"), vec![edit]);
@@ -259,7 +254,7 @@ fn a_session_ends_when_the_password_changes_or_the_account_is_disabled() {
         target: by_login("ana"),
         expected_version: None,
         edits: Vec::new(),
-        verifier: PasswordHashChange::Set(verifier(text)),
+        verifier: HashChange::Set(verifier(text)),
         members: None,
     };
     let disable = change(by_login("ana"), vec![set("disabled", "true")]);
@@ -272,7 +267,7 @@ fn a_session_ends_when_the_password_changes_or_the_account_is_disabled() {
         let mut log = log();
         let began = create_token(by_login("ana"), session(9));
         let begun = ask_at(&mut log, 0, logged_in(2, 2), began);
-        assert_eq!(begun.result, Ok(ObjectOrDirectoryChangeSummary::Directory));
+        assert_eq!(begun.result, Ok(Effect::Directory));
         log.run(operation.clone()).expect("changed");
         let mut ids = ids(&log);
         ids.retain(|id| *id != token_id(1));
@@ -286,8 +281,8 @@ fn a_new_hash_of_the_same_password_ends_no_session() {
     let mut log = log();
     let began = create_token(by_login("ana"), session(9));
     let begun = ask_at(&mut log, 0, logged_in(2, 2), began);
-    assert_eq!(begun.result, Ok(ObjectOrDirectoryChangeSummary::Directory));
-    let anew = PasswordHashChange::Rehash(verifier("pepper"));
+    assert_eq!(begun.result, Ok(Effect::Directory));
+    let anew = HashChange::Rehash(verifier("pepper"));
     log.run_as(&logged_in(2, 2), change_verifier(by_login("ana"), anew))
         .expect("replaced");
     assert_eq!(
@@ -313,15 +308,14 @@ pub(crate) fn password_link(number: u8) -> NewTokenSpec {
 
 #[test]
 fn a_link_sets_the_password_of_its_account_once_and_does_nothing_else() {
-    let set =
-        |name: &str| change_verifier(by_login(name), PasswordHashChange::Set(verifier("new")));
+    let set = |name: &str| change_verifier(by_login(name), HashChange::Set(verifier("new")));
     let mut log = log();
     log.run(create_token(by_login("ana"), password_link(9)))
         .expect("created");
     for refused in [
         set("gitea"),
         change(by_login("ana"), vec![set_phone()]),
-        change_verifier(by_login("ana"), PasswordHashChange::Remove),
+        change_verifier(by_login("ana"), HashChange::Remove),
         delete(by_login("ana")),
         create_token(by_login("ana"), new_token(10, TokenScope::Read)),
         create_token(by_login("ana"), password_link(10)),
@@ -373,7 +367,7 @@ fn a_link_ends_at_its_time_with_a_newer_link_and_with_a_new_password() {
     link(&mut log, 8);
     link(&mut log, 9);
     assert_eq!(ids(&log), [1, 9].map(token_id));
-    let set = || change_verifier(by_login("ana"), PasswordHashChange::Set(verifier("new")));
+    let set = || change_verifier(by_login("ana"), HashChange::Set(verifier("new")));
     let late = ask_at(&mut log, 2 * DAY_MS, with_token(9, 2), set());
     let token = token_id(9);
     assert_eq!(late.result, Err(Rejection::TokenEnded { token }));
@@ -388,7 +382,7 @@ fn a_link_ends_at_its_time_with_a_newer_link_and_with_a_new_password() {
     log.run(created).expect("created");
     log.run(change_verifier(
         by_login("gitea"),
-        PasswordHashChange::Set(verifier("new")),
+        HashChange::Set(verifier("new")),
     ))
     .expect("set");
     assert_eq!(ids(&log), [token_id(1)]);
@@ -399,7 +393,7 @@ fn an_unused_session_ends() {
     let mut log = log();
     let began = create_token(by_login("ana"), session(9));
     let begun = ask_at(&mut log, 0, logged_in(2, 2), began);
-    assert_eq!(begun.result, Ok(ObjectOrDirectoryChangeSummary::Directory));
+    assert_eq!(begun.result, Ok(Effect::Directory));
     let idle = AccountToken::IDLE_MAX_MS;
     let phone = || change(by_login("ana"), vec![set("phone", "112")]);
     for (ms, good) in [

@@ -2,8 +2,8 @@
 
 use quorid_directory::{
     ClearTextPassword, ClientAddress, InvalidClientAddress, InvalidStoredPasswordHash, LoginName,
-    MalformedPasswordReason, ObjectId, RealName, RequestId, RequestIdRevisionOrTime, Revision,
-    StoredPasswordHash, Time,
+    MalformedPasswordReason, ObjectId, RealName, RequestEpoch, RequestId, Revision, StoredHash,
+    Time,
 };
 
 #[test]
@@ -42,15 +42,12 @@ fn request_ids_are_uuids_of_version_8_or_7_and_tell_when_they_were_made() {
         .parse()
         .expect("an id");
     let seen = Revision(0x0018_90a5_dac9_674b);
-    assert_eq!(id.made_at(), RequestIdRevisionOrTime::Revision(seen));
+    assert_eq!(id.made_at(), RequestEpoch::Revision(seen));
     assert_eq!(RequestId::from_bytes(*id.as_bytes()), Ok(id));
     let timed: RequestId = "01890a5d-ac96-774b-bcce-b302099a8057"
         .parse()
         .expect("an id");
-    assert_eq!(
-        timed.made_at(),
-        RequestIdRevisionOrTime::Time(Time(0x0189_0a5d_ac96))
-    );
+    assert_eq!(timed.made_at(), RequestEpoch::Time(Time(0x0189_0a5d_ac96)));
     for (text, why) in [
         ("01890a5d-ac96-474b-bcce-b302099a8057", "version 4, not 8"),
         (
@@ -91,7 +88,7 @@ fn client_addresses_are_short_and_printable() {
 
 #[test]
 fn verifiers_are_bounded_and_not_shown() {
-    let verifier = StoredPasswordHash::parse("$argon2id$v=19$secret").expect("a verifier");
+    let verifier = StoredHash::parse("$argon2id$v=19$secret").expect("a verifier");
     assert_eq!(format!("{verifier:?}"), "Verifier(..)");
     for (text, error) in [
         (
@@ -108,7 +105,7 @@ fn verifiers_are_bounded_and_not_shown() {
             InvalidStoredPasswordHash::Character { position: 3 },
         ),
     ] {
-        assert_eq!(StoredPasswordHash::parse(&text), Err(error), "{text:?}");
+        assert_eq!(StoredHash::parse(&text), Err(error), "{text:?}");
     }
 }
 

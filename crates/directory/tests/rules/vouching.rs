@@ -1,8 +1,7 @@
 //! Tests of accounts that a stranger has created or taken.
 
 use quorid_directory::{
-    FeatureLevel, Operation, PasswordHashChange, Principal, TokenScope, is_held_by_stranger,
-    may_open_app,
+    FeatureLevel, HashChange, Operation, Principal, TokenScope, is_held_by_stranger, may_open_app,
 };
 
 use crate::{
@@ -18,7 +17,7 @@ use crate::{
 const STRANGER: Principal = Principal::Unauthenticated;
 
 fn new_password(salt: &str) -> Operation {
-    change_verifier(by_login("ana"), PasswordHashChange::Set(verifier(salt)))
+    change_verifier(by_login("ana"), HashChange::Set(verifier(salt)))
 }
 
 fn opens(log: &CommandExecutingTestDirectory) -> bool {

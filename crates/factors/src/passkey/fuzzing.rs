@@ -10,8 +10,7 @@ use serde_json::Value;
 
 use super::{
     PasskeyAssertion, PasskeyOwner, RelyingParty, authenticator_data::PasskeyAuthenticatorData,
-    response::PasskeyRegistrationResponse, sha256, state::PasskeyCeremonyState,
-    stored::StoredPasskey,
+    response::RegistrationResponse, sha256, state::PasskeyCeremonyState, stored::StoredPasskey,
 };
 use crate::TestAuthenticator;
 
@@ -166,7 +165,7 @@ impl ValidPasskeyMessages {
 /// Valid inputs, from which the fuzzer starts.
 pub fn seeds() -> Vec<Vec<u8>> {
     let json = VALID.registration.to_string();
-    let registration = PasskeyRegistrationResponse::parse(&json).expect("a valid response");
+    let registration = RegistrationResponse::parse(&json).expect("a valid response");
     let es256 = registration.authenticator_data;
     // The COSE key follows the RP ID hash, the flags, the counter, the AAGUID and the credential id with its length.
     let head = &es256[..32 + 1 + 4 + 16 + 2 + registration.id.len()];

@@ -57,14 +57,14 @@ impl PasskeyAssertion {
 }
 
 /// The browser's response to a registration challenge.
-pub(super) struct PasskeyRegistrationResponse {
+pub(super) struct RegistrationResponse {
     pub(super) id: Vec<u8>,
     pub(super) client_data: Vec<u8>,
     pub(super) authenticator_data: Vec<u8>,
     pub(super) transports: Vec<String>,
 }
 
-impl PasskeyRegistrationResponse {
+impl RegistrationResponse {
     pub(super) fn parse(response: &str) -> Result<Self, PasskeyError> {
         let (id, fields) = parse_credential::<PasskeyAttestationJson>(response)?;
         let object = decode(&fields.attestation_object, "attestation object")?;

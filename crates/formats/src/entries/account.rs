@@ -7,12 +7,12 @@ use quorid_passwords::{has_hash_scheme, is_hash};
 
 use super::{
     LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, PrimaryGroupMembership, further,
-    names::{self, LdapAttributeImportTarget, POSIX_NUMBER},
+    names::{self, ImportTarget, POSIX_NUMBER},
     private_group_key,
 };
 use crate::{
-    FileLineAndOffset, account::ParsedAccount, columns::ImportColumnAccountField,
-    ldap::LOCKED_FOR_GOOD, lines::InvalidImportLine,
+    FilePosition, account::ParsedAccount, columns::AccountField, ldap::LOCKED_FOR_GOOD,
+    lines::InvalidImportLine,
 };
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
@@ -21,7 +21,7 @@ const LOCKS: [&str; 4] = ["disabled", "valid-from", "expires", "locked-until"];
 
 /// Account of an LDIF file of which some attributes have been read.
 #[derive(Default)]
-struct PartiallyParsedLdifAccount<'s> {
+struct AccountBuilder<'s> {
     line: ParsedAccount,
     /// Values of account fields that can have only one value, by field name.
     single: BTreeMap<&'s str, String>,
@@ -40,29 +40,29 @@ impl<'s> LdifImportConverter<'s> {
         let mut names = own.chain(said.values.iter().map(|(name, _)| name));
         names.any(|name| {
             let fields = match self.names.meaning(name, ObjectKind::Person) {
-                LdapAttributeImportTarget::Fields(fields) => fields,
-                LdapAttributeImportTarget::GroupNumber
-                | LdapAttributeImportTarget::Password
-                | LdapAttributeImportTarget::Lock
-                | LdapAttributeImportTarget::ReadOnly
-                | LdapAttributeImportTarget::Dropped
-                | LdapAttributeImportTarget::Nothing
-                | LdapAttributeImportTarget::OfAnotherKind
-                | LdapAttributeImportTarget::Unknown => Vec::new(),
+                ImportTarget::Fields(fields) => fields,
+                ImportTarget::GroupNumber
+                | ImportTarget::Password
+                | ImportTarget::Lock
+                | ImportTarget::ReadOnly
+                | ImportTarget::Dropped
+                | ImportTarget::Nothing
+                | ImportTarget::OfAnotherKind
+                | ImportTarget::Unknown => Vec::new(),
             };
             let is_it =
-                |it: &ImportColumnAccountField<'_>| matches!(it, ImportColumnAccountField::Attribute(row) if row.number == LOGIN_NAME);
+                |it: &AccountField<'_>| matches!(it, AccountField::Attribute(row) if row.number == LOGIN_NAME);
             fields.iter().any(is_it)
         })
     }
 
     pub(super) fn read_account(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         said: &ParsedLdifEntry<'_>,
         kind: ObjectKind,
     ) -> Result<ParsedAccount, InvalidImportLine> {
-        let mut reading = PartiallyParsedLdifAccount::default();
+        let mut reading = AccountBuilder::default();
         reading.line.service = Some(kind == ObjectKind::Service);
         let own = said.own.iter();
         let own = own.map(|(name, value)| (name.as_str(), vec![value.as_bytes()]));
@@ -77,7 +77,7 @@ impl<'s> LdifImportConverter<'s> {
             taken.map_err(|why| InvalidImportLine::invalid(&reading.line.login_name, why))?;
         }
         let first_group = reading.first_group.take();
-        let line = reading.done();
+        let line = reading.finish();
         let claimed = self
             .dns
             .claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
@@ -89,7 +89,7 @@ impl<'s> LdifImportConverter<'s> {
     /// Adds the values of an LDAP attribute to an imported account.
     fn add_attribute(
         &mut self,
-        reading: &mut PartiallyParsedLdifAccount<'s>,
+        reading: &mut AccountBuilder<'s>,
         name: &str,
         values: &[&[u8]],
         kind: ObjectKind,
@@ -100,7 +100,7 @@ impl<'s> LdifImportConverter<'s> {
             texts.map_err(|_| format!("a value of {name} is not valid UTF-8"))
         };
         match self.names.meaning(name, kind) {
-            LdapAttributeImportTarget::Fields(fields) => {
+            ImportTarget::Fields(fields) => {
                 let texts = texts()?;
                 reading.has_own_lock |=
                     LOCKS.contains(&name) && texts.iter().any(|it| !it.is_empty());
@@ -110,31 +110,29 @@ impl<'s> LdifImportConverter<'s> {
                     }
                 }
             }
-            LdapAttributeImportTarget::GroupNumber => {
+            ImportTarget::GroupNumber => {
                 reading.first_group = texts()?.first().map(|it| (*it).to_owned());
             }
-            LdapAttributeImportTarget::Password => {
+            ImportTarget::Password => {
                 let texts = texts()?;
                 reading.password(texts.first().copied().unwrap_or_default());
                 if texts.len() > 1 {
                     self.passed_over.value(further(name));
                 }
             }
-            LdapAttributeImportTarget::Lock => {
-                reading.lock(name, texts()?.first().copied().unwrap_or_default())
-            }
-            LdapAttributeImportTarget::ReadOnly => {
+            ImportTarget::Lock => reading.lock(name, texts()?.first().copied().unwrap_or_default()),
+            ImportTarget::ReadOnly => {
                 let what = format!("{name}, which only a backup restores");
                 self.passed_over.value(what);
             }
-            LdapAttributeImportTarget::Dropped => self.passed_over.value(name),
-            LdapAttributeImportTarget::Unknown => self.unknown(name),
+            ImportTarget::Dropped => self.passed_over.value(name),
+            ImportTarget::Unknown => self.unknown(name),
             // The LDAP attribute `cn` of a service account is ignored without a message, because the object class
             // requires one.
-            LdapAttributeImportTarget::OfAnotherKind if name != "cn" => {
+            ImportTarget::OfAnotherKind if name != "cn" => {
                 self.passed_over.value(format!("{name} of services"));
             }
-            LdapAttributeImportTarget::OfAnotherKind | LdapAttributeImportTarget::Nothing => {}
+            ImportTarget::OfAnotherKind | ImportTarget::Nothing => {}
         }
         Ok(())
     }
@@ -142,7 +140,7 @@ impl<'s> LdifImportConverter<'s> {
     /// Remembers the numbers of an LDIF account, to which groups can refer.
     fn remember_numbers(
         &mut self,
-        position: FileLineAndOffset,
+        position: FilePosition,
         line: &ParsedAccount,
         first_group: Option<String>,
     ) {
@@ -163,13 +161,13 @@ impl<'s> LdifImportConverter<'s> {
     }
 }
 
-impl<'s> PartiallyParsedLdifAccount<'s> {
+impl<'s> AccountBuilder<'s> {
     /// Adds values to an account field. Returns false if the field can have only one value and a different second value
     /// was ignored.
-    fn put(&mut self, field: ImportColumnAccountField<'s>, texts: &[&str]) -> Result<bool, String> {
+    fn put(&mut self, field: AccountField<'s>, texts: &[&str]) -> Result<bool, String> {
         let texts = texts.iter().filter(|text| !text.is_empty());
         let mut values = texts.map(|text| {
-            if let ImportColumnAccountField::Attribute(row) = field {
+            if let AccountField::Attribute(row) = field {
                 return names::value(row, text);
             }
             (*text).to_owned()
@@ -220,7 +218,7 @@ impl<'s> PartiallyParsedLdifAccount<'s> {
         }
     }
 
-    fn done(self) -> ParsedAccount {
+    fn finish(self) -> ParsedAccount {
         let mut line = self.line;
         // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of other LDAP servers.
         // Quorid's attributes take precedence.

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use sha2::{Digest as _, Sha256};
 
 use super::normal_name;
-use crate::ldap::dn::LdapDistinguishedName;
+use crate::ldap::dn::Dn;
 
 /// Account or group to which a DN in an LDIF file refers, by its login name or group name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,14 +111,14 @@ impl ObjectNamedByDn {
 
 /// The account that a DN names, if the DN begins with `uid=`.
 fn named_by_uid(dn: &str) -> Option<ObjectNamedByDn> {
-    let dn = LdapDistinguishedName::parse(dn).ok()?;
+    let dn = Dn::parse(dn).ok()?;
     let own = dn.parts().first().filter(|part| part.attribute == "uid")?;
     Some(ObjectNamedByDn::Account(own.value.clone()))
 }
 
 /// Converts a DN to a normal form that can be compared with other DNs.
 fn compared(dn: &str) -> String {
-    let dn = LdapDistinguishedName::parse(dn).map_or_else(|_| dn.to_owned(), |dn| dn.to_string());
+    let dn = Dn::parse(dn).map_or_else(|_| dn.to_owned(), |dn| dn.to_string());
     dn.split_whitespace()
         .collect::<Vec<_>>()
         .join(" ")

@@ -4,7 +4,7 @@ use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use crate::{
     column_names::usual_field,
-    columns::{ImportColumnAccountField, ImportColumnRules},
+    columns::{AccountField, ImportColumnRules},
     ldap::{LdapValueFormat, parse_time},
 };
 
@@ -101,8 +101,8 @@ const OF_SERVERS: &[&str] = &[
 
 /// How an LDIF import treats an LDAP attribute.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum LdapAttributeImportTarget<'s> {
-    Fields(Vec<ImportColumnAccountField<'s>>),
+pub(super) enum ImportTarget<'s> {
+    Fields(Vec<AccountField<'s>>),
     /// The LDAP attribute contains the number of the account's primary group.
     GroupNumber,
     /// The LDAP attribute contains a password or a password hash.
@@ -120,33 +120,29 @@ pub(super) enum LdapAttributeImportTarget<'s> {
 }
 
 /// Mapping from LDAP attribute names to account fields, with the import options `--map` and `--ignore`.
-pub(super) struct LdapAttributeImportMapping<'s> {
+pub(super) struct AttributeMapping<'s> {
     pub(super) schema: &'s Schema,
     columns: ImportColumnRules<'s>,
 }
 
-impl<'s> LdapAttributeImportMapping<'s> {
+impl<'s> AttributeMapping<'s> {
     pub(super) fn new(columns: ImportColumnRules<'s>) -> Self {
         let schema = columns.schema;
         Self { schema, columns }
     }
 
     /// Returns the use of an LDAP attribute in an import. `name` is in lower case.
-    pub(super) fn meaning(&self, name: &str, kind: ObjectKind) -> LdapAttributeImportTarget<'s> {
+    pub(super) fn meaning(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         let mapped = self.columns.mapped(name);
         if !mapped.is_empty() {
-            return LdapAttributeImportTarget::Fields(mapped);
+            return ImportTarget::Fields(mapped);
         }
         if self.is_ignored(name) {
-            return LdapAttributeImportTarget::Nothing;
+            return ImportTarget::Nothing;
         }
         match name {
-            "useraccountcontrol" => LdapAttributeImportTarget::Fields(vec![
-                ImportColumnAccountField::UserAccountControl,
-            ]),
-            "accountexpires" => {
-                LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::AccountExpires])
-            }
+            "useraccountcontrol" => ImportTarget::Fields(vec![AccountField::UserAccountControl]),
+            "accountexpires" => ImportTarget::Fields(vec![AccountField::AccountExpires]),
             // An attribute of the site comes before the meaning that its name has in Active Directory.
             "samaccountname" | "userprincipalname" | "department"
                 if self.attribute(name, kind).is_ok() =>
@@ -155,33 +151,31 @@ impl<'s> LdapAttributeImportMapping<'s> {
             }
             // Active Directory has no `uid` as a rule. If an entry has both, `uid` is read first.
             "samaccountname" => self.by_schema("uid", kind),
-            "userprincipalname" => LdapAttributeImportTarget::Dropped,
+            "userprincipalname" => ImportTarget::Dropped,
             "department" => self.by_schema("departmentnumber", kind),
-            "userpassword" => LdapAttributeImportTarget::Password,
+            "userpassword" => ImportTarget::Password,
             "nsaccountlock" | "logindisabled" | "shadowexpire" | "pwdaccountlockedtime" => {
-                LdapAttributeImportTarget::Lock
+                ImportTarget::Lock
             }
-            "gidnumber" => LdapAttributeImportTarget::GroupNumber,
+            "gidnumber" => ImportTarget::GroupNumber,
             name if self.schema.by_ldap_name(name).next().is_some() => self.by_schema(name, kind),
             name => match usual_field(name).unwrap_or(name) {
-                "active" => {
-                    LdapAttributeImportTarget::Fields(vec![ImportColumnAccountField::Active])
-                }
+                "active" => ImportTarget::Fields(vec![AccountField::Active]),
                 "disabled" => self.by_schema("disabled", kind),
-                _ => LdapAttributeImportTarget::Unknown,
+                _ => ImportTarget::Unknown,
             },
         }
     }
 
-    fn by_schema(&self, name: &str, kind: ObjectKind) -> LdapAttributeImportTarget<'s> {
+    fn by_schema(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         match self.attribute(name, kind) {
-            Ok(row) if row.is_read_only() => LdapAttributeImportTarget::ReadOnly,
+            Ok(row) if row.is_read_only() => ImportTarget::ReadOnly,
             Ok(row) => {
-                let field = ImportColumnAccountField::Attribute(row);
+                let field = AccountField::Attribute(row);
                 // If the import option `--map` names another source for an attribute of one value, only that is read.
                 match field.has_one_column() && self.columns.maps_to(field) {
-                    true => LdapAttributeImportTarget::Nothing,
-                    false => LdapAttributeImportTarget::Fields(vec![field]),
+                    true => ImportTarget::Nothing,
+                    false => ImportTarget::Fields(vec![field]),
                 }
             }
             Err(meaning) => meaning,
@@ -191,7 +185,7 @@ impl<'s> LdapAttributeImportMapping<'s> {
     /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is then no error in a
     /// group either.
     pub(super) fn is_of_accounts(&self, name: &str) -> bool {
-        self.meaning(name, ObjectKind::Person) != LdapAttributeImportTarget::Unknown
+        self.meaning(name, ObjectKind::Person) != ImportTarget::Unknown
     }
 
     pub(super) fn ignores_unknown(&self, name: &str) -> bool {
@@ -209,13 +203,13 @@ impl<'s> LdapAttributeImportMapping<'s> {
         &self,
         name: &str,
         kind: ObjectKind,
-    ) -> Result<&'s SchemaAttribute, LdapAttributeImportTarget<'s>> {
+    ) -> Result<&'s SchemaAttribute, ImportTarget<'s>> {
         let mut rows = self.schema.by_ldap_name(name).peekable();
         if rows.peek().is_none() {
-            return Err(LdapAttributeImportTarget::Unknown);
+            return Err(ImportTarget::Unknown);
         }
         let row = rows.find(|row| row.kinds.contains(&kind));
-        row.ok_or(LdapAttributeImportTarget::OfAnotherKind)
+        row.ok_or(ImportTarget::OfAnotherKind)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::{columns::mapping, ldif::LdifReader};
 
 struct ConvertedLdif {
     accounts: Vec<ParsedImportLine>,
-    others: LdifGroupsAndIgnoredCounts,
+    others: LdifRemainder,
 }
 
 fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
@@ -18,13 +18,13 @@ fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
     let mut reader = LdifReader::new(text.as_bytes());
     let mut entries = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
     while let Some(record) = reader.next_record().expect("readable") {
-        let position = FileLineAndOffset {
+        let position = FilePosition {
             line: record.line,
             bytes: 0,
         };
         entries.add(position, record.content);
     }
-    let LdifAccountsAndGroups { accounts, others } = entries.finish()?;
+    let LdifContent { accounts, others } = entries.finish()?;
     let accounts = accounts.into_lines().flatten().collect();
     Ok(ConvertedLdif { accounts, others })
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// Distinguished name, from the entry up to the root: `uid=ana,ou=people,dc=example,dc=org`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LdapDistinguishedName(Vec<RelativeDistinguishedName>);
+pub struct Dn(Vec<RelativeDistinguishedName>);
 
 /// Component of a distinguished name, such as `uid=ana`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub enum InvalidDistinguishedName {
     SeveralValues,
 }
 
-impl LdapDistinguishedName {
+impl Dn {
     /// Parses a distinguished name. An empty text is the DN of the root DSE.
     pub fn parse(text: &str) -> Result<Self, InvalidDistinguishedName> {
         let mut parts = Vec::new();
@@ -73,12 +73,12 @@ impl LdapDistinguishedName {
 impl RelativeDistinguishedName {
     /// Whether two DN components are equal, ignoring case and repeated spaces.
     pub fn is(&self, other: &Self) -> bool {
-        self.attribute == other.attribute && same(&self.value, &other.value)
+        self.attribute == other.attribute && eq_normalized(&self.value, &other.value)
     }
 }
 
 /// Whether two texts are equal, ignoring case and repeated spaces.
-pub fn same(a: &str, b: &str) -> bool {
+pub fn eq_normalized(a: &str, b: &str) -> bool {
     let folded = |text: &str| -> String {
         let words: Vec<_> = text.split_whitespace().collect();
         words.join(" ").to_lowercase()
@@ -88,10 +88,7 @@ pub fn same(a: &str, b: &str) -> bool {
 
 /// Whether two texts are DNs of the same entry (RFC 4517, 4.2.15).
 pub fn same_dn(a: &str, b: &str) -> bool {
-    match (
-        LdapDistinguishedName::parse(a),
-        LdapDistinguishedName::parse(b),
-    ) {
+    match (Dn::parse(a), Dn::parse(b)) {
         (Ok(a), Ok(b)) => a.below(&b).is_some_and(<[_]>::is_empty),
         _ => false,
     }
@@ -115,7 +112,7 @@ fn value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishedName>
             }
             '+' => return Err(InvalidDistinguishedName::SeveralValues),
             '\\' => {
-                value.push(escaped(&mut characters)?);
+                value.push(decode_escape(&mut characters)?);
                 end = value.len();
             }
             c => {
@@ -132,7 +129,9 @@ fn value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishedName>
 }
 
 /// Decodes an escape sequence of a DN, such as `\2C`, to the byte that it stands for.
-fn escaped(characters: &mut std::str::CharIndices<'_>) -> Result<u8, InvalidDistinguishedName> {
+fn decode_escape(
+    characters: &mut std::str::CharIndices<'_>,
+) -> Result<u8, InvalidDistinguishedName> {
     let mut next = || {
         characters
             .next()
@@ -149,7 +148,7 @@ fn escaped(characters: &mut std::str::CharIndices<'_>) -> Result<u8, InvalidDist
 }
 
 /// Formats the DN with the escape sequences of RFC 4514.
-impl fmt::Display for LdapDistinguishedName {
+impl fmt::Display for Dn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, part) in self.0.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
@@ -209,14 +208,9 @@ mod tests {
             ("cn=\u{a0}b\u{2003}x", r"cn=b\e2\80\83x"),
             ("cn=", "cn="),
         ] {
-            let dn = LdapDistinguishedName::parse(text).expect(text);
+            let dn = Dn::parse(text).expect(text);
             assert_eq!(dn.to_string(), expected);
-            assert_eq!(
-                LdapDistinguishedName::parse(expected)
-                    .expect("valid")
-                    .to_string(),
-                expected
-            );
+            assert_eq!(Dn::parse(expected).expect("valid").to_string(), expected);
         }
     }
 
@@ -232,19 +226,15 @@ mod tests {
             (r"uid=a\C3", InvalidDistinguishedName::Escape),
             ("uid=a+cn=b", InvalidDistinguishedName::SeveralValues),
         ] {
-            assert_eq!(
-                LdapDistinguishedName::parse(text).expect_err(text),
-                expected,
-                "{text}"
-            );
+            assert_eq!(Dn::parse(text).expect_err(text), expected, "{text}");
         }
     }
 
     #[test]
     fn base_dn_matches_ignoring_case_and_spaces() {
-        let base = LdapDistinguishedName::parse("o=Example  Inc,c=de").expect("valid");
+        let base = Dn::parse("o=Example  Inc,c=de").expect("valid");
         let below = |text: &str| {
-            let dn = LdapDistinguishedName::parse(text).expect("valid");
+            let dn = Dn::parse(text).expect("valid");
             dn.below(&base).map(<[_]>::len)
         };
         assert_eq!(below("uid=ana,O=example inc, C=DE"), Some(1));

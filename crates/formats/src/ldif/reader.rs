@@ -80,7 +80,7 @@ impl<R: BufRead> LdifReader<R> {
                 // The empty line before this record is missing.
                 Some(line) if record.is_some() && begins(&line, "dn:").is_some() => {
                     self.ahead = Some((number, line));
-                    return Ok(record.map(PartialLdifRecord::done));
+                    return Ok(record.map(PartialLdifRecord::finish));
                 }
                 Some(line) if line.is_empty() && record.is_none() => {}
                 Some(line) if !line.is_empty() => match &mut record {
@@ -91,7 +91,7 @@ impl<R: BufRead> LdifReader<R> {
                 end => match record.take() {
                     // The program `ldapsearch` ends its output with the search result, which is not an LDIF entry.
                     Some(record) if record.is_result => {}
-                    Some(record) => return Ok(Some(record.done())),
+                    Some(record) => return Ok(Some(record.finish())),
                     None if end.is_none() => return Ok(None),
                     None => {}
                 },
@@ -277,7 +277,7 @@ impl PartialLdifRecord {
         Ok(())
     }
 
-    fn done(mut self) -> LdifRecord {
+    fn finish(mut self) -> LdifRecord {
         let lacks = |name: &String| self.lacks.iter().any(|it| it.eq_ignore_ascii_case(name));
         self.entry.attributes.retain(|(name, _)| !lacks(name));
         LdifRecord {

@@ -9,7 +9,7 @@ use std::{collections::VecDeque, time::Duration};
 use parking_lot::Mutex;
 use prometheus::core::Collector as _;
 use quorid_directory::{Revision, Time};
-use quorid_service::ObservedLeaderAndMembers;
+use quorid_service::ObservedCluster;
 use tokio::time::Instant;
 
 use super::{LATENCIES, Metrics};
@@ -162,7 +162,7 @@ impl LastHourServerStatistics {
     }
 
     /// Records the current leader of the cluster if the leader has changed.
-    pub(super) fn note(&self, cluster: &ObservedLeaderAndMembers, now: impl FnOnce() -> Time) {
+    pub(super) fn note(&self, cluster: &ObservedCluster, now: impl FnOnce() -> Time) {
         let leader = cluster
             .leader_member()
             .map(|leader| leader.server.name.clone());
@@ -233,7 +233,7 @@ fn as_float(count: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use quorid_net::named_server::ServerNameAndAddresses;
+    use quorid_net::named_server::NamedServer;
     use quorid_service::ClusterMember;
 
     use super::*;
@@ -296,9 +296,9 @@ mod tests {
         let lately = LastHourServerStatistics::default();
         let server = |id: u64| ClusterMember {
             id,
-            server: ServerNameAndAddresses {
+            server: NamedServer {
                 name: format!("s{id}"),
-                ..ServerNameAndAddresses::default()
+                ..NamedServer::default()
             },
             voter: true,
         };
@@ -310,7 +310,7 @@ mod tests {
             (5, 4, Some(2)),
             (6, 5, Some(2)),
         ] {
-            let cluster = ObservedLeaderAndMembers {
+            let cluster = ObservedCluster {
                 cluster_id: String::new(),
                 this: 1,
                 term,

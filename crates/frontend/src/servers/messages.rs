@@ -6,13 +6,12 @@ use prometheus::IntGauge;
 use quorid_api::proto::{ClusterView, Server, ServerRole, ServerStatus};
 use quorid_runtime::build;
 use quorid_service::{
-    ClusterMember, ObservedLeaderAndMembers, RaftRole, ServerStateChecksums,
-    ServerStatusWithChecksums,
+    ClusterMember, ObservedCluster, RaftRole, ServerStateChecksums, ServerStatusWithChecksums,
 };
 
-use crate::SharedFrontendServices;
+use crate::Frontend;
 
-impl SharedFrontendServices {
+impl Frontend {
     /// Converts the status of this server to a gRPC message.
     pub fn status(&self, report: ServerStatusWithChecksums) -> ServerStatus {
         let status = report.status;
@@ -85,7 +84,7 @@ fn counted(gauge: &IntGauge) -> u64 {
 }
 
 /// Converts the members and the leader of the Raft cluster to a gRPC message.
-pub fn view(cluster: &ObservedLeaderAndMembers) -> ClusterView {
+pub fn view(cluster: &ObservedCluster) -> ClusterView {
     ClusterView {
         cluster_id: cluster.cluster_id.clone(),
         term: cluster.term,

@@ -2,17 +2,16 @@
 
 use quorid_api::proto::{self, change};
 use quorid_directory::{
-    AttributeNumber, AttributeValue, AttributeValuesChange, CertificateRevocationByHolder,
-    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectId, ObjectKind,
-    PasswordChangeInHistory,
+    AttributeNumber, AttributeValue, AttributeValuesChange, ChangeRecord, DirectoryWideChange,
+    HistoryRecord, HolderRevocation, ObjectChangeKind, ObjectId, ObjectKind, PasswordEffect,
 };
-use quorid_service::ClientViewOfChange;
+use quorid_service::VisibleChange;
 
 use super::timestamp;
 
 /// Converts a change record to a gRPC message.
 #[must_use]
-pub fn change(shown: &ClientViewOfChange) -> proto::Change {
+pub fn change(shown: &VisibleChange) -> proto::Change {
     let stamp = shown.record.stamp();
     let whole = proto::Change {
         revision: shown.revision.0,
@@ -70,7 +69,7 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
             let (name, display_name) = ("reserved_names".to_owned(), "reserved name".to_owned());
             (name, display_name, change::Done::Deleted, vec![owner])
         }
-        DirectoryWideChange::Revoked(CertificateRevocationByHolder {
+        DirectoryWideChange::Revoked(HolderRevocation {
             holder,
             issued_until,
         }) => {
@@ -102,11 +101,7 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
     }
 }
 
-fn of_object(
-    whole: proto::Change,
-    shown: &ClientViewOfChange,
-    record: &ObjectChangeRecord,
-) -> proto::Change {
+fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord) -> proto::Change {
     let members = record.members.iter().zip(&shown.members);
     let attributes = record.attributes.iter();
     let tokens = record.tokens.iter().map(|token| proto::TokenChange {
@@ -127,7 +122,7 @@ fn of_object(
         | ObjectChangeKind::Purged => (groups, Vec::new()),
     };
     proto::Change {
-        done: done(record.done).into(),
+        done: change_kind(record.done).into(),
         name: name(record.kind, &record.id),
         id: record.id.to_string(),
         display_name: record.name.clone(),
@@ -158,7 +153,7 @@ fn name(kind: ObjectKind, id: &ObjectId) -> String {
     }
 }
 
-fn done(done: ObjectChangeKind) -> change::Done {
+fn change_kind(done: ObjectChangeKind) -> change::Done {
     match done {
         ObjectChangeKind::Created => change::Done::Created,
         ObjectChangeKind::Changed => change::Done::Changed,
@@ -168,16 +163,16 @@ fn done(done: ObjectChangeKind) -> change::Done {
     }
 }
 
-fn password(password: PasswordChangeInHistory) -> change::Password {
+fn password(password: PasswordEffect) -> change::Password {
     match password {
-        PasswordChangeInHistory::Kept => change::Password::Kept,
-        PasswordChangeInHistory::Set { .. } => change::Password::Set,
-        PasswordChangeInHistory::Removed { .. } => change::Password::Removed,
+        PasswordEffect::Kept => change::Password::Kept,
+        PasswordEffect::Set { .. } => change::Password::Set,
+        PasswordEffect::Removed { .. } => change::Password::Removed,
     }
 }
 
 fn attribute(
-    shown: &ClientViewOfChange,
+    shown: &VisibleChange,
     number: AttributeNumber,
     values: &AttributeValuesChange,
 ) -> proto::AttributeChange {

@@ -2,12 +2,12 @@
 
 use quorid_api::proto::{self, deleted_object, restore_response};
 use quorid_directory::ObjectKind;
-use quorid_service::{ClientViewOfDeletedObject, ClientViewOfObject, ReservedLoginName};
+use quorid_service::{ReservedLoginName, VisibleObject, VisibleTombstone};
 
 use super::{account, group, timestamp};
 
 /// Converts a deleted account or group to a gRPC message.
-pub(crate) fn deleted_object(deleted: &ClientViewOfDeletedObject) -> proto::DeletedObject {
+pub(crate) fn deleted_object(deleted: &VisibleTombstone) -> proto::DeletedObject {
     let shown = &deleted.shown;
     let stamp = &deleted.deleted;
     proto::DeletedObject {
@@ -27,7 +27,7 @@ pub(crate) fn deleted_object(deleted: &ClientViewOfDeletedObject) -> proto::Dele
 }
 
 /// Creates the gRPC response with a restored account or group.
-pub(crate) fn restored(shown: &ClientViewOfObject) -> proto::RestoreResponse {
+pub(crate) fn restored(shown: &VisibleObject) -> proto::RestoreResponse {
     proto::RestoreResponse {
         object: Some(match shown.object.kind {
             ObjectKind::Person | ObjectKind::Service => {

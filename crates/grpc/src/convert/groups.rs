@@ -2,20 +2,20 @@
 
 use quorid_api::proto;
 use quorid_directory::{
-    GroupMemberEdits, InvalidObjectId, ObjectKind, ObjectSelector, Schema, ValidatedGroupName,
+    GroupMemberEdits, GroupName, InvalidObjectId, ObjectKind, ObjectSelector, Schema,
 };
-use quorid_service::{ClientViewOfObject, GroupMember, ObjectChangeRequest, ObjectCreationRequest};
+use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
 use super::{
-    InvalidGrpcRequestReason, account_name, address, assigned, edit, expected_version, given,
-    other_attributes, referenced, request_id, set, shown, timestamp,
+    RequestError, account_name, address, assigned, edit, expected_version, given, other_attributes,
+    referenced, request_id, set, shown, timestamp,
 };
 
 /// Converts a gRPC request to create a group.
 pub(crate) fn new_group(
     schema: &Schema,
     request: proto::CreateGroupRequest,
-) -> Result<ObjectCreationRequest, InvalidGrpcRequestReason> {
+) -> Result<CreateRequest, RequestError> {
     let asked = request.group.unwrap_or_default();
     let name = vec![set(schema, "group_name", &asked.group_name)?];
     let edits = [
@@ -23,10 +23,10 @@ pub(crate) fn new_group(
         given(schema, &asked.attributes)?,
         assigned(request.assign_posix_number),
     ];
-    Ok(ObjectCreationRequest {
+    Ok(CreateRequest {
         members: object_names(&request.members)?,
         request: request_id(&request.request_id)?,
-        ..ObjectCreationRequest::new(ObjectKind::Group, edits.concat())
+        ..CreateRequest::new(ObjectKind::Group, edits.concat())
     })
 }
 
@@ -34,71 +34,66 @@ pub(crate) fn new_group(
 pub(crate) fn group_change(
     schema: &Schema,
     request: &proto::UpdateGroupRequest,
-) -> Result<ObjectChangeRequest, InvalidGrpcRequestReason> {
+) -> Result<ChangeRequest, RequestError> {
     let (add, remove) = (&request.add_members, &request.remove_members);
     let has_members = !(add.is_empty() && remove.is_empty());
     if request.edits.is_empty() && !has_members {
-        return Err(InvalidGrpcRequestReason::FieldMask(
+        return Err(RequestError::FieldMask(
             "nothing to change: there are no edits; make some".to_owned(),
         ));
     }
     let edits = request.edits.iter().map(|asked| edit(schema, asked));
     let edits = edits.collect::<Result<_, _>>()?;
-    Ok(ObjectChangeRequest {
+    Ok(ChangeRequest {
         expected_version: expected_version(&request.etag)?,
         members: has_members.then(|| members(add, remove)).transpose()?,
         request: request_id(&request.request_id)?,
-        ..ObjectChangeRequest::new(group_name(&request.name)?, edits)
+        ..ChangeRequest::new(group_name(&request.name)?, edits)
     })
 }
 
 /// Converts a gRPC request to add and remove group members. Fails if the request has no members, or the same object in
 /// both lists.
-pub(crate) fn members(
-    add: &[String],
-    remove: &[String],
-) -> Result<GroupMemberEdits, InvalidGrpcRequestReason> {
+pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEdits, RequestError> {
     if add.is_empty() && remove.is_empty() {
-        return Err(InvalidGrpcRequestReason::FieldMask(
+        return Err(RequestError::FieldMask(
             "nothing to change: there are no members to add or to remove; name some".to_owned(),
         ));
     }
     let (add, remove) = (object_names(add)?, object_names(remove)?);
     match add.iter().find(|member| remove.contains(member)) {
-        Some(both) => Err(InvalidGrpcRequestReason::FieldMask(format!(
+        Some(both) => Err(RequestError::FieldMask(format!(
             "{both} is both to be added and to be removed; name it once"
         ))),
         None => Ok(GroupMemberEdits { add, remove }),
     }
 }
 
-fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, InvalidGrpcRequestReason> {
+fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
     names.iter().map(|name| object_name(name)).collect()
 }
 
 /// Parses the resource name of a group: `groups/{id}` or `groups/name:{group_name}`.
-pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let rest = name.strip_prefix("groups/").ok_or_else(|| {
-        InvalidGrpcRequestReason::GroupName(format!(
+        RequestError::GroupName(format!(
             "`{}` does not name a group; write groups/{{id}} or groups/name:{{group_name}}",
             shown(name)
         ))
     })?;
     if let Some(group_name) = rest.strip_prefix("name:") {
-        return ValidatedGroupName::parse(group_name)
+        return GroupName::parse(group_name)
             .map(ObjectSelector::GroupName)
-            .map_err(|why| {
-                InvalidGrpcRequestReason::GroupName(format!("`{}`: {why}", shown(group_name)))
-            });
+            .map_err(|why| RequestError::GroupName(format!("`{}`: {why}", shown(group_name))));
     }
     let id = rest
         .parse()
-        .map_err(|error: InvalidObjectId| InvalidGrpcRequestReason::GroupName(error.to_string()))?;
+        .map_err(|error: InvalidObjectId| RequestError::GroupName(error.to_string()))?;
     Ok(ObjectSelector::GroupId(id))
 }
 
 /// Parses the resource name of an account or a group.
-pub(crate) fn object_name(name: &str) -> Result<ObjectSelector, InvalidGrpcRequestReason> {
+pub(crate) fn object_name(name: &str) -> Result<ObjectSelector, RequestError> {
     if name.starts_with("groups/") {
         group_name(name)
     } else {
@@ -107,7 +102,7 @@ pub(crate) fn object_name(name: &str) -> Result<ObjectSelector, InvalidGrpcReque
 }
 
 /// Converts a group to a gRPC message.
-pub(crate) fn group(shown: &ClientViewOfObject) -> proto::Group {
+pub(crate) fn group(shown: &VisibleObject) -> proto::Group {
     let group = &shown.object;
     proto::Group {
         name: format!("groups/{}", group.id),

@@ -7,17 +7,17 @@ use quorid_directory::{
 };
 use quorid_service::{AccountCursor, ObjectHistoryCursor};
 
-use super::InvalidGrpcRequestReason;
+use super::RequestError;
 
 /// Maximum number of entries on a page of a gRPC list response, which is also the default.
 const PAGE_SIZE_MAX: usize = 1000;
 
 /// Parses the page size of a gRPC list request.
-pub(crate) fn page_size(asked: i32) -> Result<usize, InvalidGrpcRequestReason> {
+pub(crate) fn page_size(asked: i32) -> Result<usize, RequestError> {
     match usize::try_from(asked) {
         Ok(0) => Ok(PAGE_SIZE_MAX),
         Ok(size) => Ok(size.min(PAGE_SIZE_MAX)),
-        Err(_) => Err(InvalidGrpcRequestReason::PageSize(asked)),
+        Err(_) => Err(RequestError::PageSize(asked)),
     }
 }
 
@@ -116,7 +116,7 @@ impl<Cursor> PageTokenFormat<Cursor> {
     }
 
     /// Parses a page token. `None` if the token is empty, which means the first page.
-    pub(crate) fn start(&self, token: &str) -> Result<Option<Cursor>, InvalidGrpcRequestReason> {
+    pub(crate) fn start(&self, token: &str) -> Result<Option<Cursor>, RequestError> {
         if token.is_empty() {
             return Ok(None);
         }
@@ -128,7 +128,7 @@ impl<Cursor> PageTokenFormat<Cursor> {
             (self.decode)(content).filter(|_| whole && *list == self.list)
         };
         let why = "the page token is invalid for this list; send next_page_token unchanged, or no token for the first page";
-        let invalid = || InvalidGrpcRequestReason::PageToken(why.to_owned());
+        let invalid = || RequestError::PageToken(why.to_owned());
         start().map(Some).ok_or_else(invalid)
     }
 }

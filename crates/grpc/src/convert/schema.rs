@@ -2,20 +2,18 @@
 
 use quorid_api::proto::AttributeDefinition;
 use quorid_directory::{
-    AttributeReadAccessLevel, AttributeWriteAccessLevel, CustomAttributeDefinition,
-    CustomAttributeProperties, InvalidAttributeDefinition, ObjectKind, SchemaAttribute,
+    AttributeProperties, Definition, InvalidAttributeDefinition, ObjectKind, ReadAccess,
+    SchemaAttribute, WriteAccess,
 };
 
-use super::{InvalidGrpcRequestReason, shown};
+use super::{RequestError, shown};
 
 /// Values of the gRPC field `kinds`, which lists the kinds of objects that can have an attribute.
 const ACCOUNT: &str = "account";
 const GROUP: &str = "group";
 
 /// Converts the definition of a new attribute. By default, everyone may read the attribute and managers may change it.
-pub(crate) fn definition(
-    asked: AttributeDefinition,
-) -> Result<CustomAttributeDefinition, InvalidGrpcRequestReason> {
+pub(crate) fn definition(asked: AttributeDefinition) -> Result<Definition, RequestError> {
     let has = |word: &str| asked.kinds.iter().any(|kind| kind == word);
     let other = |kind: &&String| ![ACCOUNT, GROUP].contains(&kind.as_str());
     if let Some(kind) = asked.kinds.iter().find(other) {
@@ -23,14 +21,14 @@ pub(crate) fn definition(
         return Err(InvalidAttributeDefinition::Kind { kind }.into());
     }
     let changed_by = match asked.changed_by.as_str() {
-        "" => Some(AttributeWriteAccessLevel::Manager),
-        text => AttributeWriteAccessLevel::parse(text),
+        "" => Some(WriteAccess::Manager),
+        text => WriteAccess::parse(text),
     };
     let read_by = match asked.read_by.as_str() {
-        "" => Some(AttributeReadAccessLevel::Everyone),
-        text => AttributeReadAccessLevel::parse(text),
+        "" => Some(ReadAccess::Everyone),
+        text => ReadAccess::parse(text),
     };
-    Ok(CustomAttributeDefinition::new(CustomAttributeProperties {
+    Ok(Definition::new(AttributeProperties {
         accounts: has(ACCOUNT),
         groups: has(GROUP),
         name: asked.name,

@@ -3,17 +3,13 @@
 use quorid_api::proto;
 use quorid_directory::SsoSigningKey;
 use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
-use quorid_service::{
-    LoginPageAppearanceChange, SsoConfigurationChangeRequest, SsoConfigurationOverview,
-};
+use quorid_service::{LoginPageAppearanceChange, SsoConfigurationOverview, SsoUpdate};
 
-use super::{InvalidGrpcRequestReason, timestamp};
+use super::{RequestError, timestamp};
 
 /// Converts a gRPC request to change the configuration of single sign-on.
-pub(crate) fn sso_change(
-    request: proto::ChangeSsoRequest,
-) -> Result<SsoConfigurationChangeRequest, InvalidGrpcRequestReason> {
-    Ok(SsoConfigurationChangeRequest {
+pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, RequestError> {
+    Ok(SsoUpdate {
         issuer: match request.issuer.as_str() {
             "" => None,
             text => Some(OidcIssuerUrl::parse(text)?),

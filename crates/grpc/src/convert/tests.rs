@@ -1,7 +1,7 @@
 //! Tests for invalid gRPC messages and the errors that they cause.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use quorid_directory::{ObjectId, RequestIdRevisionOrTime, Time};
+use quorid_directory::{ObjectId, RequestEpoch, Time};
 use quorid_service::AccountCursor;
 
 use super::*;
@@ -99,7 +99,7 @@ fn page_sizes_have_a_default_and_a_maximum_and_are_not_negative() {
     assert_eq!(page_size(0), Ok(1000));
     assert_eq!(page_size(5), Ok(5));
     assert_eq!(page_size(i32::MAX), Ok(1000));
-    assert_eq!(page_size(-1), Err(InvalidGrpcRequestReason::PageSize(-1)));
+    assert_eq!(page_size(-1), Err(RequestError::PageSize(-1)));
 }
 
 #[test]
@@ -148,10 +148,10 @@ fn changed(mask: Option<&[&str]>, login_name: &str, new_password: &str) -> Resul
     )
     .map_err(|invalid| invalid.reason().to_string())?;
     let password = match password {
-        RequestedPasswordChange::Keep => "",
-        RequestedPasswordChange::Set(_) => " set",
-        RequestedPasswordChange::SetVerifier(_) => " set hash",
-        RequestedPasswordChange::Remove => " remove",
+        PasswordChange::Keep => "",
+        PasswordChange::Set(_) => " set",
+        PasswordChange::SetVerifier(_) => " set hash",
+        PasswordChange::Remove => " remove",
     };
     let edited = |number| edits.iter().any(|edit| edit.attribute == number);
     let login = if edited(LOGIN_NAME) { "login" } else { "" };
@@ -231,10 +231,10 @@ fn an_update_of_nothing_is_refused() {
 fn request_ids_are_uuids_that_begin_with_a_revision_or_a_time() {
     assert_eq!(request_id(""), Ok(None));
     let made = request_id("00000000-0000-83e8-bcce-b302099a8057").expect("valid");
-    let seen = RequestIdRevisionOrTime::Revision(Revision(1000));
+    let seen = RequestEpoch::Revision(Revision(1000));
     assert_eq!(made.expect("an id").made_at(), seen);
     let made = request_id(ID).expect("valid");
-    let time = RequestIdRevisionOrTime::Time(Time(0x0189_0a5d_ac96));
+    let time = RequestEpoch::Time(Time(0x0189_0a5d_ac96));
     assert_eq!(made.expect("an id").made_at(), time);
     for text in ["x", "01890a5d-ac96-474b-bcce-b302099a8057"] {
         assert_eq!(
@@ -258,10 +258,7 @@ fn an_unknown_consistency_is_refused_and_none_means_linearizable() {
         Ok(ReadConsistency::AtLeast(Revision(7)))
     );
     assert_eq!(consistency(read(3)), Ok(ReadConsistency::Stale));
-    assert_eq!(
-        consistency(read(9)),
-        Err(InvalidGrpcRequestReason::ReadOptions(9))
-    );
+    assert_eq!(consistency(read(9)), Err(RequestError::ReadOptions(9)));
 }
 
 #[test]
@@ -280,8 +277,7 @@ fn timestamps_have_milliseconds() {
 
 #[test]
 fn groups_are_named_by_id_or_name() {
-    let named =
-        |name| quorid_directory::ValidatedGroupName::parse(name).map(ObjectSelector::GroupName);
+    let named = |name| quorid_directory::GroupName::parse(name).map(ObjectSelector::GroupName);
     assert_eq!(
         group_name(&format!("groups/{ID}")),
         Ok(ObjectSelector::GroupId(id()))
@@ -338,7 +334,7 @@ fn password_hash_replaces_password_and_is_not_in_errors() {
     };
     assert!(matches!(
         taken("", HASH),
-        Ok(RequestedPasswordChange::SetVerifier(_))
+        Ok(PasswordChange::SetVerifier(_))
     ));
     let both = taken("secret", HASH).expect_err("both are given");
     assert_eq!(both.reason().as_str(), "INVALID_PASSWORD");

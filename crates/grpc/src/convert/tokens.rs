@@ -8,12 +8,12 @@ use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenS
 use quorid_service::{TokenCreationRequest, TokenWithLoginName};
 use zeroize::Zeroizing;
 
-use super::{InvalidGrpcRequestReason, account_name, request_id, shown, timestamp};
+use super::{RequestError, account_name, request_id, shown, timestamp};
 
 /// Converts a gRPC request to create an access token. The default scope of the token is `read`.
 pub(crate) fn new_token(
     mut request: CreateTokenRequest,
-) -> Result<TokenCreationRequest, InvalidGrpcRequestReason> {
+) -> Result<TokenCreationRequest, RequestError> {
     let scope = match request.scope.as_str() {
         "" => Some(TokenScope::Read),
         word => TokenScope::parse(word),
@@ -25,13 +25,11 @@ pub(crate) fn new_token(
         scope: scope.ok_or_else(|| {
             let words = TokenScope::ALL.map(TokenScope::as_str).join(" or ");
             let given = shown(&request.scope);
-            InvalidGrpcRequestReason::Message(format!("scope is `{given}`; use {words}"))
+            RequestError::Message(format!("scope is `{given}`; use {words}"))
         })?,
-        label: TokenLabel::parse(&request.label).map_err(|why| {
-            InvalidGrpcRequestReason::Value {
-                attribute: "label".to_owned(),
-                why,
-            }
+        label: TokenLabel::parse(&request.label).map_err(|why| RequestError::Value {
+            attribute: "label".to_owned(),
+            why,
         })?,
         lifetime_ms: match request.lifetime_s {
             0 => None,
@@ -54,7 +52,7 @@ const LISTED: &[TokenPurpose] = &[
 const ENDED_GRANT: &str = "ended_grant";
 
 /// Parses the purpose of the tokens in a list. The flag is set for ended grants.
-pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), InvalidGrpcRequestReason> {
+pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), RequestError> {
     if text == ENDED_GRANT {
         return Ok((TokenPurpose::Grant, true));
     }
@@ -63,10 +61,7 @@ pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), Invalid
 
 /// Parses the token purpose in a gRPC request, which must be one of `allowed`. The default is an
 /// access token for a program.
-fn token_purpose(
-    text: &str,
-    allowed: &[TokenPurpose],
-) -> Result<TokenPurpose, InvalidGrpcRequestReason> {
+fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, RequestError> {
     if text.is_empty() {
         return Ok(TokenPurpose::Program);
     }
@@ -74,14 +69,14 @@ fn token_purpose(
     found.ok_or_else(|| {
         let words: Vec<_> = allowed.iter().map(|it| it.as_str()).collect();
         let words = words.join(" or ");
-        InvalidGrpcRequestReason::Message(format!("purpose is `{}`; use {words}", shown(text)))
+        RequestError::Message(format!("purpose is `{}`; use {words}", shown(text)))
     })
 }
 
 /// Converts a gRPC request for a link with which a person sets a new password. The link is valid for a week at most.
 pub(crate) fn new_password_link(
     mut request: CreatePasswordLinkRequest,
-) -> Result<TokenCreationRequest, InvalidGrpcRequestReason> {
+) -> Result<TokenCreationRequest, RequestError> {
     let secret = Zeroizing::new(std::mem::take(&mut request.secret));
     let lifetime_ms = match request.lifetime_s {
         0 => None,
@@ -89,7 +84,7 @@ pub(crate) fn new_password_link(
     };
     if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
         let why = "lifetime_s is more than a week; make another link when it is needed";
-        return Err(InvalidGrpcRequestReason::Message(why.to_owned()));
+        return Err(RequestError::Message(why.to_owned()));
     }
     Ok(TokenCreationRequest::password_link(
         account_name(&request.account)?,
@@ -107,27 +102,25 @@ pub(crate) fn password_link(url: String, shown: &TokenWithLoginName) -> CreatePa
     }
 }
 
-fn secret_of(bytes: &[u8]) -> Result<Option<TokenSecret>, InvalidGrpcRequestReason> {
+fn secret_of(bytes: &[u8]) -> Result<Option<TokenSecret>, RequestError> {
     if bytes.is_empty() {
         return Ok(None);
     }
     let secret = bytes.try_into().map_err(|_| {
         let why = format!("secret has {} bytes, and not 32", bytes.len());
-        InvalidGrpcRequestReason::Message(why)
+        RequestError::Message(why)
     });
     Ok(Some(TokenSecret::new(secret?)))
 }
 
 /// Converts the selection of access tokens to revoke: a single token, or all tokens of an account.
-pub(crate) fn revoked_tokens(
-    tokens: Option<Tokens>,
-) -> Result<TokenSelector, InvalidGrpcRequestReason> {
+pub(crate) fn revoked_tokens(tokens: Option<Tokens>) -> Result<TokenSelector, RequestError> {
     match tokens {
         Some(Tokens::TokenId(id)) => Ok(TokenSelector::Id(id.parse()?)),
         Some(Tokens::Account(name)) => Ok(TokenSelector::AllOfAccount(account_name(&name)?)),
         None => {
             let why = "nothing to revoke is named; give a token_id or an account";
-            Err(InvalidGrpcRequestReason::Message(why.to_owned()))
+            Err(RequestError::Message(why.to_owned()))
         }
     }
 }

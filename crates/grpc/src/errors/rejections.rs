@@ -1,7 +1,7 @@
 //! gRPC codes, reasons and metadata for requests that violate the rules of the directory.
 
 use quorid_api::Reason;
-use quorid_directory::{LOGIN_NAME, ObjectKind, Rejection, UniqueValueOwnershipReason};
+use quorid_directory::{LOGIN_NAME, ObjectKind, OwnershipReason, Rejection};
 use tonic::Code::{
     Aborted, AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
     Unauthenticated,
@@ -28,9 +28,9 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
                     .with(id_of(*kind), holder),
             };
             match held {
-                UniqueValueOwnershipReason::Current => taken,
-                UniqueValueOwnershipReason::Deleted => taken.with("held", "deleted"),
-                UniqueValueOwnershipReason::Reserved(_) => taken.with("held", "reserved"),
+                OwnershipReason::Current => taken,
+                OwnershipReason::Deleted => taken.with("held", "deleted"),
+                OwnershipReason::Reserved(_) => taken.with("held", "reserved"),
             }
         }
         Rejection::SchemaViolation { attribute, .. } => {

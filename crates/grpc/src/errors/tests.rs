@@ -1,8 +1,8 @@
 //! Tests for the gRPC code and reason of each error.
 
 use quorid_directory::{
-    AttributeValue, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector, Rejection,
-    RequestId, Revision, Role, Schema, SchemaViolation, UniqueValueOwnershipReason,
+    AttributeValue, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector, OwnershipReason,
+    Rejection, RequestId, Revision, Role, Schema, SchemaViolation,
 };
 use quorid_service::{ClusterMember, Fault, VotersShortOfDiskSpace};
 
@@ -63,7 +63,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
                 value: AttributeValue::Text("ana".to_owned()),
                 kind: ObjectKind::Person,
                 holder: id(),
-                held: UniqueValueOwnershipReason::Current,
+                held: OwnershipReason::Current,
             },
             Code::AlreadyExists,
             Reason::LoginNameTaken,
@@ -74,7 +74,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
                 value: AttributeValue::Text("ana@example.org".to_owned()),
                 kind: ObjectKind::Person,
                 holder: id(),
-                held: UniqueValueOwnershipReason::Current,
+                held: OwnershipReason::Current,
             },
             Code::AlreadyExists,
             Reason::ValueTaken,
@@ -296,7 +296,7 @@ fn errors_name_the_owner_of_a_value_and_both_etags() {
         value: AttributeValue::Text("ana".to_owned()),
         kind: ObjectKind::Person,
         holder: id(),
-        held: UniqueValueOwnershipReason::Deleted,
+        held: OwnershipReason::Deleted,
     }));
     assert_eq!(metadata["held"], "deleted");
     assert_eq!(metadata["login_name"], "ana");
@@ -371,6 +371,6 @@ fn busy_error_has_a_retry_delay() {
 #[test]
 fn a_server_that_is_catching_up_is_named_in_the_metadata() {
     let name = "s4".to_owned();
-    let (_, _, metadata) = wire(ClusterMembershipChangeError::CatchingUp { name });
+    let (_, _, metadata) = wire(MembershipError::CatchingUp { name });
     assert_eq!(metadata["catching_up"], "s4");
 }

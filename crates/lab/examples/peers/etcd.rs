@@ -7,7 +7,7 @@
 use anyhow::Context as _;
 use prost::Message;
 use quorid_lab::{
-    DemoOrLoadTestError,
+    LabError,
     load::{BenchAccount, FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
 };
 use tokio::runtime::Handle;
@@ -158,14 +158,14 @@ fn record(id: &str, account: &BenchAccount) -> String {
 fn failed(status: tonic::Status) -> FailedLoadTestRequest {
     FailedLoadTestRequest {
         name: format!("{:?}", status.code()),
-        error: Box::new(DemoOrLoadTestError::Fault(status.to_string())),
+        error: Box::new(LabError::Fault(status.to_string())),
     }
 }
 
 fn wrong(what: String) -> FailedLoadTestRequest {
     FailedLoadTestRequest {
         name: "WRONG".to_owned(),
-        error: Box::new(DemoOrLoadTestError::Fault(what)),
+        error: Box::new(LabError::Fault(what)),
     }
 }
 

@@ -4,7 +4,7 @@ use std::{io, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail};
 use quorid_lab::{
-    DemoOrLoadTestError,
+    LabError,
     load::{BenchAccount, FailedLoadTestRequest, LoadTestClient, LoadTestThreads},
 };
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
@@ -172,7 +172,7 @@ impl LoadTestClient for LdapLoadTestClient {
 fn wrong(what: String) -> FailedLoadTestRequest {
     FailedLoadTestRequest {
         name: "WRONG".to_owned(),
-        error: Box::new(DemoOrLoadTestError::Fault(what)),
+        error: Box::new(LabError::Fault(what)),
     }
 }
 

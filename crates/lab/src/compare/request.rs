@@ -9,7 +9,7 @@ use quorid_api::{
 };
 
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
     load::AccountSeries,
 };
 
@@ -133,5 +133,5 @@ pub(super) fn login(name: &str) -> AccountName {
 }
 
 fn wrong(what: String) -> LabResult {
-    Err(DemoOrLoadTestError::fault(what))
+    Err(LabError::fault(what))
 }

@@ -7,12 +7,12 @@ use rand::RngExt as _;
 use tokio::runtime::Handle;
 
 use super::{
-    BenchmarkComparisonKind, ComparisonBenchmarkOptions,
+    ComparisonBenchmarkOptions, ComparisonKind,
     request::{BenchmarkedRequest, login},
     send_all,
 };
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
     load::{AccountSeries, known_names},
 };
 
@@ -26,7 +26,7 @@ const MEMBERS_AT_ONCE: usize = 500;
 /// Test data for a benchmark that compares two kinds of requests. It is created before the
 /// measurement.
 pub(super) struct ComparisonBenchmarkData {
-    pair: BenchmarkComparisonKind,
+    pair: ComparisonKind,
     read: Read,
     requests: usize,
     /// Name of the test group to which the measured requests add members.
@@ -55,7 +55,7 @@ impl ComparisonBenchmarkData {
             setting: String::new(),
         };
         match options.pair {
-            BenchmarkComparisonKind::Member => {
+            ComparisonKind::Member => {
                 let members = existing(options, sessions).await?;
                 progress(format!("a group of {} members", members.len()));
                 let group = BenchmarkedRequest::CreateGroup(set_up.group.clone());
@@ -65,14 +65,14 @@ impl ComparisonBenchmarkData {
                 set_up.names = set_up.login_names(options.requests);
                 send_all(sessions, set_up.new_accounts()).await?;
             }
-            BenchmarkComparisonKind::Groups => {
+            ComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
                 set_up.names = set_up.login_names(1);
                 set_up.join_groups(sessions).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
-            BenchmarkComparisonKind::Mail | BenchmarkComparisonKind::Title => {
-                let values = if options.pair == BenchmarkComparisonKind::Mail {
+            ComparisonKind::Mail | ComparisonKind::Title => {
+                let values = if options.pair == ComparisonKind::Mail {
                     "mail addresses"
                 } else {
                     "titles"
@@ -88,7 +88,7 @@ impl ComparisonBenchmarkData {
 
     /// Removes the group members that the last round of the comparison added.
     pub(super) async fn reset(&self, sessions: &[(Client, Handle)]) -> LabResult {
-        if self.pair == BenchmarkComparisonKind::Member {
+        if self.pair == ComparisonKind::Member {
             send_all(sessions, self.members(&self.names, false)).await?;
         }
         Ok(())
@@ -100,34 +100,34 @@ impl ComparisonBenchmarkData {
         let mut random = rand::rng();
         let requests = (0..self.requests).map(|number| {
             // In a round of the comparison, each account is added to the large group or changed only once.
-            let index = match self.pair == BenchmarkComparisonKind::Member {
+            let index = match self.pair == ComparisonKind::Member {
                 true => number,
                 false => random.random_range(0..self.names.len()),
             };
             let (login_name, read) = (self.names[index].clone(), self.read);
             match (self.pair, side) {
-                (BenchmarkComparisonKind::Member, 0) => BenchmarkedRequest::Set {
+                (ComparisonKind::Member, 0) => BenchmarkedRequest::Set {
                     login_name,
                     attribute: "title",
                     value: format!("Round {round}"),
                 },
-                (BenchmarkComparisonKind::Member, _) => BenchmarkedRequest::Members {
+                (ComparisonKind::Member, _) => BenchmarkedRequest::Members {
                     group: self.group.clone(),
                     add: vec![account(&login_name)],
                     remove: Vec::new(),
                 },
                 (_, 0) => BenchmarkedRequest::Get { login_name, read },
-                (BenchmarkComparisonKind::Groups, _) => BenchmarkedRequest::GetWithGroups {
+                (ComparisonKind::Groups, _) => BenchmarkedRequest::GetWithGroups {
                     login_name,
                     groups: GROUPS,
                     read,
                 },
-                (BenchmarkComparisonKind::Mail, _) => BenchmarkedRequest::Find {
+                (ComparisonKind::Mail, _) => BenchmarkedRequest::Find {
                     attribute: "mail",
                     value: self.accounts.account(index as u64).mail,
                     read,
                 },
-                (BenchmarkComparisonKind::Title, _) => BenchmarkedRequest::Find {
+                (ComparisonKind::Title, _) => BenchmarkedRequest::Find {
                     attribute: "title",
                     value: title(&login_name),
                     read,
@@ -148,7 +148,7 @@ impl ComparisonBenchmarkData {
         let new = numbered.map(|(name, number)| BenchmarkedRequest::Create {
             accounts: Arc::clone(&self.accounts),
             number,
-            title: (self.pair == BenchmarkComparisonKind::Title).then(|| title(name)),
+            title: (self.pair == ComparisonKind::Title).then(|| title(name)),
         });
         new.collect()
     }
@@ -200,10 +200,10 @@ async fn existing(
     options: &ComparisonBenchmarkOptions,
     sessions: &[(Client, Handle)],
 ) -> LabResult<Vec<String>> {
-    let (lister, _) = sessions.first().ok_or(DemoOrLoadTestError::NoAccounts)?;
+    let (lister, _) = sessions.first().ok_or(LabError::NoAccounts)?;
     let names = known_names(lister, options.accounts).await?;
     match names.is_empty() {
-        true => Err(DemoOrLoadTestError::NoAccounts),
+        true => Err(LabError::NoAccounts),
         false => Ok(names),
     }
 }

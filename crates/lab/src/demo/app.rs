@@ -28,7 +28,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult},
+    error::{IoErrorContextExt as _, LabError, LabResult},
     testbed::Testbed,
 };
 
@@ -179,7 +179,7 @@ impl DemoSsoWebApp {
         let mut code = query.split('&').filter_map(|it| it.strip_prefix("code="));
         let code = code
             .next()
-            .ok_or_else(|| DemoOrLoadTestError::fault("Quorid sent no code"))?;
+            .ok_or_else(|| LabError::fault("Quorid sent no code"))?;
         let form = format!(
             "grant_type=authorization_code&code={code}&redirect_uri={}/callback&client_id={CLIENT_ID}&client_secret={}",
             self.address, self.secret
@@ -199,7 +199,7 @@ impl DemoSsoWebApp {
                 .or(claims["preferred_username"].as_str());
             name.map(str::to_owned)
         });
-        name.ok_or_else(|| DemoOrLoadTestError::fault(format!("Quorid answered {answer}")))
+        name.ok_or_else(|| LabError::fault(format!("Quorid answered {answer}")))
     }
 
     async fn post(&self, path: &str, form: String) -> io::Result<Json> {
@@ -249,11 +249,11 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
 /// Creates a TLS client that trusts the authority of the cluster.
 fn trusting(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
-    let roots = roots.map_err(|error| DemoOrLoadTestError::fault(error.to_string()))?;
+    let roots = roots.map_err(|error| LabError::fault(error.to_string()))?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|error| DemoOrLoadTestError::fault(error.to_string()))?;
+        .map_err(|error| LabError::fault(error.to_string()))?;
     let config = config.with_root_certificates(roots).with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))
 }

@@ -26,7 +26,7 @@ pub(super) struct DemoCliRunner {
 }
 
 /// Output and exit code of a `quorid` command.
-pub(super) struct DemoCliOutputAndExitCode {
+pub(super) struct CommandOutput {
     /// The `quorid` command line as a user would type it.
     pub(super) line: String,
     /// Standard output of the command, followed by its standard error.
@@ -49,16 +49,12 @@ impl DemoCliRunner {
     }
 
     /// Runs `quorid` with these arguments, as an operator of the cluster.
-    pub(super) async fn run(&self, arguments: &[&str]) -> LabResult<DemoCliOutputAndExitCode> {
+    pub(super) async fn run(&self, arguments: &[&str]) -> LabResult<CommandOutput> {
         self.run_with(arguments, Stdio::null()).await
     }
 
     /// Runs `quorid` with a file as standard input. The last argument must be `-`.
-    pub(super) async fn run_on(
-        &self,
-        arguments: &[&str],
-        file: &Path,
-    ) -> LabResult<DemoCliOutputAndExitCode> {
+    pub(super) async fn run_on(&self, arguments: &[&str], file: &Path) -> LabResult<CommandOutput> {
         let input = File::open(file).or_fail(format_args!("cannot read {}", file.display()))?;
         let mut said = self.run_with(arguments, input.into()).await?;
         said.line
@@ -66,11 +62,7 @@ impl DemoCliRunner {
         Ok(said)
     }
 
-    async fn run_with(
-        &self,
-        arguments: &[&str],
-        input: Stdio,
-    ) -> LabResult<DemoCliOutputAndExitCode> {
+    async fn run_with(&self, arguments: &[&str], input: Stdio) -> LabResult<CommandOutput> {
         let (program, first) = self.command.split_first().expect("a command has a program");
         let mut command = Command::new(program);
         for (name, _) in env::vars_os() {
@@ -92,7 +84,7 @@ impl DemoCliRunner {
         let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.push_str(&String::from_utf8_lossy(&output.stderr));
         let words = arguments.iter().map(|argument| quoted(argument));
-        Ok(DemoCliOutputAndExitCode {
+        Ok(CommandOutput {
             line: format!("quorid {}", words.collect::<Vec<_>>().join(" ")),
             text,
             exit: output.status.code(),

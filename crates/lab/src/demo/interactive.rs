@@ -19,9 +19,9 @@ use super::{
     commands::{quoted, variables},
 };
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
     interrupted,
-    terminal::{STRONG, TextOrJsonPrinter, escape},
+    terminal::{Printer, STRONG, escape},
     testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
 };
 
@@ -53,13 +53,13 @@ pub(super) async fn run(
     builder: TestbedBuilder,
     program: &Path,
     kept: bool,
-    out: TextOrJsonPrinter,
+    out: Printer,
 ) -> LabResult {
     // One signal listener is used for the whole demonstration, because a signal between two listeners would be lost.
     let mut interrupted = pin!(interrupted());
     let mut cluster = tokio::select! {
         started = builder.default_setting("ldap.base", LDAP_BASE).start() => started?,
-        () = &mut interrupted => return Err(DemoOrLoadTestError::Interrupted),
+        () = &mut interrupted => return Err(LabError::Interrupted),
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
     // Programs, which read JSON, expect an empty cluster.
@@ -127,7 +127,7 @@ async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
     Ok(false)
 }
 
-fn print_ldap(cluster: &Testbed, out: TextOrJsonPrinter) -> LabResult {
+fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     let urls = (0..cluster.len()).filter_map(|server| cluster.ldap_address(server));
     let urls: Vec<_> = urls.map(|address| format!("ldaps://{address}")).collect();
     let (Some(base), Some(first)) = (cluster.ldap_base(), urls.first()) else {
@@ -152,12 +152,7 @@ fn print_ldap(cluster: &Testbed, out: TextOrJsonPrinter) -> LabResult {
     ))
 }
 
-fn print_usage(
-    cluster: &Testbed,
-    leader: usize,
-    program: &Path,
-    out: TextOrJsonPrinter,
-) -> LabResult {
+fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -> LabResult {
     if out.json {
         let servers = (0..cluster.len()).map(|server| {
             json!({
@@ -217,16 +212,16 @@ fn print_usage(
     ))
 }
 
-fn print_heading(text: &str, out: TextOrJsonPrinter) -> LabResult {
+fn print_heading(text: &str, out: Printer) -> LabResult {
     out.line(format!("{STRONG}{text}{STRONG:#}\n"))
 }
 
-fn print_address(text: &str, address: &str, out: TextOrJsonPrinter) -> LabResult {
+fn print_address(text: &str, address: &str, out: Printer) -> LabResult {
     print_heading(text, out)?;
     out.line(format!("  {}\n", escape(address)))
 }
 
-fn print_exit_notice(cluster: &Testbed, kept: bool, out: TextOrJsonPrinter) -> LabResult {
+fn print_exit_notice(cluster: &Testbed, kept: bool, out: Printer) -> LabResult {
     if out.json {
         return Ok(());
     }
@@ -251,7 +246,7 @@ fn dir_to_add(program: &Path) -> Option<PathBuf> {
 }
 
 /// Prints the log events of the servers, one per line, until the caller drops the future.
-async fn follow(cluster: &mut Testbed, program: &Path, out: TextOrJsonPrinter) -> LabResult {
+async fn follow(cluster: &mut Testbed, program: &Path, out: Printer) -> LabResult {
     let mut told = cluster.follow_logs()?;
     let mut looks = interval(LOG_POLL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -278,7 +273,7 @@ async fn follow(cluster: &mut Testbed, program: &Path, out: TextOrJsonPrinter) -
     }
 }
 
-fn tell(cluster: &Testbed, event: &ParsedServerLogLine, out: TextOrJsonPrinter) -> LabResult {
+fn tell(cluster: &Testbed, event: &ParsedServerLogLine, out: Printer) -> LabResult {
     let at = Timestamp::from(event.at).to_string();
     let name = cluster.name(event.server);
     if out.json {

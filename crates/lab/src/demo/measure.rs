@@ -14,9 +14,9 @@ use tokio::time::sleep;
 
 use super::{PATIENCE, commands::DemoCliRunner};
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
     table::{TextColumn, TextTable, bytes},
-    terminal::TextOrJsonPrinter,
+    terminal::Printer,
 };
 
 /// Duration of each benchmark in seconds, unless the number of its requests is given.
@@ -90,7 +90,7 @@ pub(super) async fn run(
     builder: TestbedBuilder,
     program: &Path,
     accounts: u64,
-    out: TextOrJsonPrinter,
+    out: Printer,
 ) -> LabResult {
     let mut cluster = builder.start().await?;
     let commands = DemoCliRunner::new(program, &cluster);
@@ -125,7 +125,7 @@ pub(super) async fn run(
 
 struct DemoBenchmarkRunner {
     commands: DemoCliRunner,
-    out: TextOrJsonPrinter,
+    out: Printer,
 }
 
 impl DemoBenchmarkRunner {
@@ -144,10 +144,7 @@ impl DemoBenchmarkRunner {
         let said = self.commands.run(&Vec::from_iter(line.split(' '))).await?;
         match serde_json::from_str(&said.text) {
             Ok(found) if said.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
-            Ok(_) | Err(_) => Err(DemoOrLoadTestError::fault(format!(
-                "{}: {}",
-                said.line, said.text
-            ))),
+            Ok(_) | Err(_) => Err(LabError::fault(format!("{}: {}", said.line, said.text))),
         }
     }
 
@@ -185,9 +182,9 @@ fn kill9(process: Option<u32>) -> LabResult {
     let process = process
         .and_then(|id| i32::try_from(id).ok())
         .and_then(rustix::process::Pid::from_raw)
-        .ok_or_else(|| DemoOrLoadTestError::fault("the leader has no process"))?;
+        .ok_or_else(|| LabError::fault("the leader has no process"))?;
     rustix::process::kill_process(process, rustix::process::Signal::KILL)
-        .map_err(|error| DemoOrLoadTestError::fault(format!("cannot kill the leader: {error}")))
+        .map_err(|error| LabError::fault(format!("cannot kill the leader: {error}")))
 }
 
 /// Starts all servers and returns the time until the cluster answers a linearizable read.
@@ -199,7 +196,7 @@ async fn restart(cluster: &mut Testbed) -> LabResult<Duration> {
 
 /// Memory and disk space that one server uses.
 #[derive(Serialize)]
-struct ServerMemoryAndDiskUsage {
+struct Footprint {
     name: String,
     leads: bool,
     memory_bytes: u64,
@@ -207,12 +204,12 @@ struct ServerMemoryAndDiskUsage {
     accounts: u64,
 }
 
-async fn footprint(cluster: &Testbed) -> LabResult<Vec<ServerMemoryAndDiskUsage>> {
+async fn footprint(cluster: &Testbed) -> LabResult<Vec<Footprint>> {
     let mut all = Vec::new();
     for server in 0..cluster.len() {
         let status = cluster.status(server).await?;
         let memory_bytes = cluster.process_id(server).and_then(resident_bytes);
-        all.push(ServerMemoryAndDiskUsage {
+        all.push(Footprint {
             name: cluster.name(server).to_owned(),
             leads: status.server.is_some_and(|it| it.id == status.leader_id),
             memory_bytes: memory_bytes.unwrap_or(0),
@@ -237,11 +234,11 @@ fn resident_bytes(process: u32) -> Option<u64> {
 /// the shortest first. `comparisons` are the benchmarks that compare two kinds of requests.
 fn report(
     runs: &[DemoBenchmarkResult],
-    servers: &[ServerMemoryAndDiskUsage],
+    servers: &[Footprint],
     [after_stop, after_kill]: [Duration; 2],
     gaps: &[f64],
     comparisons: &[DemoBenchmarkResult],
-    out: TextOrJsonPrinter,
+    out: Printer,
 ) -> LabResult {
     let median = gaps.get(gaps.len() / 2).copied().unwrap_or(f64::NAN);
     let worst = gaps.last().copied().unwrap_or(f64::NAN);
@@ -285,7 +282,7 @@ const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
     ("failed", |run| run.whole_number("/failed")),
 ];
 
-const SERVER_COLUMNS: &[TextColumn<ServerMemoryAndDiskUsage>] = &[
+const SERVER_COLUMNS: &[TextColumn<Footprint>] = &[
     ("server", |it| match it.leads {
         true => format!("{}, leads", it.name),
         false => it.name.clone(),

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::record::{DemoChapterResults, DemoCheckResult};
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
-    terminal::{BAD, GOOD, STRONG, TextOrJsonPrinter, escape},
+    error::{LabError, LabResult},
+    terminal::{BAD, GOOD, Printer, STRONG, escape},
 };
 
 /// Maximum width of the demo's output in columns. It fits every terminal, and is enough for a table
@@ -39,14 +39,14 @@ pub(super) struct DemoTimelineEvent {
 /// Prints the tour of `quorid demo` and collects its results. With JSON output, it prints only the
 /// summary.
 pub(super) struct DemoTourPrinter {
-    out: TextOrJsonPrinter,
+    out: Printer,
     chapters: Vec<DemoChapterResults>,
     /// Whether the last printed line was empty. Two empty lines in a row are not printed.
     parted: bool,
 }
 
 impl DemoTourPrinter {
-    pub(super) fn new(out: TextOrJsonPrinter) -> Self {
+    pub(super) fn new(out: Printer) -> Self {
         Self {
             out,
             chapters: Vec::new(),
@@ -170,7 +170,7 @@ impl DemoTourPrinter {
         if all_held {
             return self.line(&format!("{INDENT}{GOOD}All {count} checks held.{GOOD:#}"));
         }
-        Err(DemoOrLoadTestError::ChecksFailed { claims, count })
+        Err(LabError::ChecksFailed { claims, count })
     }
 
     fn lines(&mut self, lines: &[String]) -> LabResult {
@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn a_tour_succeeds_only_if_every_check_held() {
         let narrator = || {
-            let mut narrator = DemoTourPrinter::new(TextOrJsonPrinter { json: true });
+            let mut narrator = DemoTourPrinter::new(Printer { json: true });
             narrator.chapter("one", "One").expect("written");
             narrator
         };

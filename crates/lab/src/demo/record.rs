@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::narrator::DemoTimelineEvent;
-use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult};
+use crate::error::{IoErrorContextExt as _, LabError, LabResult};
 
 /// Results of the tour of `quorid demo`, which may be incomplete after an error.
 #[derive(Debug, Serialize)]
@@ -106,9 +106,8 @@ impl DemoTourResults {
 
     pub(super) fn save(&self, file: &Path) -> LabResult {
         let text = serde_json::to_string_pretty(self);
-        let text = text.map_err(|error| {
-            DemoOrLoadTestError::fault(format!("no JSON of the record: {error}"))
-        })?;
+        let text =
+            text.map_err(|error| LabError::fault(format!("no JSON of the record: {error}")))?;
         write(file, &text)
     }
 }
@@ -116,7 +115,7 @@ impl DemoTourResults {
 /// Writes text to a file, or to standard output if the path is `-`.
 pub(super) fn write(file: &Path, text: &str) -> LabResult {
     if file == Path::new("-") {
-        return writeln!(io::stdout().lock(), "{text}").map_err(DemoOrLoadTestError::Output);
+        return writeln!(io::stdout().lock(), "{text}").map_err(LabError::Output);
     }
     let text = format!("{text}\n");
     fs::write(file, text).or_fail(format_args!("cannot write {}", file.display()))

@@ -7,12 +7,12 @@ use tokio::time::Instant;
 /// One instant, read from two clocks: the system clock, which the server logs use, and the
 /// monotonic clock of this process.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct WallAndMonotonicTime {
+pub(super) struct ClockReading {
     pub(super) wall: SystemTime,
     pub(super) process: Instant,
 }
 
-impl WallAndMonotonicTime {
+impl ClockReading {
     pub(super) fn now() -> Self {
         Self {
             wall: SystemTime::now(),
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn both_clocks_count_from_the_same_moment() {
-        let began = WallAndMonotonicTime::now();
+        let began = ClockReading::now();
         let later = Duration::from_millis(250);
         assert_eq!(began.ms_until(began.process + later), 250);
         assert_eq!(began.ms_until_wall(began.wall + later), 250);

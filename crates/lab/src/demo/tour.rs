@@ -25,17 +25,17 @@ use tokio::time::Instant;
 use self::{ledger::DemoAcknowledgedAccounts, timeline::DemoTimeline};
 use super::{
     PATIENCE,
-    commands::{DemoCliOutputAndExitCode, DemoCliRunner},
+    commands::{CommandOutput, DemoCliRunner},
     narrator::{DemoTourPrinter, ms},
     record::DemoTourResults,
-    start_time::WallAndMonotonicTime,
+    start_time::ClockReading,
     watcher::DemoLeaderChangeRecorder,
-    writers::{DemoAccountCreationResults, DemoAccountCreationTasks},
+    writers::{DemoAccountCreationTasks, WriteResults},
 };
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
     interrupted,
-    terminal::TextOrJsonPrinter,
+    terminal::Printer,
 };
 
 /// Number of clients that create accounts at the same time.
@@ -74,18 +74,16 @@ pub(super) async fn run(
     program: &Path,
     samples: Option<PathBuf>,
     record: Option<PathBuf>,
-    out: TextOrJsonPrinter,
+    out: Printer,
 ) -> LabResult {
     let began = Instant::now();
     let mut narrator = DemoTourPrinter::new(out);
     if cluster.existed() {
-        return Err(DemoOrLoadTestError::DirectoryInUse(
-            cluster.directory().to_owned(),
-        ));
+        return Err(LabError::DirectoryInUse(cluster.directory().to_owned()));
     }
     let told = tokio::select! {
         told = run_chapters(&mut cluster, &mut narrator, program, samples) => told,
-        () = interrupted() => return Err(DemoOrLoadTestError::Interrupted),
+        () = interrupted() => return Err(LabError::Interrupted),
     };
     let told = told.and_then(|()| narrator.finish(began.elapsed()));
     let saved = record.map_or(Ok(()), |file| {
@@ -99,7 +97,7 @@ pub(super) async fn run(
             return error;
         }
         cluster.keep_directory();
-        DemoOrLoadTestError::TourFailed {
+        LabError::TourFailed {
             error: Box::new(error),
             directory: cluster.directory().to_owned(),
         }
@@ -137,7 +135,7 @@ async fn run_chapters(
 
 impl DemoTourState<'_> {
     /// Runs a `quorid` command and prints it with its output.
-    async fn show(&mut self, arguments: &[&str]) -> LabResult<DemoCliOutputAndExitCode> {
+    async fn show(&mut self, arguments: &[&str]) -> LabResult<CommandOutput> {
         let said = self.commands.run(arguments).await?;
         self.narrator.command(&said.line, &said.text)?;
         Ok(said)
@@ -161,7 +159,7 @@ impl DemoTourState<'_> {
         &mut self,
         writers: DemoAccountCreationTasks,
         creates: usize,
-    ) -> LabResult<DemoAccountCreationResults> {
+    ) -> LabResult<WriteResults> {
         writers.more(creates).await?;
         let written = writers.finish().await?;
         self.ledger.add(&written);
@@ -173,7 +171,7 @@ impl DemoTourState<'_> {
         &self,
         server: usize,
         kind: &str,
-        since: WallAndMonotonicTime,
+        since: ClockReading,
     ) -> LabResult<ParsedServerLogLine> {
         let wanted = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
         Ok(self
@@ -189,11 +187,7 @@ impl DemoTourState<'_> {
     }
 
     /// Checks that writes continued without a follower and that no client got an error.
-    fn check_writes_went_on(
-        &mut self,
-        written: &DemoAccountCreationResults,
-        since: Instant,
-    ) -> LabResult {
+    fn check_writes_went_on(&mut self, written: &WriteResults, since: Instant) -> LabResult {
         let pause = written.longest_pause(since);
         self.narrator.figures(json!({
             "pause_ms": pause.map(whole_ms),
@@ -215,7 +209,7 @@ impl DemoTourState<'_> {
     /// Events of the given types that the servers have logged since `since`.
     fn logged_events(
         &self,
-        since: WallAndMonotonicTime,
+        since: ClockReading,
         kinds: &[&str],
     ) -> LabResult<Vec<ParsedServerLogLine>> {
         let mut events = self.cluster.events_since(since.wall)?;

@@ -14,13 +14,13 @@ use tokio::time::Instant;
 
 use super::{
     PATIENCE, record,
-    start_time::WallAndMonotonicTime,
+    start_time::ClockReading,
     watcher::DemoLeaderChangeRecorder,
-    writers::{AcknowledgedAccountCreation, DemoAccountCreationResults, DemoAccountCreationTasks},
+    writers::{AcknowledgedWrite, DemoAccountCreationTasks, WriteResults},
 };
 use crate::{
-    error::{DemoOrLoadTestError, LabResult},
-    terminal::TextOrJsonPrinter,
+    error::{LabError, LabResult},
+    terminal::Printer,
     testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
 };
 
@@ -57,7 +57,7 @@ impl DemoAccountCreationTimes {
     }
 }
 
-pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: TextOrJsonPrinter) -> LabResult {
+pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: Printer) -> LabResult {
     let mut cluster = builder.log_filter(LOG_FILTER).start().await?;
     out.note("creating accounts, one after the other");
     let write = write(&mut cluster).await?;
@@ -120,7 +120,7 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
             let told = told.ok_or_else(|| {
                 let name = cluster.name(server);
                 let revision = median.revision;
-                DemoOrLoadTestError::fault(format!(
+                LabError::fault(format!(
                     "the log of {name} has no event `{event}` for entry {revision}"
                 ))
             })?;
@@ -210,7 +210,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.operator()).collect();
     let writers = DemoAccountCreationTasks::start(clients?, "failover", PACE);
     writers.more(AROUND).await?;
-    let killed = WallAndMonotonicTime::now();
+    let killed = ClockReading::now();
     cluster.kill9(old).await?;
     let old_name = cluster.name(old).to_owned();
     let heard = watcher.leader_since(killed.process, Some(&old_name));
@@ -219,9 +219,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     writers.more(AROUND).await?;
     let written = writers.finish().await?;
     if let Some((name, error)) = written.failed.first() {
-        return Err(DemoOrLoadTestError::fault(format!(
-            "creating {name} failed: {error}"
-        )));
+        return Err(LabError::fault(format!("creating {name} failed: {error}")));
     }
 
     let mut events = cluster.events_since(killed.wall)?;
@@ -262,14 +260,14 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
 }
 
 /// Largest number of acknowledged accounts that are missing on any one server.
-async fn lost(cluster: &mut Testbed, written: &DemoAccountCreationResults) -> LabResult<usize> {
+async fn lost(cluster: &mut Testbed, written: &WriteResults) -> LabResult<usize> {
     let leader = cluster.wait_ready(PATIENCE).await?;
     let revision = cluster.status(leader).await?.applied_index;
     let mut worst = 0;
     for server in cluster.reachable().collect::<Vec<_>>() {
         let held = cluster.accounts_of(server, revision).await?;
         let held: HashSet<_> = held.iter().map(|account| account.id.as_str()).collect();
-        let lacks = |each: &&AcknowledgedAccountCreation| !held.contains(each.id.as_str());
+        let lacks = |each: &&AcknowledgedWrite| !held.contains(each.id.as_str());
         worst = worst.max(written.acknowledged.iter().filter(lacks).count());
     }
     Ok(worst)

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use super::PATIENCE;
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::error::{LabError, LabResult};
 
 /// A server's view of the cluster that the client received, with the time of receipt.
 #[derive(Debug, Clone)]
@@ -80,6 +80,6 @@ impl DemoLeaderChangeRecorder {
             Ok(Ok(heard)) => heard.iter().find(|it| wanted(it)).cloned(),
             Ok(Err(_)) | Err(_) => None,
         };
-        report.ok_or(DemoOrLoadTestError::NoLeaderReported(PATIENCE))
+        report.ok_or(LabError::NoLeaderReported(PATIENCE))
     }
 }

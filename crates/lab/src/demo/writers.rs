@@ -10,11 +10,11 @@ use tokio::{
 };
 
 use super::PATIENCE;
-use crate::error::{DemoOrLoadTestError, LabResult};
+use crate::error::{LabError, LabResult};
 
 /// An account whose creation was acknowledged.
 #[derive(Debug, Clone)]
-pub(super) struct AcknowledgedAccountCreation {
+pub(super) struct AcknowledgedWrite {
     pub(super) at: Instant,
     pub(super) id: String,
     pub(super) login_name: String,
@@ -22,14 +22,14 @@ pub(super) struct AcknowledgedAccountCreation {
 
 /// Results of the test clients that create accounts.
 #[derive(Debug, Default)]
-pub(super) struct DemoAccountCreationResults {
+pub(super) struct WriteResults {
     /// Accounts whose creation was acknowledged, in the order of time.
-    pub(super) acknowledged: Vec<AcknowledgedAccountCreation>,
+    pub(super) acknowledged: Vec<AcknowledgedWrite>,
     /// Login names of accounts whose creation failed, each with the error.
     pub(super) failed: Vec<(String, String)>,
 }
 
-impl DemoAccountCreationResults {
+impl WriteResults {
     /// Longest time between two successive acknowledgements, of which the second arrived after
     /// `after`.
     pub(super) fn longest_pause(&self, after: Instant) -> Option<Duration> {
@@ -63,7 +63,7 @@ impl DemoAccountCreationResults {
 /// Running test clients that create accounts. They stop when this value is dropped.
 pub(super) struct DemoAccountCreationTasks {
     tasks: JoinSet<()>,
-    written: watch::Sender<DemoAccountCreationResults>,
+    written: watch::Sender<WriteResults>,
     stop: watch::Sender<bool>,
 }
 
@@ -93,7 +93,7 @@ impl DemoAccountCreationTasks {
             return Ok(());
         }
         let written = self.written.borrow();
-        Err(DemoOrLoadTestError::WritesStandStill(format!(
+        Err(LabError::WritesStandStill(format!(
             "of {wanted} creates, {} were acknowledged within {PATIENCE:?}; {}",
             (written.acknowledged.len() + wanted).saturating_sub(until),
             written.errors()
@@ -102,11 +102,11 @@ impl DemoAccountCreationTasks {
 
     /// Stops the test clients, and waits until each has completed its last request. Returns their
     /// results.
-    pub(super) async fn finish(mut self) -> LabResult<DemoAccountCreationResults> {
+    pub(super) async fn finish(mut self) -> LabResult<WriteResults> {
         self.stop.send_replace(true);
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(PATIENCE, all_ended).await.is_err() {
-            return Err(DemoOrLoadTestError::WritesStandStill(format!(
+            return Err(LabError::WritesStandStill(format!(
                 "some creates got no answer within {PATIENCE:?}"
             )));
         }
@@ -118,7 +118,7 @@ async fn write(
     client: Client,
     prefix: String,
     pace: Duration,
-    written: watch::Sender<DemoAccountCreationResults>,
+    written: watch::Sender<WriteResults>,
     stopped: watch::Receiver<bool>,
 ) {
     let mut turns = interval(pace);
@@ -137,7 +137,7 @@ async fn write(
         match client.create_account(new).await {
             Ok(Account { id, .. }) => written.send_modify(|written| {
                 let at = Instant::now();
-                let created = AcknowledgedAccountCreation { at, id, login_name };
+                let created = AcknowledgedWrite { at, id, login_name };
                 written.acknowledged.push(created);
             }),
             Err(error) => {
@@ -154,13 +154,13 @@ async fn write(
 mod tests {
     use super::*;
 
-    fn written(begin: Instant, at_ms: &[u64]) -> DemoAccountCreationResults {
-        let acknowledged = at_ms.iter().map(|ms| AcknowledgedAccountCreation {
+    fn written(begin: Instant, at_ms: &[u64]) -> WriteResults {
+        let acknowledged = at_ms.iter().map(|ms| AcknowledgedWrite {
             at: begin + Duration::from_millis(*ms),
             id: String::new(),
             login_name: String::new(),
         });
-        DemoAccountCreationResults {
+        WriteResults {
             acknowledged: acknowledged.collect(),
             failed: Vec::new(),
         }

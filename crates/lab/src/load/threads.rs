@@ -2,7 +2,7 @@
 
 use std::{num::NonZero, sync::Arc, thread};
 
-use quorid_runtime::seams::{ServerWorkExecutor as _, SystemThreadExecutor};
+use quorid_runtime::seams::{Executor as _, SystemThreadExecutor};
 use tokio::runtime::Handle;
 
 use crate::error::{IoErrorContextExt as _, LabResult};

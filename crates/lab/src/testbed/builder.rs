@@ -6,7 +6,7 @@ use clap::ValueEnum as _;
 use quorid_node::RaftTimingPreset;
 
 use super::{
-    LocalOrRemoteTestbedServers, Testbed, TestbedResult,
+    Placement, Testbed, TestbedResult,
     layout::{TestbedFolderLayout, merge},
     this_machine::LocalTestbedServers,
 };
@@ -80,7 +80,7 @@ impl TestbedBuilder {
         let layout =
             TestbedFolderLayout::open(self.directory, self.servers, self.defaults, self.settings)?;
         let here = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
-        Testbed::new(LocalOrRemoteTestbedServers::Here(here))
+        Testbed::new(Placement::Here(here))
     }
 
     /// Creates and starts a cluster, and waits until it answers requests.

@@ -11,10 +11,10 @@ use quorid_api::{
     Account, BoxedIo, Client, ClientConfig, ClientTlsFiles, Connector, Endpoint, Read,
     ServerStatus, SettingChange, TcpConnector, tls,
 };
-use quorid_net::certs::CertificateAndKeyPaths;
+use quorid_net::certs::CertPaths;
 
 use super::{
-    ConditionWait, LocalOrRemoteTestbedServers, Testbed, TestbedError, TestbedResult,
+    ConditionWait, Placement, Testbed, TestbedError, TestbedResult,
     server::TestbedServerDescription,
 };
 
@@ -80,8 +80,8 @@ impl Connector for TestbedClientConnector {
 
 /// Configuration of a client that knows the addresses of all servers.
 pub(super) fn config(
-    machines: &LocalOrRemoteTestbedServers,
-    certificate: Option<CertificateAndKeyPaths>,
+    machines: &Placement,
+    certificate: Option<CertPaths>,
 ) -> TestbedResult<ClientConfig> {
     let (cert, key) = certificate.map(|it| (it.certificate, it.key)).unzip();
     let ca = machines.authority();

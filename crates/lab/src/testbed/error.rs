@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf, process::ExitStatus, time::Duration};
 
-use quorid_net::certs::CertificateFileError;
+use quorid_net::certs::CertError;
 
 use super::{log_events, server::TestbedServerDescription};
 
@@ -58,7 +58,7 @@ pub enum TestbedError {
     ProgramOfStage,
     /// A TLS certificate for the cluster could not be created.
     #[error(transparent)]
-    Certificate(#[from] CertificateFileError),
+    Certificate(#[from] CertError),
     /// A client request to a server failed.
     #[error(transparent)]
     Client(#[from] quorid_api::Error),

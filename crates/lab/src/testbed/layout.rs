@@ -13,11 +13,8 @@ use std::{
 };
 
 use quorid_net::{
-    certs::{
-        AUTHORITY_DAYS, CertificateAndKeyPaths, CertificateCreationOptions, make_ca, make_operator,
-        make_server,
-    },
-    named_server::ServerNameAndAddresses,
+    certs::{AUTHORITY_DAYS, CertOptions, CertPaths, make_ca, make_operator, make_server},
+    named_server::NamedServer,
 };
 use tempfile::TempDir;
 
@@ -96,11 +93,11 @@ impl TestbedFolderLayout {
     }
 
     pub(super) fn authority(&self) -> PathBuf {
-        CertificateAndKeyPaths::authority(&self.certs()).certificate
+        CertPaths::authority(&self.certs()).certificate
     }
 
-    pub(super) fn operator(&self) -> CertificateAndKeyPaths {
-        CertificateAndKeyPaths::named(&self.certs(), OPERATOR)
+    pub(super) fn operator(&self) -> CertPaths {
+        CertPaths::named(&self.certs(), OPERATOR)
     }
 
     /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved ports.
@@ -161,7 +158,7 @@ impl TestbedFolderLayout {
     fn make_certificates(&self) -> TestbedResult {
         let certs = self.certs();
         make_ca(&certs, AUTHORITY_DAYS)?;
-        let options = CertificateCreationOptions::in_dir(&certs);
+        let options = CertOptions::in_dir(&certs);
         let hosts = [HOST.to_owned(), "localhost".to_owned()];
         for place in &self.places {
             make_server(&place.server.name, &hosts, &options)?;
@@ -239,7 +236,7 @@ impl TestbedFolderLayout {
             .iter()
             .map(|each| each.server.to_string())
             .collect();
-        let files = CertificateAndKeyPaths::named(&self.certs(), &place.server.name);
+        let files = CertPaths::named(&self.certs(), &place.server.name);
         let text = |path: &Path| toml::Value::from(path.to_string_lossy().as_ref());
         let tls = toml::Table::from_iter([
             ("ca".to_owned(), text(&self.authority())),
@@ -316,9 +313,9 @@ fn place(directory: &Path, number: usize) -> TestbedServerDescription {
         ldap: None,
         data_dir: Some(directory.join(&name)),
         log: directory.join(format!("{name}.log")),
-        server: ServerNameAndAddresses {
+        server: NamedServer {
             name,
-            ..ServerNameAndAddresses::default()
+            ..NamedServer::default()
         },
     }
 }
@@ -329,7 +326,7 @@ fn ldap_address(config: &str) -> Option<String> {
     Some(first.as_str()?.to_owned())
 }
 
-fn initial_servers(config: &str) -> Option<Vec<ServerNameAndAddresses>> {
+fn initial_servers(config: &str) -> Option<Vec<NamedServer>> {
     let config: toml::Table = toml::from_str(config).ok()?;
     let list = config.get("initial_servers")?.as_array()?;
     list.iter()

@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 
 /// Name, addresses and log file of a server in a testbed.
 #[derive(Debug, Clone)]
 pub(super) struct TestbedServerDescription {
     /// Name and addresses of the server, as in the configuration of all servers.
-    pub(super) server: ServerNameAndAddresses,
+    pub(super) server: NamedServer,
     /// Address that clients in this process must use instead of the server's configured address for clients, if there
     /// is one.
     pub(super) reach: Option<String>,

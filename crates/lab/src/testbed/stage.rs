@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_net::{certs::CertificateAndKeyPaths, named_server::ServerNameAndAddresses};
+use quorid_net::{certs::CertPaths, named_server::NamedServer};
 use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::{
@@ -53,7 +53,7 @@ struct RemoteTestbedServerConfig {
 /// Ways to cut a server off from the network. Packets are dropped without an error, as with an
 /// unplugged cable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TestbedNetworkPartitionKind {
+pub enum PartitionKind {
     /// Drop all traffic of the server, to and from servers and clients.
     All,
     /// Drop traffic to and from other servers. Clients still reach the server.
@@ -64,7 +64,7 @@ pub enum TestbedNetworkPartitionKind {
     Out,
 }
 
-impl TestbedNetworkPartitionKind {
+impl PartitionKind {
     /// Name of this kind of network cut for the driver program, which controls the hosts or
     /// containers of the servers.
     pub fn as_str(self) -> &'static str {
@@ -89,7 +89,7 @@ pub(super) struct RemoteTestbedServers {
     /// Processes that copy the servers' logs to this machine.
     logs: Vec<Option<Child>>,
     pub(super) authority: PathBuf,
-    pub(super) operator: CertificateAndKeyPaths,
+    pub(super) operator: CertPaths,
     pub(super) command: Option<Vec<String>>,
     pub(super) directory: TempDir,
 }
@@ -112,7 +112,7 @@ impl RemoteTestbedServers {
         let place = |server: RemoteTestbedServerConfig| TestbedServerDescription {
             ldap: None,
             log: directory.path().join(format!("{}.log", server.name)),
-            server: ServerNameAndAddresses {
+            server: NamedServer {
                 name: server.name,
                 client_address: server.client_address,
                 peer_address: server.peer_address,
@@ -129,7 +129,7 @@ impl RemoteTestbedServers {
             logs: places.iter().map(|_| None).collect(),
             places,
             authority: stage.ca,
-            operator: CertificateAndKeyPaths {
+            operator: CertPaths {
                 certificate: stage.cert,
                 key: stage.key,
             },
@@ -172,12 +172,8 @@ impl RemoteTestbedServers {
         self.running[server] && !self.unreachable[server]
     }
 
-    pub(super) async fn cut(
-        &mut self,
-        server: usize,
-        cut: TestbedNetworkPartitionKind,
-    ) -> TestbedResult {
-        self.unreachable[server] |= cut == TestbedNetworkPartitionKind::All;
+    pub(super) async fn cut(&mut self, server: usize, cut: PartitionKind) -> TestbedResult {
+        self.unreachable[server] |= cut == PartitionKind::All;
         self.call(&["cut", self.name(server), cut.as_str()]).await?;
         Ok(())
     }

@@ -6,10 +6,8 @@ use quorid_net::ports::{
     self, ConnectionSlotPool, ListeningPortConfig, PortProtocolConfig, ShutdownPhase,
 };
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
-    seams::{
-        AcceptedSocketToStreamFn, BoxFuture, BoxedIo, CallerThreadExecutor, ConnectionListener,
-    },
+    revoked::RevocationList,
+    seams::{AcceptedSocket, BoxFuture, BoxedIo, CallerThreadExecutor, ConnectionListener},
 };
 use rustls::{ServerConfig, server::ResolvesServerCertUsingSni};
 use tokio::{
@@ -28,7 +26,7 @@ pub(super) async fn lifetime(protocol: PortProtocolConfig, sent: &[u8]) -> Durat
         name: "ldap",
         listener: Box::new(Listener(Some(Box::new(server)))),
         tls: watch::channel(Arc::new(tls)).1,
-        revoked: CertificateRevocationList::default(),
+        revoked: RevocationList::default(),
         protocol,
         threads: Arc::new(CallerThreadExecutor),
         until: ShutdownPhase::Draining,
@@ -48,12 +46,12 @@ pub(super) async fn lifetime(protocol: PortProtocolConfig, sent: &[u8]) -> Durat
 struct Listener(Option<BoxedIo>);
 
 impl ConnectionListener for Listener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>> {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocket, SocketAddr)>> {
         Box::pin(async {
             let Some(stream) = self.0.take() else {
                 return future::pending().await;
             };
-            let accepted: AcceptedSocketToStreamFn = Box::new(|| Ok(stream));
+            let accepted: AcceptedSocket = Box::new(|| Ok(stream));
             Ok((accepted, self.local_addr()?))
         })
     }

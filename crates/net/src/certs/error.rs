@@ -6,7 +6,7 @@ use quorid_api::pem::PemError;
 
 /// Reason why a certificate could not be created or read.
 #[derive(Debug, thiserror::Error)]
-pub enum CertificateFileError {
+pub enum CertError {
     /// A certificate or key file already exists and must not be overwritten.
     #[error("`{path}` exists already and is not overwritten{remedy}")]
     Exists {

@@ -6,7 +6,7 @@ use quorid_api::pem::{self, PemError};
 use sha2::{Digest as _, Sha256};
 use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
 
-use super::CertificateFileError;
+use super::CertError;
 use crate::tls::{OPERATOR_UNIT, SERVER_UNIT, name_of, unit_of};
 
 /// Purpose of a certificate, by its organisational unit.
@@ -56,7 +56,7 @@ pub struct CertificateDetails {
 }
 
 /// Reads all certificates of a PEM file, in their order.
-pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertificateFileError> {
+pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertError> {
     let what = "the certificate";
     let read = pem::certificates(what, path)?;
     let read = read.iter().map(|certificate| facts(certificate));

@@ -6,7 +6,7 @@ use std::path::Path;
 use quorid_api::pem;
 use rcgen::{CertificateParams, KeyPair, PublicKeyData as _, SubjectPublicKeyInfo};
 
-use super::{CertificateFileError, operator, read_authority, server, sign, write_file};
+use super::{CertError, operator, read_authority, server, sign, write_file};
 
 /// Server or operator for which a new certificate is signed.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub enum NewCertificateSubject<'a> {
 }
 
 impl NewCertificateSubject<'_> {
-    fn params(&self) -> Result<CertificateParams, CertificateFileError> {
+    fn params(&self) -> Result<CertificateParams, CertError> {
         match self {
             Self::Server { name, hosts } => server(name, hosts),
             Self::Operator(name) => operator(name),
@@ -33,12 +33,12 @@ impl NewCertificateSubject<'_> {
 
 /// Returns an error if no certificate can be signed for this server or operator, because the name
 /// or a host is invalid.
-pub fn check_applicant(applicant: &NewCertificateSubject<'_>) -> Result<(), CertificateFileError> {
+pub fn check_applicant(applicant: &NewCertificateSubject<'_>) -> Result<(), CertError> {
     applicant.params().map(drop)
 }
 
 /// Returns an error if the directory has no certificate authority that can sign certificates.
-pub fn can_sign(ca_dir: &Path) -> Result<(), CertificateFileError> {
+pub fn can_sign(ca_dir: &Path) -> Result<(), CertError> {
     read_authority(ca_dir).map(drop)
 }
 
@@ -49,7 +49,7 @@ pub fn sign_for(
     public_key: &[u8],
     ca_dir: &Path,
     days: u32,
-) -> Result<String, CertificateFileError> {
+) -> Result<String, CertError> {
     let params = applicant.params()?;
     let key = SubjectPublicKeyInfo::from_der(public_key)?;
     sign(params, &key, ca_dir, days)
@@ -57,7 +57,7 @@ pub fn sign_for(
 
 /// Returns the public key (`SubjectPublicKeyInfo`, DER) of the private key in a file. Creates the
 /// private key if the file is missing.
-pub fn key_of(path: &Path) -> Result<Vec<u8>, CertificateFileError> {
+pub fn key_of(path: &Path) -> Result<Vec<u8>, CertError> {
     if !path.exists() {
         write_file(path, &KeyPair::generate()?.serialize_pem(), 0o600, false)?;
     }

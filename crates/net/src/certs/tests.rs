@@ -2,7 +2,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::*;
 
-fn made(dir: &Path) -> CertificateAndKeyPaths {
+fn made(dir: &Path) -> CertPaths {
     make_ca(dir, AUTHORITY_DAYS).unwrap();
     make_server(
         "s1",
@@ -11,7 +11,7 @@ fn made(dir: &Path) -> CertificateAndKeyPaths {
             "Host.Example".to_owned(),
             "::1".to_owned(),
         ],
-        &CertificateCreationOptions::in_dir(dir),
+        &CertOptions::in_dir(dir),
     )
     .unwrap()
 }
@@ -37,7 +37,7 @@ fn server_certificate_carries_name_role_and_hosts() {
 fn operator_certificate_has_the_operator_role_and_no_hosts() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
-    let files = make_operator("admin", &CertificateCreationOptions::in_dir(dir.path())).unwrap();
+    let files = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap();
     let facts = inspect(&files.certificate).unwrap();
     assert_eq!(facts[0].purpose, CertificatePurpose::Operator);
     assert!(facts[0].hosts.is_empty());
@@ -47,7 +47,7 @@ fn operator_certificate_has_the_operator_role_and_no_hosts() {
 fn certificates_are_valid_from_an_hour_ago_and_not_longer_than_their_authority() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
-    let files = make_operator("admin", &CertificateCreationOptions::in_dir(dir.path())).unwrap();
+    let files = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap();
     let leaf = &inspect(&files.certificate).unwrap()[0];
     let authority = &inspect(&dir.path().join("ca.crt")).unwrap()[0];
     assert_eq!(leaf.not_after, authority.not_after);
@@ -60,16 +60,8 @@ fn no_certificate_contains_the_peer_name_of_another_server() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
     let hosts = ["10.0.0.2".to_owned(), "S1.Server.Quorid".to_owned()];
-    let refused = make_server(
-        "s2",
-        &hosts,
-        &CertificateCreationOptions::in_dir(dir.path()),
-    )
-    .unwrap_err();
-    assert!(
-        matches!(refused, CertificateFileError::PeerName(_)),
-        "{refused}"
-    );
+    let refused = make_server("s2", &hosts, &CertOptions::in_dir(dir.path())).unwrap_err();
+    assert!(matches!(refused, CertError::PeerName(_)), "{refused}");
 }
 
 #[test]
@@ -88,7 +80,7 @@ fn nothing_is_overwritten_unless_forced() {
     let files = made(dir.path());
     let before = fs::read(&files.certificate).unwrap();
     let hosts = ["127.0.0.1".to_owned()];
-    let mut options = CertificateCreationOptions::in_dir(dir.path());
+    let mut options = CertOptions::in_dir(dir.path());
     let refused = make_server("s1", &hosts, &options).unwrap_err();
     assert!(refused.to_string().contains("--force"), "{refused}");
     assert_eq!(fs::read(&files.certificate).unwrap(), before);
@@ -104,17 +96,14 @@ fn a_renewed_certificate_has_the_hosts_of_the_one_before_unless_others_are_given
     let files = made(dir.path());
     let hosts = || inspect(&files.certificate).unwrap()[0].hosts.clone();
     let before = hosts();
-    let mut options = CertificateCreationOptions::in_dir(dir.path());
+    let mut options = CertOptions::in_dir(dir.path());
     options.force = true;
     make_server("s1", &[], &options).unwrap();
     assert_eq!(hosts(), before);
     make_server("s1", &["10.0.0.1".to_owned()], &options).unwrap();
     assert_eq!(hosts(), ["10.0.0.1", "s1.server.quorid"]);
     let unknown = make_server("s2", &[], &options).unwrap_err();
-    assert!(
-        matches!(unknown, CertificateFileError::NoHost(_)),
-        "{unknown}"
-    );
+    assert!(matches!(unknown, CertError::NoHost(_)), "{unknown}");
 }
 
 #[test]
@@ -123,10 +112,9 @@ fn another_authoritys_key_is_refused() {
     made(one.path());
     made(two.path());
     fs::copy(two.path().join("ca.key"), one.path().join("ca.key")).unwrap();
-    let error =
-        make_operator("admin", &CertificateCreationOptions::in_dir(one.path())).unwrap_err();
+    let error = make_operator("admin", &CertOptions::in_dir(one.path())).unwrap_err();
     assert!(
-        matches!(error, CertificateFileError::AuthorityMismatch { .. }),
+        matches!(error, CertError::AuthorityMismatch { .. }),
         "{error}"
     );
 }
@@ -135,29 +123,23 @@ fn another_authoritys_key_is_refused() {
 fn names_and_hosts_that_nobody_could_verify_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 1).unwrap();
-    let options = CertificateCreationOptions::in_dir(dir.path());
+    let options = CertOptions::in_dir(dir.path());
     let host = ["localhost".to_owned()];
     for name in ["", "ca", "S1", "a.b", "-a", "a/b", "a b", &"a".repeat(64)] {
         let error = make_server(name, &host, &options).unwrap_err();
-        assert!(
-            matches!(error, CertificateFileError::ServerName(_)),
-            "{name}"
-        );
+        assert!(matches!(error, CertError::ServerName(_)), "{name}");
     }
     for name in ["", "ca", "../x", ".x", "a b", "a/b", "a\n"] {
         let error = make_operator(name, &options).unwrap_err();
-        assert!(
-            matches!(error, CertificateFileError::CommonName(_)),
-            "{name}"
-        );
+        assert!(matches!(error, CertError::CommonName(_)), "{name}");
     }
     for host in ["", "256.1.1.1", "a b", "host:7001", "http://host", "a..b"] {
         let error = make_server("s1", &[host.to_owned()], &options).unwrap_err();
-        assert!(matches!(error, CertificateFileError::Host(_)), "{host}");
+        assert!(matches!(error, CertError::Host(_)), "{host}");
     }
     assert!(matches!(
         make_server("s1", &[], &options).unwrap_err(),
-        CertificateFileError::NoHost(_)
+        CertError::NoHost(_)
     ));
 }
 
@@ -166,12 +148,7 @@ fn a_host_may_have_underscores_as_in_names_of_containers() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 1).unwrap();
     let hosts = ["Compose_s1_1".to_owned()];
-    let files = make_server(
-        "s1",
-        &hosts,
-        &CertificateCreationOptions::in_dir(dir.path()),
-    )
-    .unwrap();
+    let files = make_server("s1", &hosts, &CertOptions::in_dir(dir.path())).unwrap();
     let facts = inspect(&files.certificate).unwrap();
     assert!(facts[0].hosts.contains(&"compose_s1_1".to_owned()));
 }
@@ -179,8 +156,7 @@ fn a_host_may_have_underscores_as_in_names_of_containers() {
 #[test]
 fn missing_authority_says_how_to_make_one() {
     let dir = tempfile::tempdir().unwrap();
-    let error =
-        make_operator("admin", &CertificateCreationOptions::in_dir(dir.path())).unwrap_err();
+    let error = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
     assert!(error.to_string().contains("ca.crt"), "{error}");
 }
 
@@ -190,12 +166,8 @@ fn an_unusable_authority_is_named_in_the_error() {
         let dir = tempfile::tempdir().unwrap();
         make_ca(dir.path(), 1).unwrap();
         fs::write(dir.path().join(broken), "hello").unwrap();
-        let error =
-            make_operator("admin", &CertificateCreationOptions::in_dir(dir.path())).unwrap_err();
-        assert!(
-            matches!(error, CertificateFileError::Authority { .. }),
-            "{error}"
-        );
+        let error = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
+        assert!(matches!(error, CertError::Authority { .. }), "{error}");
         assert!(error.to_string().contains(broken), "{error}");
     }
 }

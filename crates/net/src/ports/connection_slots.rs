@@ -9,13 +9,13 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_runtime::source::SourceAddress;
 use tokio::{
     sync::{Notify, watch},
     time::{Duration, Instant},
 };
 
-use super::load::{ActiveClientAddressCount, InFlightCountsOfClientAddress};
+use super::load::{ActiveClientAddressCount, SourceLoad};
 
 /// One client address must leave 1/`LEFT` (a quarter) of a port's connection slots to other
 /// addresses.
@@ -51,47 +51,47 @@ struct ConnectionSlotTable {
     /// certificate.
     open: usize,
     kept: usize,
-    sources: HashMap<RateLimitedClientAddress, ClientAddressConnectionSlots>,
+    sources: HashMap<SourceAddress, SourceSlots>,
     /// Reserved connection slots whose clients have not shown a certificate yet, the oldest first.
-    unproven: BTreeMap<u64, (RateLimitedClientAddress, Arc<Notify>)>,
-    barred: HashMap<RateLimitedClientAddress, Instant>,
+    unproven: BTreeMap<u64, (SourceAddress, Arc<Notify>)>,
+    barred: HashMap<SourceAddress, Instant>,
     /// Number of connection slots that were ever assigned. It gives each new slot a unique number.
     counted: u64,
     loads: ActiveClientAddressCount,
 }
 
-struct ClientAddressConnectionSlots {
+struct SourceSlots {
     open: usize,
     /// Connection slots of this client address that may be given to another address, because their
     /// clients have no certificate.
     lent: BTreeMap<u64, Arc<Notify>>,
     /// Number of reserved connection slots whose clients have not shown a certificate yet.
     unproven: usize,
-    load: Arc<InFlightCountsOfClientAddress>,
+    load: Arc<SourceLoad>,
 }
 
 /// Connection slot of one client. Dropping it makes the slot free for another client.
 pub(super) struct ConnectionSlot {
-    source: RateLimitedClientAddress,
+    source: SourceAddress,
     held: Arc<SharedConnectionSlotTable>,
     living: watch::Sender<usize>,
     kind: ConnectionSlotStatus,
     number: u64,
     lost: Arc<Notify>,
-    load: Arc<InFlightCountsOfClientAddress>,
+    load: Arc<SourceLoad>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ConnectionSlotStatus {
     Revocable,
     Open,
-    Handshaking(ConnectionSlotRefusalReason),
+    Handshaking(SlotRefusal),
     Kept,
 }
 
 /// Reason why a new connection gets no slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ConnectionSlotRefusalReason {
+pub(super) enum SlotRefusal {
     /// All connection slots of the port are in use. The field is their number.
     All(usize),
     /// The client's address has as many connections as it may have. The field is this number.
@@ -100,7 +100,7 @@ pub(super) enum ConnectionSlotRefusalReason {
     Barred,
 }
 
-impl fmt::Display for ConnectionSlotRefusalReason {
+impl fmt::Display for SlotRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::All(max) => write!(f, "all {max} connections are in use"),
@@ -132,16 +132,13 @@ impl ConnectionSlotPool {
     }
 
     /// Assigns a connection slot to a new connection from this address.
-    pub(super) fn take(
-        &self,
-        address: SocketAddr,
-    ) -> Result<ConnectionSlot, ConnectionSlotRefusalReason> {
-        let source = RateLimitedClientAddress::of(address.ip());
+    pub(super) fn take(&self, address: SocketAddr) -> Result<ConnectionSlot, SlotRefusal> {
+        let source = SourceAddress::of(address.ip());
         let mut taken = self.held.0.lock();
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
         let (room, at_once) = match taken.is_barred(source) {
-            true => (Err(ConnectionSlotRefusalReason::Barred), 1),
+            true => (Err(SlotRefusal::Barred), 1),
             false => (taken.make_room(source), RESERVED_SLOTS / KEPT_SHARES),
         };
         let kind = match room {
@@ -164,11 +161,11 @@ impl ConnectionSlotPool {
         &self,
         address: SocketAddr,
         lost: Arc<Notify>,
-    ) -> Result<ConnectionSlot, ConnectionSlotRefusalReason> {
-        let source = RateLimitedClientAddress::of(address.ip());
+    ) -> Result<ConnectionSlot, SlotRefusal> {
+        let source = SourceAddress::of(address.ip());
         let mut taken = self.held.0.lock();
         if taken.is_barred(source) {
-            return Err(ConnectionSlotRefusalReason::Barred);
+            return Err(SlotRefusal::Barred);
         }
         taken.make_room(source)?;
         Ok(self.assign(&mut taken, source, ConnectionSlotStatus::Revocable, lost))
@@ -177,7 +174,7 @@ impl ConnectionSlotPool {
     fn assign(
         &self,
         taken: &mut ConnectionSlotTable,
-        source: RateLimitedClientAddress,
+        source: SourceAddress,
         kind: ConnectionSlotStatus,
         lost: Arc<Notify>,
     ) -> ConnectionSlot {
@@ -218,19 +215,17 @@ impl ConnectionSlotPool {
 }
 
 impl ConnectionSlotTable {
-    fn of(&mut self, source: RateLimitedClientAddress) -> &mut ClientAddressConnectionSlots {
+    fn of(&mut self, source: SourceAddress) -> &mut SourceSlots {
         let (loads, max) = (&self.loads, self.max);
-        self.sources
-            .entry(source)
-            .or_insert_with(|| ClientAddressConnectionSlots {
-                open: 0,
-                lent: BTreeMap::new(),
-                unproven: 0,
-                load: Arc::new(InFlightCountsOfClientAddress::beside(loads, max)),
-            })
+        self.sources.entry(source).or_insert_with(|| SourceSlots {
+            open: 0,
+            lent: BTreeMap::new(),
+            unproven: 0,
+            load: Arc::new(SourceLoad::new(loads, max)),
+        })
     }
 
-    fn is_barred(&mut self, source: RateLimitedClientAddress) -> bool {
+    fn is_barred(&mut self, source: SourceAddress) -> bool {
         if self.barred.is_empty() {
             return false;
         }
@@ -239,7 +234,7 @@ impl ConnectionSlotTable {
         self.barred.contains_key(&source)
     }
 
-    fn forget_unused(&mut self, source: RateLimitedClientAddress) {
+    fn forget_unused(&mut self, source: SourceAddress) {
         if let Some(counts) = self.sources.get(&source)
             && counts.open + counts.unproven == 0
         {
@@ -262,15 +257,12 @@ impl ConnectionSlotTable {
 
     /// Makes sure that a normal connection slot is free. If necessary, closes a connection of the
     /// client address that exceeds its share the most.
-    fn make_room(
-        &mut self,
-        source: RateLimitedClientAddress,
-    ) -> Result<(), ConnectionSlotRefusalReason> {
+    fn make_room(&mut self, source: SourceAddress) -> Result<(), SlotRefusal> {
         let max = self.max;
         let own = self.sources.get(&source).map_or(0, |it| it.open);
         let share = max - max / LEFT;
         if own >= share {
-            return Err(ConnectionSlotRefusalReason::Share(share));
+            return Err(SlotRefusal::Share(share));
         }
         if self.open < max {
             return Ok(());
@@ -278,13 +270,13 @@ impl ConnectionSlotTable {
         let sources = self.sources.len() + usize::from(own == 0);
         let for_each = max / sources;
         if own >= for_each {
-            return Err(ConnectionSlotRefusalReason::All(max));
+            return Err(SlotRefusal::All(max));
         }
         let sources = self.sources.values_mut();
         let greedy = sources.filter(|it| it.open > for_each && !it.lent.is_empty());
         let greedy = greedy
             .max_by_key(|it| it.open)
-            .ok_or(ConnectionSlotRefusalReason::All(max))?;
+            .ok_or(SlotRefusal::All(max))?;
         if let Some((_, last)) = greedy.lent.pop_last() {
             last.notify_one();
             greedy.open -= 1;
@@ -296,10 +288,7 @@ impl ConnectionSlotTable {
 
 impl ConnectionSlot {
     /// Decides after the TLS handshake whether a connection may keep its slot.
-    pub(super) fn confirm(
-        &mut self,
-        has_certificate: bool,
-    ) -> Result<(), ConnectionSlotRefusalReason> {
+    pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
         let mut held = self.held.0.lock();
         let counts = held.of(self.source);
         match self.kind {
@@ -334,7 +323,7 @@ impl ConnectionSlot {
     }
 
     /// Returns the counters of running requests for the client's address.
-    pub(super) fn load(&self) -> &Arc<InFlightCountsOfClientAddress> {
+    pub(super) fn load(&self) -> &Arc<SourceLoad> {
         &self.load
     }
 }
@@ -387,20 +376,14 @@ mod tests {
         let places = ConnectionSlotPool::new(10);
         let mut one = taken(&places, "192.0.2.1:5", 8 + 8);
         assert_eq!(one[7].confirm(false), Ok(()));
-        assert_eq!(
-            one[8].confirm(false),
-            Err(ConnectionSlotRefusalReason::Share(8))
-        );
+        assert_eq!(one[8].confirm(false), Err(SlotRefusal::Share(8)));
         drop(one.split_off(5));
         let other = taken(&places, "192.0.2.2:5", 5 + 8);
         // All normal connection slots are in use. A third client address still gets a third of
         // them, and may start a few TLS handshakes in reserved slots.
         let mut third = taken(&places, "[2001:db8::1]:5", 3 + 8);
         assert_eq!(third[2].confirm(false), Ok(()));
-        assert_eq!(
-            third[3].confirm(false),
-            Err(ConnectionSlotRefusalReason::All(10))
-        );
+        assert_eq!(third[3].confirm(false), Err(SlotRefusal::All(10)));
         for place in &mut third {
             assert_eq!(place.confirm(true), Ok(()));
         }
@@ -453,14 +436,8 @@ mod tests {
         let address = "192.0.2.1:5".parse().expect("an address");
         places.take(address).expect("a place").block_address();
         let mut stranger = places.take(address).expect("a kept place");
-        assert_eq!(
-            places.take(address).err(),
-            Some(ConnectionSlotRefusalReason::Barred)
-        );
-        assert_eq!(
-            stranger.confirm(false),
-            Err(ConnectionSlotRefusalReason::Barred)
-        );
+        assert_eq!(places.take(address).err(), Some(SlotRefusal::Barred));
+        assert_eq!(stranger.confirm(false), Err(SlotRefusal::Barred));
         drop(stranger);
         let mut operator = places.take(address).expect("a kept place");
         assert_eq!(operator.confirm(true), Ok(()));

@@ -27,22 +27,22 @@ use tracing::debug;
 
 #[cfg(feature = "fuzzing")]
 pub use self::forwarded::fuzzing;
-use quorid_runtime::source::RateLimitedClientAddress;
+use quorid_runtime::source::SourceAddress;
 
 pub(super) use self::unread_responses::{LONG_MAX, UnreadResponseLimits};
 use self::{
-    frames::FrameRateLimitedHttp2Stream,
-    unread_responses::{QueuedAndWrittenResponseBytes, in_pieces},
+    frames::ThrottledStream,
+    unread_responses::{WriteProgress, in_pieces},
 };
 pub use self::{
     reverse_proxy_port::{ReverseProxyPortConfig, ReverseProxyPortSettings, serve_reverse_proxies},
-    unread_responses::{ConcurrentLargeResponseLimit, LargeResponsePermits, until_taken},
+    unread_responses::{LargeResponseLimit, LargeResponsePermits, until_taken},
 };
 use super::{
-    PlaintextConnectionPolicy, PortProtocolConfig, RemotePartyInfoAndLimits, ShutdownPhase,
-    TlsOrPlaintextStream, peeked_connection::ConnectionWithPeekedBytes,
+    MaybeTlsStream, PlaintextConnectionPolicy, PortProtocolConfig, Remote, ShutdownPhase,
+    peeked_connection::ConnectionWithPeekedBytes,
 };
-use crate::tls::TlsCertificateHolderRole;
+use crate::tls::Holder;
 
 /// Maximum number of concurrent HTTP/2 requests on one connection. Clients with more requests can
 /// send them on one stream (`Exchange`).
@@ -92,7 +92,7 @@ const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 impl PortProtocolConfig {
     /// Creates the protocol of a port that serves HTTP/2 and HTTP/1.1. The router answers the
-    /// requests, which have their [`RemotePartyInfoAndLimits`] as an extension.
+    /// requests, which have their [`Remote`] as an extension.
     #[must_use]
     pub fn http(router: Router) -> Self {
         Self {
@@ -106,13 +106,13 @@ impl PortProtocolConfig {
 }
 
 async fn serve(
-    stream: TlsOrPlaintextStream,
-    remote: RemotePartyInfoAndLimits,
+    stream: MaybeTlsStream,
+    remote: Remote,
     router: Router,
     mut phase: watch::Receiver<ShutdownPhase>,
 ) {
     let (port, address) = (remote.port, remote.address);
-    let sent = Arc::new(QueuedAndWrittenResponseBytes::default());
+    let sent = Arc::new(WriteProgress::default());
     let opened = tokio::select! {
         opened = timeout(OPENING_TIMEOUT, opening(stream, &remote, &sent)) => opened,
         () = ShutdownPhase::Closing.reached(&mut phase) => return,
@@ -130,18 +130,18 @@ async fn serve(
         }
     };
     let (of_one, of_all, unsent) = match remote.holder {
-        TlsCertificateHolderRole::Other => (
+        Holder::Other => (
             UNREAD_OF_ONE_BYTES_MAX,
             UNREAD_BYTES_MAX,
             UNSENT_BYTES_MAX_OTHER,
         ),
-        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => (
+        Holder::Server(_) | Holder::Operator(_) => (
             UNREAD_BYTES_MAX_KNOWN,
             UNREAD_BYTES_MAX_KNOWN,
             UNSENT_BYTES_MAX,
         ),
     };
-    let has_certificate = !matches!(remote.holder, TlsCertificateHolderRole::Other);
+    let has_certificate = !matches!(remote.holder, Holder::Other);
     let (untaken, under_way) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
     let requests = under_way.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
@@ -213,7 +213,7 @@ async fn counted(
     counted: InFlightRequestCountGuard,
     answered: Oneshot<Router, http::Request<Body>>,
     body: unread_body::UnreadRequestBody,
-    sent: Arc<QueuedAndWrittenResponseBytes>,
+    sent: Arc<WriteProgress>,
 ) -> Result<Response, Infallible> {
     let response = answered.await?;
     body.discard().await;
@@ -248,9 +248,9 @@ async fn idle(mut under_way: watch::Receiver<usize>) {
 /// Reads enough bytes of a connection to tell HTTP/2 from HTTP/1.1.
 async fn opening<I: AsyncRead + Unpin>(
     mut io: I,
-    remote: &RemotePartyInfoAndLimits,
-    sent: &Arc<QueuedAndWrittenResponseBytes>,
-) -> io::Result<FrameRateLimitedHttp2Stream<I>> {
+    remote: &Remote,
+    sent: &Arc<WriteProgress>,
+) -> io::Result<ThrottledStream<I>> {
     let mut read = Vec::with_capacity(HTTP2_PREFACE.len());
     while read.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(&read) {
         let mut rest = (&mut io).take((HTTP2_PREFACE.len() - read.len()) as u64);
@@ -263,13 +263,13 @@ async fn opening<I: AsyncRead + Unpin>(
         false => usize::MAX,
     };
     let at_once = match remote.holder {
-        TlsCertificateHolderRole::Other => AT_ONCE,
-        TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => usize::MAX,
+        Holder::Other => AT_ONCE,
+        Holder::Server(_) | Holder::Operator(_) => usize::MAX,
     };
     let flooded = Arc::clone(&remote.flooded);
-    Ok(FrameRateLimitedHttp2Stream::new(
+    Ok(ThrottledStream::new(
         ConnectionWithPeekedBytes { read, io },
-        RateLimitedClientAddress::of(remote.address.ip()),
+        SourceAddress::of(remote.address.ip()),
         frames_after,
         at_once,
         Arc::clone(sent),

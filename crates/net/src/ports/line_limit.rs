@@ -11,7 +11,7 @@ const LINES_MAX: u32 = 10;
 /// Limit for log messages about unauthenticated clients: ten messages are written in ten seconds,
 /// and further ones are only counted.
 #[derive(Default)]
-pub struct LogMessageRateLimiter(Mutex<Option<LogRateLimitWindow>>);
+pub struct LineLimit(Mutex<Option<LogRateLimitWindow>>);
 
 struct LogRateLimitWindow {
     since: Instant,
@@ -33,7 +33,7 @@ impl fmt::Display for SuppressedLogMessageCount {
     }
 }
 
-impl LogMessageRateLimiter {
+impl LineLimit {
     /// Returns the number of log messages that were suppressed before this one, or none if this
     /// message must be suppressed too.
     pub fn admit(&self, now: Instant) -> Option<SuppressedLogMessageCount> {
@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn ten_lines_pass_in_ten_seconds_and_the_rest_is_counted() {
         let now = Instant::now();
-        let limit = LogMessageRateLimiter::default();
+        let limit = LineLimit::default();
         let passed = (0..100).filter_map(|_| limit.admit(now));
         assert!(passed.eq([SuppressedLogMessageCount(0); 10]));
         assert_eq!(

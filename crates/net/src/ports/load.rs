@@ -10,8 +10,8 @@ use std::sync::{
 
 use tokio::sync::Semaphore;
 
-use super::{RemotePartyInfoAndLimits, http::LONG_MAX};
-use crate::tls::TlsCertificateHolderRole;
+use super::{Remote, http::LONG_MAX};
+use crate::tls::Holder;
 
 /// Maximum number of running requests of all clients without a certificate, unless the limit for
 /// connections is higher. The limit is divided evenly among the client addresses that have
@@ -34,7 +34,7 @@ pub(super) struct ActiveClientAddressCount {
 
 /// Number of running requests and of incomplete long messages of one client address.
 #[derive(Debug)]
-pub(super) struct InFlightCountsOfClientAddress {
+pub(super) struct SourceLoad {
     requests: Arc<ClientAddressQuota>,
     messages: Arc<ClientAddressQuota>,
     /// Slots for long responses to clients at this address.
@@ -58,10 +58,10 @@ struct ClientAddressQuota {
 #[derive(Debug)]
 pub struct ClientRequestPermit(Option<Arc<ClientAddressQuota>>);
 
-impl InFlightCountsOfClientAddress {
+impl SourceLoad {
     /// Creates the counters for the requests and messages of a new client address.
     /// `connections_max` is the connection limit of the port.
-    pub(super) fn beside(others: &ActiveClientAddressCount, connections_max: usize) -> Self {
+    pub(super) fn new(others: &ActiveClientAddressCount, connections_max: usize) -> Self {
         let part = |askers, max, least| {
             Arc::new(ClientAddressQuota {
                 taken: AtomicUsize::new(0),
@@ -102,7 +102,7 @@ impl Drop for ClientRequestPermit {
     }
 }
 
-impl RemotePartyInfoAndLimits {
+impl Remote {
     /// Counts a running request of this client. Returns none if the client's address has too many
     /// running requests; the client should retry later.
     pub fn begin(&self) -> Option<ClientRequestPermit> {
@@ -117,10 +117,8 @@ impl RemotePartyInfoAndLimits {
 
     fn begin_of(&self, part: &Arc<ClientAddressQuota>) -> Option<ClientRequestPermit> {
         match self.holder {
-            TlsCertificateHolderRole::Other => part.begin(),
-            TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => {
-                Some(ClientRequestPermit(None))
-            }
+            Holder::Other => part.begin(),
+            Holder::Server(_) | Holder::Operator(_) => Some(ClientRequestPermit(None)),
         }
     }
 }
@@ -130,7 +128,7 @@ mod tests {
     use super::*;
 
     /// Starts as many requests as this client address is allowed to have.
-    fn all(load: &InFlightCountsOfClientAddress) -> Vec<ClientRequestPermit> {
+    fn all(load: &SourceLoad) -> Vec<ClientRequestPermit> {
         let begin = || load.requests.begin();
         std::iter::repeat_with(begin).map_while(|it| it).collect()
     }
@@ -138,8 +136,7 @@ mod tests {
     #[test]
     fn addresses_share_the_limit_that_one_may_use_alone() {
         let loads = ActiveClientAddressCount::default();
-        let [one, other, third] =
-            [(); 3].map(|()| InFlightCountsOfClientAddress::beside(&loads, 3000));
+        let [one, other, third] = [(); 3].map(|()| SourceLoad::new(&loads, 3000));
         let alone = all(&one);
         assert_eq!(alone.len(), 3000);
         // A second client address still gets its share of requests, although the first address has

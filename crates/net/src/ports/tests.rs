@@ -19,8 +19,8 @@ use hyper_util::rt::TokioIo;
 use prometheus::IntCounter;
 use proxy_header::{ProxiedAddress, ProxyHeader};
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
-    seams::{AcceptedSocketToStreamFn, BoxedIo, CallerThreadExecutor, Network as _, TcpNetwork},
+    revoked::RevocationList,
+    seams::{AcceptedSocket, BoxedIo, CallerThreadExecutor, Network as _, TcpNetwork},
     source::IpNetwork,
 };
 use rustls::ServerConfig;
@@ -35,15 +35,14 @@ use tonic::transport::{Channel, Endpoint};
 use tower::{Service as _, ServiceExt as _};
 
 use super::{
-    ListeningPortConfig, PlaintextConnectionPolicy, PortProtocolConfig, RemotePartyInfoAndLimits,
-    ShutdownPhase,
+    ListeningPortConfig, PlaintextConnectionPolicy, PortProtocolConfig, Remote, ShutdownPhase,
     connection_slots::{ConnectionSlot, ConnectionSlotPool},
     http::{IDLE, OPENING_TIMEOUT, until_taken},
-    line_limit::LogMessageRateLimiter,
+    line_limit::LineLimit,
     serve,
     tls_port::ListeningPortSharedState,
 };
-use crate::tls::TlsCertificateHolderRole;
+use crate::tls::Holder;
 
 fn tls() -> watch::Receiver<Arc<ServerConfig>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -73,12 +72,12 @@ fn port_of(protocol: PortProtocolConfig) -> Arc<ListeningPortSharedState> {
     Arc::new(ListeningPortSharedState {
         name: "client",
         tls: tls(),
-        revoked: CertificateRevocationList::default(),
+        revoked: RevocationList::default(),
         handshake_timeout: Duration::from_millis(50),
         protocol,
         connections: None,
         refused: Some(IntCounter::new("refused", "refused").expect("valid")),
-        lines: LogMessageRateLimiter::default(),
+        lines: LineLimit::default(),
         phase: PHASE.subscribe(),
     })
 }
@@ -91,7 +90,7 @@ fn place() -> (SocketAddr, ConnectionSlot) {
     )
 }
 
-fn accepted(io: tokio::io::DuplexStream) -> AcceptedSocketToStreamFn {
+fn accepted(io: tokio::io::DuplexStream) -> AcceptedSocket {
     Box::new(move || Ok(Box::new(io) as BoxedIo))
 }
 
@@ -269,7 +268,7 @@ async fn requests_that_an_operator_cancels_together_do_not_end_the_connection() 
     let http = PortProtocolConfig::http(Router::new());
     let port = port_of(PortProtocolConfig {
         handler: Box::new(move |stream, mut remote, phase| {
-            remote.holder = TlsCertificateHolderRole::Operator("ana".to_owned());
+            remote.holder = Holder::Operator("ana".to_owned());
             (http.handler)(stream, remote, phase)
         }),
         without_tls: http.without_tls,
@@ -301,10 +300,9 @@ async fn requests_that_an_operator_cancels_together_do_not_end_the_connection() 
 #[tokio::test(start_paused = true)]
 async fn a_connection_is_closed_if_its_client_does_not_read_an_endless_response() {
     const PART: Bytes = Bytes::from_static(&[b'x'; 1 << 16]);
-    let in_parts = async |Extension(remote): Extension<RemotePartyInfoAndLimits>| {
-        remote.answer_in_parts(stream::repeat(PART))
-    };
-    let in_stream = async |Extension(remote): Extension<RemotePartyInfoAndLimits>| {
+    let in_parts =
+        async |Extension(remote): Extension<Remote>| remote.answer_in_parts(stream::repeat(PART));
+    let in_stream = async |Extension(remote): Extension<Remote>| {
         let place = remote.begin_stream(true).expect("a place");
         let endless = Body::from_stream(stream::repeat(Ok::<_, Infallible>(PART)));
         remote.answer_in_stream(endless, place)
@@ -470,7 +468,7 @@ async fn listening(
         name: "peer",
         listener,
         tls: tls(),
-        revoked: CertificateRevocationList::default(),
+        revoked: RevocationList::default(),
         protocol,
         threads: Arc::new(CallerThreadExecutor),
         until: ShutdownPhase::Closing,

@@ -13,9 +13,9 @@ use std::{
 
 use prometheus::{IntCounter, IntGauge};
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
-    seams::{AcceptedSocketToStreamFn, BoxFuture, BoxedIo, ConnectionListener, ServerWorkExecutor},
-    source::{IpNetwork, RateLimitedClientAddress},
+    revoked::RevocationList,
+    seams::{AcceptedSocket, BoxFuture, BoxedIo, ConnectionListener, Executor},
+    source::{IpNetwork, SourceAddress},
     turns::{HANDSHAKES, in_turns},
 };
 use rustls::{HandshakeKind, ServerConfig, ServerConnection};
@@ -29,13 +29,13 @@ use tokio_util::either::Either;
 use tracing::{debug, info, warn};
 
 use super::{
-    RemotePartyInfoAndLimits, ShutdownPhase,
+    Remote, ShutdownPhase,
     connection_slots::{ConnectionSlot, ConnectionSlotPool},
-    line_limit::LogMessageRateLimiter,
+    line_limit::LineLimit,
     peeked_connection::ConnectionWithPeekedBytes,
     proxy_protocol::{ProxyProtocolHeaderError, origin},
 };
-use crate::tls::{TlsCertificateHolderRole, handshake_failure, has_expired, holder_of, issued};
+use crate::tls::{Holder, handshake_failure, has_expired, holder_of, issued};
 
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time that a connection gets to complete its requests after the client's certificate was revoked.
@@ -51,7 +51,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 
 /// Stream of an accepted connection: `Left` with TLS, `Right` without. The TLS state is boxed,
 /// because it has more than 1 KiB and would enlarge every future that holds a connection.
-pub type TlsOrPlaintextStream =
+pub type MaybeTlsStream =
     Either<Box<TlsStream<ConnectionWithPeekedBytes<BoxedIo>>>, ConnectionWithPeekedBytes<BoxedIo>>;
 
 /// Function that serves a connection until it ends. After the shutdown phase `Closing`, it only
@@ -59,8 +59,8 @@ pub type TlsOrPlaintextStream =
 /// is called again after the TLS handshake.
 pub type ConnectionHandler = Box<
     dyn Fn(
-            TlsOrPlaintextStream,
-            RemotePartyInfoAndLimits,
+            MaybeTlsStream,
+            Remote,
             watch::Receiver<ShutdownPhase>,
         ) -> BoxFuture<'static, Option<BoxedIo>>
         + Send
@@ -95,11 +95,11 @@ pub struct ListeningPortConfig {
     /// Current TLS configuration of the port. New connections use the latest one.
     pub tls: watch::Receiver<Arc<ServerConfig>>,
     /// List of revoked certificates. Connections of their owners are closed.
-    pub revoked: CertificateRevocationList,
+    pub revoked: RevocationList,
     /// Protocol of the connections to this port, on top of TLS.
     pub protocol: PortProtocolConfig,
     /// Server threads on which the connections are served.
-    pub threads: Arc<dyn ServerWorkExecutor>,
+    pub threads: Arc<dyn Executor>,
     /// The port accepts no new connections once the server's shutdown has reached this phase.
     pub until: ShutdownPhase,
     /// Slots that limit the number of connections. Several ports may share them.
@@ -136,7 +136,7 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
         protocol,
         connections,
         refused,
-        lines: LogMessageRateLimiter::default(),
+        lines: LineLimit::default(),
         phase: phase.clone(),
     });
     loop {
@@ -166,8 +166,8 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
 pub(super) async fn next_connection(
     listener: &mut dyn ConnectionListener,
     port: &'static str,
-    lines: &LogMessageRateLimiter,
-) -> (AcceptedSocketToStreamFn, SocketAddr) {
+    lines: &LineLimit,
+) -> (AcceptedSocket, SocketAddr) {
     loop {
         match listener.accept().await {
             Ok(accepted) => return accepted,
@@ -188,7 +188,7 @@ pub(super) async fn next_connection(
 }
 
 fn is_in(networks: &[IpNetwork], address: SocketAddr) -> bool {
-    let source = RateLimitedClientAddress::of(address.ip());
+    let source = SourceAddress::of(address.ip());
     networks.iter().any(|network| network.has(source))
 }
 
@@ -206,12 +206,12 @@ fn concerns_one_connection(error: &io::Error) -> bool {
 pub(super) struct ListeningPortSharedState {
     pub(super) name: &'static str,
     pub(super) tls: watch::Receiver<Arc<ServerConfig>>,
-    pub(super) revoked: CertificateRevocationList,
+    pub(super) revoked: RevocationList,
     pub(super) handshake_timeout: Duration,
     pub(super) protocol: PortProtocolConfig,
     pub(super) connections: Option<IntGauge>,
     pub(super) refused: Option<IntCounter>,
-    pub(super) lines: LogMessageRateLimiter,
+    pub(super) lines: LineLimit,
     pub(super) phase: watch::Receiver<ShutdownPhase>,
 }
 
@@ -226,7 +226,7 @@ impl ListeningPortSharedState {
     /// Serves a connection from a load balancer, which first sends the address of its client.
     async fn proxied(
         self: Arc<Self>,
-        accepted: AcceptedSocketToStreamFn,
+        accepted: AcceptedSocket,
         balancer: SocketAddr,
         places: Arc<ConnectionSlotPool>,
     ) {
@@ -254,7 +254,7 @@ impl ListeningPortSharedState {
 
     pub(super) async fn connection(
         self: Arc<Self>,
-        mut accepted: AcceptedSocketToStreamFn,
+        mut accepted: AcceptedSocket,
         address: SocketAddr,
         mut place: ConnectionSlot,
     ) {
@@ -296,7 +296,7 @@ impl ListeningPortSharedState {
     /// for StartTLS.
     async fn converse(
         &self,
-        stream: TlsOrPlaintextStream,
+        stream: MaybeTlsStream,
         address: SocketAddr,
         place: &mut ConnectionSlot,
     ) -> Option<BoxedIo> {
@@ -309,10 +309,10 @@ impl ListeningPortSharedState {
             self.refuse(address, &full.to_string());
             return None;
         }
-        let holder = shown.map_or(TlsCertificateHolderRole::Other, holder_of);
+        let holder = shown.map_or(Holder::Other, holder_of);
         debug!("{address} connected to the {} port as {holder}", self.name);
         let _counted = self.connections.as_ref().map(OpenConnectionCountGuard::one);
-        let remote = RemotePartyInfoAndLimits {
+        let remote = Remote {
             port: self.name,
             address,
             holder,
@@ -341,8 +341,8 @@ impl ListeningPortSharedState {
             () = certificate.until_revoked() => {
                 closing.send_replace(ShutdownPhase::Closing);
                 let patience = match &certificate.holder {
-                    TlsCertificateHolderRole::Server(_) => Duration::ZERO,
-                    TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other => REVOKED_TIMEOUT,
+                    Holder::Server(_) => Duration::ZERO,
+                    Holder::Operator(_) | Holder::Other => REVOKED_TIMEOUT,
                 };
                 drop(timeout(patience, served).await);
                 debug!("{address}: the certificate of its connection was revoked");
@@ -364,9 +364,9 @@ impl ListeningPortSharedState {
 
     async fn shake_hands(
         &self,
-        accepted: AcceptedSocketToStreamFn,
+        accepted: AcceptedSocket,
         address: SocketAddr,
-    ) -> Result<TlsOrPlaintextStream, UnservedConnectionReason> {
+    ) -> Result<MaybeTlsStream, UnservedConnectionReason> {
         let mut io = accepted().map_err(|error| {
             UnservedConnectionReason::Refused(format!("this server cannot serve it: {error}"))
         })?;
@@ -392,7 +392,7 @@ impl ListeningPortSharedState {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.tls.borrow()));
         let accepted = in_turns(
             &HANDSHAKES,
-            Some(RateLimitedClientAddress::of(address.ip())),
+            Some(SourceAddress::of(address.ip())),
             acceptor.accept(begun),
         )
         .await;
@@ -427,7 +427,7 @@ fn resumes_after_expiry(connection: &ServerConnection, config: &ServerConfig) ->
 /// such messages.
 pub(super) fn log_refusal(
     port: &'static str,
-    lines: &LogMessageRateLimiter,
+    lines: &LineLimit,
     address: SocketAddr,
     reason: &str,
 ) {

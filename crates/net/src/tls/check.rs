@@ -8,41 +8,41 @@ use rustls::client::{WebPkiServerVerifier, danger::ServerCertVerifier as _};
 use rustls_pki_types::{ServerName, UnixTime};
 
 use super::{
-    SERVER_UNIT, TlsCertificateHolderRole, TlsSetupError,
-    explain::{CertificateProblemAndRemedy, TlsServerOrClientRole, explain},
+    Holder, SERVER_UNIT, TlsSetupError,
+    explain::{Diagnosis, TlsRole, explain},
     holder_of,
     loaded::{LoadedCertificates, refused},
     peer_server_name,
 };
 use crate::{
-    certs::{CertificateAndKeyPaths, facts},
-    named_server::ServerNameAndAddresses,
+    certs::{CertPaths, facts},
+    named_server::NamedServer,
 };
 
 /// Permission bit that lets every user of the machine read a file.
 const READ_BY_ALL: u32 = 0o004;
 
 impl LoadedCertificates {
-    pub(super) fn check(&self, own: &ServerNameAndAddresses) -> Result<(), TlsSetupError> {
+    pub(super) fn check(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         self.check_holder(own)?;
         self.check_server(own, &peer_server_name(&own.name))?;
         self.client_verifier()?
             .verify_client_cert(&self.chain[0], &self.chain[1..], UnixTime::now())
             .map(drop)
-            .map_err(|error| self.explained(&error, own, TlsServerOrClientRole::Client))
+            .map_err(|error| self.explained(&error, own, TlsRole::Client))
     }
 
-    fn check_holder(&self, own: &ServerNameAndAddresses) -> Result<(), TlsSetupError> {
+    fn check_holder(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         let name = &own.name;
         let reason = match holder_of(&self.chain[0]) {
-            TlsCertificateHolderRole::Server(holder) if holder == *name => return Ok(()),
-            TlsCertificateHolderRole::Server(holder) => {
+            Holder::Server(holder) if holder == *name => return Ok(()),
+            Holder::Server(holder) => {
                 format!("belongs to server `{holder}`, not to `{name}`")
             }
-            TlsCertificateHolderRole::Operator(holder) => {
+            Holder::Operator(holder) => {
                 format!("belongs to operator `{holder}`, not to a server")
             }
-            TlsCertificateHolderRole::Other => format!(
+            Holder::Other => format!(
                 "isn't a server's: its subject must have the organisational unit {SERVER_UNIT}"
             ),
         };
@@ -50,12 +50,12 @@ impl LoadedCertificates {
     }
 
     /// Checks that the server's certificate is valid for the host in the server's client address.
-    pub(super) fn check_host(&self, own: &ServerNameAndAddresses) -> Result<(), TlsSetupError> {
+    pub(super) fn check_host(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         self.check_server(own, &host_of(own))
     }
 
     /// Verifies the server's certificate as a client would that connects to `host`.
-    fn check_server(&self, own: &ServerNameAndAddresses, host: &str) -> Result<(), TlsSetupError> {
+    fn check_server(&self, own: &NamedServer, host: &str) -> Result<(), TlsSetupError> {
         let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
         let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider);
         let verifier = verifier.build().map_err(refused)?;
@@ -68,16 +68,16 @@ impl LoadedCertificates {
         verifier
             .verify_server_cert(leaf, intermediates, &server_name, &[], UnixTime::now())
             .map(drop)
-            .map_err(|error| self.explained(&error, own, TlsServerOrClientRole::Server(host)))
+            .map_err(|error| self.explained(&error, own, TlsRole::Server(host)))
     }
 
     fn explained(
         &self,
         error: &rustls::Error,
-        own: &ServerNameAndAddresses,
-        end: TlsServerOrClientRole<'_>,
+        own: &NamedServer,
+        end: TlsRole<'_>,
     ) -> TlsSetupError {
-        let CertificateProblemAndRemedy { reason, remedy } = explain(error, &self.files.ca, end);
+        let Diagnosis { reason, remedy } = explain(error, &self.files.ca, end);
         let another = self.remedy(own);
         let remedy = match remedy {
             Some(remedy) => format!("{remedy}, or {another}"),
@@ -94,7 +94,7 @@ impl LoadedCertificates {
         }
     }
 
-    pub(super) fn warnings(&self, own: &ServerNameAndAddresses) -> Vec<String> {
+    pub(super) fn warnings(&self, own: &NamedServer) -> Vec<String> {
         let mut warnings = Vec::new();
         if let Err(error) = self.check_host(own) {
             let address = &own.client_address;
@@ -114,7 +114,7 @@ impl LoadedCertificates {
     }
 
     /// Returns the command for creating a new certificate for this server.
-    pub(super) fn remedy(&self, own: &ServerNameAndAddresses) -> String {
+    pub(super) fn remedy(&self, own: &NamedServer) -> String {
         self.remedy_for(&own.name, Some(host_of(own)))
     }
 
@@ -133,7 +133,7 @@ impl LoadedCertificates {
             "quorid cert server {name}{hosts} --ca {} --force",
             authority.display()
         );
-        let made = CertificateAndKeyPaths::named(authority, name);
+        let made = CertPaths::named(authority, name);
         let files = &self.files;
         if (&made.certificate, &made.key) == (&files.cert, &files.key) {
             return command;
@@ -150,7 +150,7 @@ impl LoadedCertificates {
     /// Returns the host names for clients in the server's current certificate; empty if the
     /// certificate belongs to another server.
     fn hosts_of(&self, name: &str) -> Vec<String> {
-        if holder_of(&self.chain[0]) != TlsCertificateHolderRole::Server(name.to_owned()) {
+        if holder_of(&self.chain[0]) != Holder::Server(name.to_owned()) {
             return Vec::new();
         }
         let mut hosts = facts(&self.chain[0]).map_or_else(|_| Vec::new(), |facts| facts.hosts);
@@ -160,7 +160,7 @@ impl LoadedCertificates {
 }
 
 /// Returns the host of the server's client address.
-fn host_of(own: &ServerNameAndAddresses) -> String {
+fn host_of(own: &NamedServer) -> String {
     let address = own.client_address.parse();
     address.map_or_else(
         |_| own.client_address.clone(),

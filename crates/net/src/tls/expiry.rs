@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use x509_parser::prelude::X509Certificate;
 
 use super::{has_issued, loaded::LoadedCertificates, parse, time_of};
-use crate::named_server::ServerNameAndAddresses;
+use crate::named_server::NamedServer;
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
@@ -23,12 +23,12 @@ pub struct CertificateExpiryTimes {
     /// True if the certificate of the server or of the authority has expired or will expire soon.
     pub is_soon: bool,
     /// Expiry of the publicly trusted certificate, if the server has one.
-    pub public: Option<PubliclyTrustedCertificateExpiry>,
+    pub public: Option<PublicCertExpiry>,
 }
 
 /// Expiry of the publicly trusted certificate, without which browsers cannot connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PubliclyTrustedCertificateExpiry {
+pub struct PublicCertExpiry {
     /// Expiry of the publicly trusted certificate, or of an intermediate certificate that expires
     /// earlier.
     pub at: Time,
@@ -89,7 +89,7 @@ impl CertificateExpiryMonitor {
         let (certificate, authority) = loaded.ends();
         let public = loaded.public.as_ref().map(|public| {
             let quarter = public.expires.0.saturating_sub(public.begins.0) / 4;
-            PubliclyTrustedCertificateExpiry {
+            PublicCertExpiry {
                 at: public.expires,
                 is_soon: public.expires.0 <= now.saturating_add(self.warning_ms.min(quarter)),
             }
@@ -104,7 +104,7 @@ impl CertificateExpiryMonitor {
 
     /// Returns a warning with instructions for the operator for each certificate that expires soon.
     #[must_use]
-    pub fn warnings(&self, own: &ServerNameAndAddresses) -> Vec<String> {
+    pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
         let public = self.now().public.filter(|it| it.is_soon).map(|expiry| {
             let loaded = self.loaded.borrow();
             let hosts = loaded.public.as_ref().map(|it| it.hosts.join(", "));
@@ -121,7 +121,7 @@ impl CertificateExpiryMonitor {
     /// Returns a warning with instructions for the operator if a certificate from the cluster's
     /// authority expires soon.
     #[must_use]
-    pub fn warning(&self, own: &ServerNameAndAddresses) -> Option<String> {
+    pub fn warning(&self, own: &NamedServer) -> Option<String> {
         let expires = self.now();
         if !expires.is_soon {
             return None;

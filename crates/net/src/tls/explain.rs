@@ -44,7 +44,7 @@ pub fn lacks_host(error: &io::Error) -> bool {
 }
 
 /// Description of a problem with a server's certificate, for its operator.
-pub(super) struct CertificateProblemAndRemedy {
+pub(super) struct Diagnosis {
     /// Description of what is wrong with the certificate. It completes a sentence whose subject is
     /// the certificate.
     pub(super) reason: String,
@@ -55,7 +55,7 @@ pub(super) struct CertificateProblemAndRemedy {
 
 /// Role in which the server's certificate was checked: for incoming or for outgoing connections.
 #[derive(Clone, Copy)]
-pub(super) enum TlsServerOrClientRole<'a> {
+pub(super) enum TlsRole<'a> {
     /// The certificate was checked for incoming connections to this host name.
     Server(&'a str),
     /// The certificate was checked for outgoing connections to other servers.
@@ -63,14 +63,10 @@ pub(super) enum TlsServerOrClientRole<'a> {
 }
 
 /// Converts a certificate error of the TLS library into a message for operators.
-pub(super) fn explain(
-    error: &rustls::Error,
-    ca: &Path,
-    end: TlsServerOrClientRole<'_>,
-) -> CertificateProblemAndRemedy {
-    use TlsServerOrClientRole::{Client, Server};
+pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Diagnosis {
+    use TlsRole::{Client, Server};
     use rustls::CertificateError as E;
-    let another_one = |reason: String| CertificateProblemAndRemedy {
+    let another_one = |reason: String| Diagnosis {
         reason,
         remedy: None,
     };
@@ -80,11 +76,11 @@ pub(super) fn explain(
     let ca = ca.display();
     match (verdict, end) {
         (E::Expired | E::ExpiredContext { .. }, _) => another_one("has expired".to_owned()),
-        (E::NotValidYet | E::NotValidYetContext { .. }, _) => CertificateProblemAndRemedy {
+        (E::NotValidYet | E::NotValidYetContext { .. }, _) => Diagnosis {
             reason: "isn't valid yet; is the clock of this machine right?".to_owned(),
             remedy: Some("timedatectl".to_owned()),
         },
-        (E::UnknownIssuer | E::BadSignature, _) => CertificateProblemAndRemedy {
+        (E::UnknownIssuer | E::BadSignature, _) => Diagnosis {
             reason: format!("wasn't issued by the CA {ca}"),
             remedy: Some(format!(
                 "add the certificate of a new CA to {ca} before it issues any"

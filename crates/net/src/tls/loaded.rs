@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorid_api::pem;
-use quorid_runtime::revoked::{CertificateHolderAndIssueTime, CertificateRevocationList};
+use quorid_runtime::revoked::{Issuance, RevocationList};
 use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, ServerConfig,
     client::WantsClientCert,
@@ -17,11 +17,11 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{
-    ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, ServerTlsFilePaths, TlsCertificateHolderRole,
-    TlsSetupError, has_issued, holder_of, issued, parse,
-    public::{PubliclyTrustedCertificate, SniCertificateResolver},
+    ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, Holder, ServerTlsFilePaths, TlsSetupError,
+    has_issued, holder_of, issued, parse,
+    public::{PublicCert, SniCertificateResolver},
 };
-use crate::certs::CertificateAndKeyPaths;
+use crate::certs::CertPaths;
 
 /// Certificates and private key of a server, as they were when the files were loaded.
 pub(super) struct LoadedCertificates {
@@ -31,7 +31,7 @@ pub(super) struct LoadedCertificates {
     /// Certificate chain that starts with the server's own certificate. Never empty.
     pub(super) chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
-    pub(super) public: Option<PubliclyTrustedCertificate>,
+    pub(super) public: Option<PublicCert>,
     pub(super) provider: Arc<CryptoProvider>,
     /// Permission bits of the file with the server's private key.
     pub(super) key_mode: u32,
@@ -62,7 +62,7 @@ impl LoadedCertificates {
             chain: pem::certificates("the server's certificate", &files.cert)?,
             key: pem::private_key(&files.key)?,
             public: public
-                .map(|files| PubliclyTrustedCertificate::read(files, &provider))
+                .map(|files| PublicCert::read(files, &provider))
                 .transpose()?,
             provider,
             key_mode: mode_of(&files.key),
@@ -71,14 +71,14 @@ impl LoadedCertificates {
     }
 
     /// Returns the owner and the time of issue of the server's own certificate.
-    pub(super) fn own(&self) -> Option<CertificateHolderAndIssueTime> {
+    pub(super) fn own(&self) -> Option<Issuance> {
         issued(&self.chain[0])
     }
 
     /// Creates the TLS configuration of the port for clients. Browsers get the public certificate.
     pub(super) fn config_for_clients(
         &self,
-        revoked: &CertificateRevocationList,
+        revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
         let config = self.config_for_ldap(revoked)?;
         let Some(public) = &self.public else {
@@ -95,7 +95,7 @@ impl LoadedCertificates {
 
     pub(super) fn config_for_ldap(
         &self,
-        revoked: &CertificateRevocationList,
+        revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
         let optional = self.client_verifier_builder().allow_unauthenticated();
         let verifier = ClientCertificateVerifier {
@@ -109,7 +109,7 @@ impl LoadedCertificates {
 
     pub(super) fn config_for_peers(
         &self,
-        revoked: &CertificateRevocationList,
+        revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
         let verifier = ClientCertificateVerifier {
             of_authority: self.client_verifier()?,
@@ -186,12 +186,10 @@ impl LoadedCertificates {
 
     fn key_refused(&self, error: &rustls::Error) -> TlsSetupError {
         let another = match holder_of(&self.chain[0]) {
-            TlsCertificateHolderRole::Server(name) => {
+            Holder::Server(name) => {
                 format!(", or {}", self.remedy_for(&name, None))
             }
-            TlsCertificateHolderRole::Operator(_) | TlsCertificateHolderRole::Other => {
-                String::new()
-            }
+            Holder::Operator(_) | Holder::Other => String::new(),
         };
         TlsSetupError::Unfit {
             path: self.files.cert.clone(),
@@ -219,7 +217,7 @@ fn is_issuer(authority: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
 /// documentation uses.
 fn authority_dir(ca: &Path) -> PathBuf {
     let beside = ca.parent().unwrap_or(Path::new(""));
-    match CertificateAndKeyPaths::authority(beside).key.exists() {
+    match CertPaths::authority(beside).key.exists() {
         true => beside.to_owned(),
         false => PathBuf::from("certs"),
     }

@@ -22,7 +22,7 @@ use crate::certs::facts;
 
 /// Paths of a publicly trusted certificate and its private key, in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PubliclyTrustedCertificatePaths {
+pub struct PublicCertPaths {
     /// Path of the file with the publicly trusted certificate, followed by its intermediate
     /// certificates.
     pub cert: PathBuf,
@@ -31,7 +31,7 @@ pub struct PubliclyTrustedCertificatePaths {
 }
 
 /// Publicly trusted certificate with its private key, as loaded from the files.
-pub(super) struct PubliclyTrustedCertificate {
+pub(super) struct PublicCert {
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
     certified: Arc<CertifiedKey>,
@@ -47,15 +47,15 @@ pub(super) struct PubliclyTrustedCertificate {
 
 /// Two public certificates are equal if their chains and private keys are, whatever the paths of
 /// their files.
-impl PartialEq for PubliclyTrustedCertificate {
+impl PartialEq for PublicCert {
     fn eq(&self, other: &Self) -> bool {
         self.chain == other.chain && self.key == other.key
     }
 }
 
-impl PubliclyTrustedCertificate {
+impl PublicCert {
     pub(super) fn read(
-        files: &PubliclyTrustedCertificatePaths,
+        files: &PublicCertPaths,
         provider: &CryptoProvider,
     ) -> Result<Self, TlsSetupError> {
         let chain = pem::certificates("the public certificate", &files.cert)?;

@@ -70,8 +70,8 @@ impl TlsTestCa {
 }
 
 /// Returns the name and addresses of a test server whose client address is on localhost.
-fn server(name: &str) -> ServerNameAndAddresses {
-    ServerNameAndAddresses {
+fn server(name: &str) -> NamedServer {
+    NamedServer {
         name: name.to_owned(),
         client_address: "localhost:7400".to_owned(),
         peer_address: "localhost:7401".to_owned(),
@@ -169,19 +169,19 @@ fn holders_are_read_from_the_organisational_unit() {
     };
     assert_eq!(
         holder(&ca.issue("n1", SERVER_UNIT, |_| {})),
-        TlsCertificateHolderRole::Server("n1".to_owned())
+        Holder::Server("n1".to_owned())
     );
     assert_eq!(
         holder(&ca.issue("ana", OPERATOR_UNIT, |_| {})),
-        TlsCertificateHolderRole::Operator("ana".to_owned())
+        Holder::Operator("ana".to_owned())
     );
     assert_eq!(
         holder(&ca.issue("eve", "quorid-server2", |_| {})),
-        TlsCertificateHolderRole::Other
+        Holder::Other
     );
     assert_eq!(
         holder_of(&CertificateDer::from(b"no certificate".to_vec())),
-        TlsCertificateHolderRole::Other
+        Holder::Other
     );
 }
 
@@ -326,7 +326,7 @@ fn a_public_certificate_is_renewed_like_the_others_and_must_have_its_key() {
     };
     write(1);
     let files = ServerTlsFilePaths {
-        public: Some(PubliclyTrustedCertificatePaths {
+        public: Some(PublicCertPaths {
             cert: ca.path("public.crt"),
             key: ca.path("public.key"),
         }),

@@ -7,24 +7,23 @@ use bytes::Bytes;
 use openraft::{EntryPayload, entry::RaftEntry as _, raft::StreamAppendError};
 use prost::{DecodeError, Message as _};
 use quorid_directory::{
-    AttributeValuesEdit, Command, FeatureLevel, InMemoryDirectoryState, LoginName, ObjectId,
-    ObjectKind, Operation, RealName, Revision, Time,
+    AttributeEdit, Command, FeatureLevel, LoginName, MemoryState, ObjectId, ObjectKind, Operation,
+    RealName, Revision, Time,
 };
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_runtime::fuzzing::seed;
 use quorid_state::{
     PartlyDecodedLogCommand, decode_reply, encode_command, encode_reply, fuzzing::log_entries,
 };
 use quorid_storage::{
-    ROW_FORMATS, RaftLogEntryPayload, RaftLogPosition, RaftLogStorageOptions, StateStoreOptions,
-    StoredRaftVote,
+    LogOptions, LogPayload, ROW_FORMATS, RaftLogPosition, StateStoreOptions, StoredRaftVote,
 };
 
 use crate::{
     ClusterNodeConfig, RaftTimingPreset, answer_followers, bootstrap, peer_service,
     types::{
         EncodedLogCommand, RaftAppendRequest, RaftEntry, RaftLogId, RaftMember, RaftMembership,
-        RaftMembershipWithLogId, RaftSnapshotMetadata, RaftVote,
+        RaftSnapshotMetadata, RaftVote, StoredMembership,
     },
     wire::{self, MalformedPeerMessage, proto},
 };
@@ -75,7 +74,7 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
             }
         }
         8 => {
-            let payload = RaftLogEntryPayload::Membership(Bytes::copy_from_slice(bytes));
+            let payload = LogPayload::Membership(Bytes::copy_from_slice(bytes));
             if let Ok(entry) = wire::entry(RaftLogPosition::default(), payload) {
                 let (at, payload) = wire::payload(entry.clone());
                 assert_eq!(wire::entry(at, payload).expect("an entry"), entry);
@@ -110,7 +109,7 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
 /// Checks that a command that a follower forwarded can be applied after the leader has set its time.
 fn forwarded(command: Bytes) {
     let now = Time(1_700_000_000_000);
-    if let Ok(stamped) = answer_followers::stamped(command, FeatureLevel::SUPPORTED, now) {
+    if let Ok(stamped) = answer_followers::stamp_command(command, FeatureLevel::SUPPORTED, now) {
         let read = PartlyDecodedLogCommand::read(&stamped).expect("a command");
         if read.level() <= FeatureLevel::SUPPORTED {
             assert_eq!(read.decode().expect("a command").time, now);
@@ -191,7 +190,7 @@ fn hello(answer: &proto::HelloResponse) {
 }
 
 fn config() -> ClusterNodeConfig {
-    let server = |number: u8| ServerNameAndAddresses {
+    let server = |number: u8| NamedServer {
         name: format!("s{number}"),
         peer_address: format!("s{number}:7401"),
         client_address: format!("s{number}:7400"),
@@ -211,7 +210,7 @@ fn config() -> ClusterNodeConfig {
         log_keep_entries: 1,
         write_timeout: Duration::from_secs(1),
         store: StateStoreOptions::default(),
-        log: RaftLogStorageOptions::default(),
+        log: LogOptions::default(),
     }
 }
 
@@ -246,14 +245,14 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let result = |result| seed(1, &wire::append_result_message(result));
     let vote_message = Some(wire::vote_message(&vote));
     let last = Some(wire::log_id_message(&log_id(9)));
-    let stored = RaftMembershipWithLogId::new(Some(log_id(9)), membership());
+    let stored = StoredMembership::new(Some(log_id(9)), membership());
     let head = snapshot_head_of(vote, log_id(9));
     let (_, kept) = wire::payload(entry(9, EntryPayload::Membership(membership())));
-    let RaftLogEntryPayload::Membership(kept) = kept else {
+    let LogPayload::Membership(kept) = kept else {
         unreachable!("the entry is a membership");
     };
     let creation = creation();
-    let reply = InMemoryDirectoryState::new().execute(Revision(1), &creation);
+    let reply = MemoryState::new().execute(Revision(1), &creation);
     let (outcome, object) = encode_reply(&reply);
     let command = encode_command(&creation).into();
     vec![
@@ -325,8 +324,8 @@ fn creation() -> Command {
         id: ObjectId::from_bytes([1; 16]),
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&name),
-            AttributeValuesEdit::real_name(&real_name),
+            AttributeEdit::login_name(&name),
+            AttributeEdit::real_name(&real_name),
         ],
         verifier: None,
         members: Vec::new(),
@@ -337,7 +336,7 @@ fn creation() -> Command {
 /// A joint Raft membership of three voters and a learner, as during the replacement of a voter.
 pub(super) fn membership() -> RaftMembership {
     let server = |id: u64| {
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: format!("s{id}"),
             client_address: format!("s{id}:7400"),
             peer_address: format!("s{id}:7401"),
@@ -355,7 +354,7 @@ pub(super) fn membership() -> RaftMembership {
 pub(super) fn snapshot_head_of(vote: RaftVote, last: RaftLogId) -> proto::SnapshotHead {
     let meta = RaftSnapshotMetadata {
         last_log_id: Some(last),
-        last_membership: RaftMembershipWithLogId::new(Some(last), membership()),
+        last_membership: StoredMembership::new(Some(last), membership()),
     };
     proto::SnapshotHead {
         vote: Some(wire::vote_message(&vote)),

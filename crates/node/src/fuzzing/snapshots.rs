@@ -7,18 +7,17 @@ use futures_util::FutureExt as _;
 use openraft::storage::RaftStateMachine as _;
 use prost::Message as _;
 use quorid_directory::{
-    AttributeValuesEdit, Command, DirectoryObject, DirectoryObjectReader as _, FeatureLevel,
-    GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, Operation,
-    PasswordHashChange, RealName, ValidatedGroupName,
+    AttributeEdit, Command, DirectoryObject, FeatureLevel, GroupMemberEdits, GroupName, HashChange,
+    LoginName, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, RealName,
 };
 use quorid_runtime::{fuzzing::sequence, seams::CallerThreadExecutor};
 use quorid_state::{
-    DirectoryStateStore, SearchCandidateSource, SearchPageLimits, encode_command,
+    DirectoryStore, SearchCandidateSource, SearchPageLimits, encode_command,
     fuzzing::{add_rows, log_entries::command},
 };
 use quorid_storage::{
-    RaftLogPosition, SnapshotChunk, SnapshotReader, SnapshotRowCountAndChecksum,
-    SnapshotTotalsBuilder, StateRowHashSum, StateStoreOptions, StoredRaftVote,
+    RaftLogPosition, SnapshotChunk, SnapshotReader, SnapshotTotals, SnapshotTotalsBuilder,
+    StateRowHashSum, StateStoreOptions, StoredRaftVote,
     fuzzing::{InMemoryFuzzDisk, is_sum},
 };
 use tonic::Status;
@@ -28,7 +27,7 @@ use crate::{
     checkpoints::LastSyncedRaftLogIndex,
     snapshot::SnapshotReceiver,
     state_machine::DirectoryRaftStateMachine,
-    types::{RaftMembershipWithLogId, RaftSnapshot},
+    types::{RaftSnapshot, StoredMembership},
     wire::{
         self,
         proto::{SnapshotPart, SnapshotTail, snapshot_part::Part},
@@ -77,7 +76,7 @@ thread_local! {
 /// A server that receives a snapshot.
 struct FuzzedSnapshotReceiver {
     disk: Arc<InMemoryFuzzDisk>,
-    store: Arc<DirectoryStateStore>,
+    store: Arc<DirectoryStore>,
     digest: [u8; 32],
 }
 
@@ -94,12 +93,12 @@ impl FuzzedSnapshotReceiver {
     }
 }
 
-fn digest(store: &DirectoryStateStore) -> [u8; 32] {
+fn digest(store: &DirectoryStore) -> [u8; 32] {
     let view = store.read().expect("a view");
     view.digest().expect("all of it can be read")
 }
 
-fn receive(store: &DirectoryStateStore, parts: Vec<Part>) -> Result<RaftSnapshot, Status> {
+fn receive(store: &DirectoryStore, parts: Vec<Part>) -> Result<RaftSnapshot, Status> {
     let mut parts = parts.into_iter();
     let ended = || Status::data_loss("the snapshot ended");
     let Some(Part::Head(head)) = parts.next() else {
@@ -143,7 +142,7 @@ fn mend(parts: &mut [Part]) {
                 chunk.crc32 = mended.crc32;
             }
             Part::Tail(tail) => {
-                let SnapshotRowCountAndChecksum { rows, crc32 } = totals.get();
+                let SnapshotTotals { rows, crc32 } = totals.get();
                 *tail = SnapshotTail { rows, crc32 };
             }
         }
@@ -151,7 +150,7 @@ fn mend(parts: &mut [Part]) {
 }
 
 /// Installs a snapshot as the Raft engine does, and checks that the new state can be read, changed and sent.
-fn install(store: &Arc<DirectoryStateStore>, snapshot: RaftSnapshot) {
+fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
     let flushed = LastSyncedRaftLogIndex::default();
     flushed.note(Some(u64::MAX));
     let threads = Arc::new(CallerThreadExecutor);
@@ -231,7 +230,7 @@ fn install(store: &Arc<DirectoryStateStore>, snapshot: RaftSnapshot) {
 }
 
 /// Checks that another server can load the directory's state as a snapshot.
-fn send_on(store: &DirectoryStateStore) {
+fn send_on(store: &DirectoryStore) {
     let mut reader = store.snapshot().expect("a snapshot");
     let mut loader = store.loader().expect("a loader");
     while let Some(chunk) = reader.next_chunk().expect("a chunk") {
@@ -247,8 +246,8 @@ fn login_name(text: &str) -> LoginName {
     LoginName::parse(text).expect("a login name")
 }
 
-fn group_name(text: &str) -> ValidatedGroupName {
-    ValidatedGroupName::parse(text).expect("a group's name")
+fn group_name(text: &str) -> GroupName {
+    GroupName::parse(text).expect("a group's name")
 }
 
 fn create(id: u8, name: &str) -> Operation {
@@ -256,8 +255,8 @@ fn create(id: u8, name: &str) -> Operation {
         id: ObjectId::from_bytes([id; 16]),
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&login_name(name)),
-            AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("a real name")),
+            AttributeEdit::login_name(&login_name(name)),
+            AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),
         ],
         verifier: None,
         members: Vec::new(),
@@ -265,14 +264,14 @@ fn create(id: u8, name: &str) -> Operation {
 }
 
 /// Creates a directory state with one account.
-fn filled_store(disk: &Arc<InMemoryFuzzDisk>) -> Arc<DirectoryStateStore> {
+fn filled_store(disk: &Arc<InMemoryFuzzDisk>) -> Arc<DirectoryStore> {
     let disk: Arc<InMemoryFuzzDisk> = Arc::clone(disk);
-    let store = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state");
+    let store = DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state");
     apply(&store, 1, &[command(1, create(1, "ana"))]);
     Arc::new(store)
 }
 
-fn apply(store: &DirectoryStateStore, first: u64, commands: &[Command]) {
+fn apply(store: &DirectoryStore, first: u64, commands: &[Command]) {
     let result = store.write(|state| {
         for (index, command) in (first..).zip(commands) {
             state.command(RaftLogPosition { term: 1, index }, &encode_command(command))?;
@@ -289,14 +288,14 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let rename = Operation::Change {
         target: ObjectSelector::LoginName(login_name("ben")),
         expected_version: None,
-        edits: vec![AttributeValuesEdit::login_name(&login_name("νίκος"))],
-        verifier: PasswordHashChange::Keep,
+        edits: vec![AttributeEdit::login_name(&login_name("νίκος"))],
+        verifier: HashChange::Keep,
         members: None,
     };
     let group = |id, name| Operation::Create {
         id: ObjectId::from_bytes([id; 16]),
         kind: ObjectKind::Group,
-        edits: vec![AttributeValuesEdit::group_name(&group_name(name))],
+        edits: vec![AttributeEdit::group_name(&group_name(name))],
         verifier: None,
         members: Vec::new(),
     };
@@ -304,7 +303,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         target: ObjectSelector::GroupName(group_name("staff")),
         expected_version: None,
         edits: Vec::new(),
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits {
             add: vec![
                 ObjectSelector::LoginName(login_name("ana")),
@@ -323,14 +322,14 @@ pub fn seeds() -> Vec<Vec<u8>> {
     ];
     apply(&store, 2, &commands);
     let position = RaftLogPosition { term: 1, index: 8 };
-    let stored = RaftMembershipWithLogId::new(Some(wire::log_id(position)), membership());
+    let stored = StoredMembership::new(Some(wire::log_id(position)), membership());
     store
         .write(|state| {
             let bytes = wire::encode_stored_membership(&stored);
             state.membership(position, &bytes, 4, FeatureLevel::SUPPORTED)
         })
         .expect("a membership");
-    let empty = DirectoryStateStore::open(
+    let empty = DirectoryStore::open(
         Arc::new(InMemoryFuzzDisk::default()),
         StateStoreOptions::default(),
     );
@@ -354,7 +353,7 @@ fn sent(mut reader: SnapshotReader) -> Vec<u8> {
     while let Some(chunk) = reader.next_chunk().expect("a chunk") {
         parts.push(Part::Chunk(chunk.into()));
     }
-    let SnapshotRowCountAndChecksum { rows, crc32 } = reader.totals();
+    let SnapshotTotals { rows, crc32 } = reader.totals();
     parts.push(Part::Tail(SnapshotTail { rows, crc32 }));
     parts
         .into_iter()

@@ -58,7 +58,7 @@ async fn only_a_refused_connection_shows_that_the_process_has_ended() {
 
 #[tokio::test]
 async fn connections_that_close_together_cause_one_probe() {
-    let ended = ServersWithClosedConnections::default();
+    let ended = Disconnects::default();
     for name in ["s2", "s1", "s2", "s2"] {
         ended.note(name);
     }

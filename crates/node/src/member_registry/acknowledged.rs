@@ -1,7 +1,7 @@
 //! Compares the data that a server reports to have on disk with the data that it acknowledged earlier.
 
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_storage::{MinimumExpectedDiskProgress, StartMarks};
+use quorid_storage::{ExpectedProgress, StartMarks};
 
 use crate::wire::proto;
 
@@ -9,8 +9,8 @@ use crate::wire::proto;
 /// progress that the server has acknowledged, `said` is the progress that it reports now, and `last_index` is the end
 /// of its log.
 pub(super) fn missing_data(
-    known: &MinimumExpectedDiskProgress,
-    said: &MinimumExpectedDiskProgress,
+    known: &ExpectedProgress,
+    said: &ExpectedProgress,
     last_index: u64,
 ) -> Option<String> {
     if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(said, known) {
@@ -44,26 +44,17 @@ pub(super) fn missing_data(
 
 /// Whether a server has an entry of a later term than any in which `earlier` has seen it. The server then has everything
 /// that the entry's leader has from those terms (Raft, section 5.3), so it does not matter any more what it lost.
-pub(super) fn supersedes(
-    said: &MinimumExpectedDiskProgress,
-    earlier: &MinimumExpectedDiskProgress,
-) -> bool {
+pub(super) fn supersedes(said: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
     said.committed_term > earlier.term
 }
 
 /// Whether a report has a lower term than is known, or a lower index and no entry of a later term.
-pub(super) fn is_behind(
-    said: &MinimumExpectedDiskProgress,
-    known: &MinimumExpectedDiskProgress,
-) -> bool {
+pub(super) fn is_behind(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
     said.term < known.term || said.index < known.index && !supersedes(said, known)
 }
 
 /// Whether `said` has another random number than `known` for the same count of starts.
-pub(super) fn has_other_start(
-    said: &MinimumExpectedDiskProgress,
-    known: &MinimumExpectedDiskProgress,
-) -> bool {
+pub(super) fn has_other_start(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
     let mut marks = (0..=said.starts)
         .rev()
         .zip([said.mark].into_iter().chain(said.earlier_marks));
@@ -71,7 +62,7 @@ pub(super) fn has_other_start(
         && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
 }
 
-pub(super) fn acknowledged_message(it: &MinimumExpectedDiskProgress) -> proto::Acknowledged {
+pub(super) fn acknowledged_message(it: &ExpectedProgress) -> proto::Acknowledged {
     proto::Acknowledged {
         starts: it.starts,
         mark: it.mark,
@@ -86,15 +77,13 @@ pub(super) fn acknowledged_message(it: &MinimumExpectedDiskProgress) -> proto::A
     }
 }
 
-pub(super) fn acknowledged_from(
-    message: Option<&proto::Acknowledged>,
-) -> MinimumExpectedDiskProgress {
+pub(super) fn acknowledged_from(message: Option<&proto::Acknowledged>) -> ExpectedProgress {
     let Some(message) = message else {
-        return MinimumExpectedDiskProgress::default();
+        return ExpectedProgress::default();
     };
     let mark = |at: usize| message.earlier_marks.get(at).copied().unwrap_or(0);
     let earlier_marks: StartMarks = std::array::from_fn(mark);
-    MinimumExpectedDiskProgress {
+    ExpectedProgress {
         starts: message.starts,
         mark: message.mark,
         earlier_marks,

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_storage::MinimumExpectedDiskProgress;
+use quorid_net::named_server::NamedServer;
+use quorid_storage::ExpectedProgress;
 
 use super::acknowledged::{has_other_start, supersedes};
-use crate::types::RaftMembershipWithLogId;
+use crate::types::StoredMembership;
 
 /// A list of the cluster's members, and the log index of the membership change that led to it.
 #[derive(Debug, Clone, Default)]
@@ -14,11 +14,11 @@ pub(super) struct ClusterMemberList {
     /// Log index of the membership change that led to this list of members; `None` if no members
     /// are known.
     pub(super) index: Option<u64>,
-    pub(super) servers: BTreeMap<u64, ServerNameAndAddresses>,
+    pub(super) servers: BTreeMap<u64, NamedServer>,
 }
 
 impl ClusterMemberList {
-    pub(super) fn of(stored: &RaftMembershipWithLogId) -> Self {
+    pub(super) fn of(stored: &StoredMembership) -> Self {
         let nodes = stored.membership().nodes();
         Self {
             index: stored.log_id().map(|at| at.index),
@@ -27,7 +27,7 @@ impl ClusterMemberList {
     }
 
     /// Replaces the addresses of members that have moved.
-    pub(super) fn found(mut self, moves: &BTreeMap<u64, ClusterMemberAddressChange>) -> Self {
+    pub(super) fn found(mut self, moves: &BTreeMap<u64, AddressChange>) -> Self {
         for (id, server) in &mut self.servers {
             if let Some(to) = moves.get(id).and_then(|it| it.of(server)) {
                 *server = to.clone();
@@ -39,16 +39,16 @@ impl ClusterMemberList {
 
 /// New addresses of a member. An operator sets them on each server while all servers are stopped.
 #[derive(Debug, Clone)]
-pub(super) struct ClusterMemberAddressChange {
+pub(super) struct AddressChange {
     /// The member's old peer address, as in the log.
     pub(super) from: String,
-    pub(super) to: ServerNameAndAddresses,
+    pub(super) to: NamedServer,
 }
 
-impl ClusterMemberAddressChange {
+impl AddressChange {
     /// The moved member's new addresses. `None` unless `known` still has the member's old peer
     /// address.
-    fn of(&self, known: &ServerNameAndAddresses) -> Option<&ServerNameAndAddresses> {
+    fn of(&self, known: &NamedServer) -> Option<&NamedServer> {
         (known.peer_address == self.from).then_some(&self.to)
     }
 }
@@ -67,11 +67,11 @@ pub(super) struct ClusterMemberRegistryData {
     pub(super) member_as_of: Option<u64>,
     /// For each member by server id, the log entries and votes that it has acknowledged, according
     /// to messages of this or other members.
-    pub(super) acknowledged: BTreeMap<u64, MinimumExpectedDiskProgress>,
+    pub(super) acknowledged: BTreeMap<u64, ExpectedProgress>,
     /// For each member by server id, the last Raft term in which it voted for this server.
     pub(super) votes: BTreeMap<u64, u64>,
     /// New addresses of members that are not in the log yet, by server id.
-    pub(super) moves: BTreeMap<u64, ClusterMemberAddressChange>,
+    pub(super) moves: BTreeMap<u64, AddressChange>,
     /// For each refused server by the name in its certificate, the last reason for refusing its messages. The same
     /// reason is logged only once.
     pub(super) refused: BTreeMap<String, String>,
@@ -86,7 +86,7 @@ impl ClusterMemberRegistryData {
         }
     }
 
-    pub(super) fn heard_of(&self, id: u64) -> MinimumExpectedDiskProgress {
+    pub(super) fn heard_of(&self, id: u64) -> ExpectedProgress {
         self.acknowledged.get(&id).copied().unwrap_or_default()
     }
 
@@ -97,7 +97,7 @@ impl ClusterMemberRegistryData {
     }
 
     /// Adds to what a member is known to have acknowledged. Returns true if the start of the member was not known.
-    pub(super) fn take_acknowledged(&mut self, id: u64, said: MinimumExpectedDiskProgress) -> bool {
+    pub(super) fn take_acknowledged(&mut self, id: u64, said: ExpectedProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
         let before = *known;
         if supersedes(&said, known) {

@@ -1,7 +1,7 @@
 use super::*;
 
-fn member(id: u64) -> ServerNameAndAddresses {
-    ServerNameAndAddresses {
+fn member(id: u64) -> NamedServer {
+    NamedServer {
         name: format!("s{id}"),
         peer_address: format!("s{id}:7401"),
         client_address: format!("s{id}:7400"),
@@ -18,7 +18,7 @@ fn server(id: u64, starts: u64, index: u64) -> ClusterMemberRegistry {
 /// Creates the registry of a server with these random numbers of its starts, the newest first. Its log ends with a
 /// committed entry of this term and index.
 fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRegistry {
-    let mut identity = ServerIdentityFileContent::default();
+    let mut identity = ServerIdentity::default();
     identity.marks[..marks.len() - 1].copy_from_slice(&marks[1..]);
     let roll = ClusterMemberRegistry::new(marks[0], Some(&identity));
     roll.begin(OwnClusterMemberIdentity {
@@ -26,7 +26,7 @@ fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRe
         id,
         server: member(id),
         starts: marks.len() as u64,
-        kept: Box::new(move || DurableTermAndLogIndexes {
+        kept: Box::new(move || DurableProgress {
             term,
             entry_term: term,
             last_index: index,
@@ -74,7 +74,7 @@ async fn a_server_that_has_less_than_it_acknowledged_must_stop() {
     assert_eq!(judged, Err(PeerMessageRefusalReason::OwnDataLost));
     assert!(matches!(
         own.wait_membership_end().await,
-        ServerStartRefusalReason::Forgot { .. }
+        StartRefusal::Forgot { .. }
     ));
 }
 

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Receives the responses to a stream of append requests, with a time-out for each response.
-pub(super) struct RaftAppendResponseReceiver {
+pub(super) struct AppendResponses {
     pub(super) responses: tonic::Streaming<proto::AppendResponse>,
     pub(super) sent: Arc<SentAppendRequestCount>,
     pub(super) received: u64,
@@ -36,7 +36,7 @@ pub(super) struct SentAppendRequestCount {
     pub(super) all: AtomicBool,
 }
 
-impl RaftAppendResponseReceiver {
+impl AppendResponses {
     pub(super) async fn next(
         &mut self,
         this: u64,

@@ -1,12 +1,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use openraft::ServerState;
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_storage::StoredRaftVote;
 
 use super::*;
 use crate::{
-    types::{RaftMember, RaftMembership, RaftMembershipWithLogId},
+    types::{RaftMember, RaftMembership, StoredMembership},
     wire,
 };
 
@@ -14,7 +14,7 @@ use crate::{
 /// learner.
 fn metrics(id: u64) -> RaftServerMetrics<TypeConfig> {
     let member = |id: u64| {
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: format!("s{id}"),
             peer_address: format!("s{id}:7401"),
             client_address: format!("s{id}:7400"),
@@ -25,7 +25,7 @@ fn metrics(id: u64) -> RaftServerMetrics<TypeConfig> {
     let members: BTreeMap<u64, RaftMember> = (1..=4).map(member).collect();
     let voters = BTreeSet::from([1, 2, 3]);
     let members = RaftMembership::new(vec![voters], members).expect("valid");
-    let members = Arc::new(RaftMembershipWithLogId::new(None, members));
+    let members = Arc::new(StoredMembership::new(None, members));
     RaftServerMetrics {
         id,
         vote: wire::vote(StoredRaftVote {
@@ -43,7 +43,7 @@ fn metrics(id: u64) -> RaftServerMetrics<TypeConfig> {
 #[test]
 fn followers_start_elections_in_the_order_of_their_ids() {
     for (id, turn) in [(1, 0), (3, 1)] {
-        let leader = FollowedLeaderAndSuccessors::followed(&metrics(id)).expect("it follows s2");
+        let leader = FollowedLeader::followed(&metrics(id)).expect("it follows s2");
         assert_eq!((leader.id, &*leader.name), (2, "s2"));
         assert_eq!(leader.address, "s2:7401");
         assert_eq!((leader.position, leader.successors), (turn, 2));
@@ -53,11 +53,7 @@ fn followers_start_elections_in_the_order_of_their_ids() {
 #[test]
 fn only_voters_with_a_current_leader_can_succeed_it() {
     let none = |metrics: &RaftServerMetrics<TypeConfig>| {
-        assert_eq!(
-            FollowedLeaderAndSuccessors::followed(metrics),
-            None,
-            "{metrics}"
-        );
+        assert_eq!(FollowedLeader::followed(metrics), None, "{metrics}");
     };
     // Only voters that follow the leader can succeed it: neither the leader itself (server 2) nor a
     // learner (server 4).

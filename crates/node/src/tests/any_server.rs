@@ -1,7 +1,7 @@
 //! Tests of followers that forward their clients' requests to the leader.
 
 use super::harness::{TestCluster, create};
-use crate::{ForwardOrRefusePolicy, ServerUnavailable};
+use crate::{IfNotLeader, ServerUnavailable};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_that_was_shut_down_forwards_nothing() {
@@ -11,7 +11,7 @@ async fn a_server_that_was_shut_down_forwards_nothing() {
     let mut others = cluster.running.iter().filter(|(it, _)| **it != leading);
     let follower = others.next().expect("another server").1.node.clone();
 
-    let barrier = || follower.read_barrier_anywhere(ForwardOrRefusePolicy::Forward);
+    let barrier = || follower.read_barrier_anywhere(IfNotLeader::Forward);
     follower.propose_anywhere(create(1)).await.expect("made");
     barrier().await.expect("caught up");
     follower.shutdown().await.expect("stopped");

@@ -7,13 +7,13 @@ use std::{
 };
 
 use futures_util::FutureExt as _;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_storage::{DataDirectoryError, ServerIdentityFileContent};
+use quorid_net::named_server::NamedServer;
+use quorid_storage::{DataDirError, ServerIdentity};
 use tokio::time::timeout;
 
 use super::harness::{DEADLINE, TestCluster, free_address, wait};
 use crate::{
-    ServerStartError, ServerStartRefusalReason,
+    ServerStartError, StartRefusal,
     addresses::{MemberAddressUpdateError, set_addresses},
 };
 
@@ -115,7 +115,7 @@ async fn an_older_copy_with_an_entry_of_a_later_term_stays_when_the_only_copy_re
         let lost = cluster.write(20..40).await;
         wait("the only copy to store what both have", || {
             let text = fs::read(directory(&cluster, only).join("identity.json")).ok()?;
-            let identity: ServerIdentityFileContent = serde_json::from_slice(&text).ok()?;
+            let identity: ServerIdentity = serde_json::from_slice(&text).ok()?;
             let known = identity.members.get(restored)?.acknowledged.index;
             let own = cluster.roll(only).introduction(id).own?.index;
             (known.min(own) >= lost.0).then_some(())
@@ -171,7 +171,7 @@ async fn a_copy_does_not_run_beside_its_original() {
     let (mut cluster, follower) = three().await;
     let own = directory(&cluster, follower);
     cluster.kill_and_wait(follower).await;
-    let beside = ServerNameAndAddresses {
+    let beside = NamedServer {
         name: cluster.servers[follower].name.clone(),
         peer_address: free_address().await,
         client_address: "127.0.0.1:77".to_owned(),
@@ -192,7 +192,7 @@ async fn a_copy_does_not_run_beside_its_original() {
     assert!(
         matches!(
             error,
-            ServerStartError::Refused(ServerStartRefusalReason::Copied { .. })
+            ServerStartError::Refused(StartRefusal::Copied { .. })
         ),
         "{error}"
     );
@@ -217,7 +217,7 @@ async fn a_removed_server_stops_and_does_not_start_again() {
     assert!(
         matches!(
             error,
-            ServerStartError::Refused(ServerStartRefusalReason::Removed { .. })
+            ServerStartError::Refused(StartRefusal::Removed { .. })
         ),
         "{error}"
     );
@@ -235,14 +235,14 @@ async fn a_cluster_restarts_after_all_addresses_were_changed_on_each_server() {
         server.client_address = format!("127.0.0.2:{}", server.name.len());
     }
     let servers = cluster.servers.clone();
-    let tell = async |number, servers: &[ServerNameAndAddresses]| {
+    let tell = async |number, servers: &[NamedServer]| {
         let directory = directory(&cluster, number);
         wait("the data directory to be free", || {
             let told = set_addresses(&directory, servers);
             let locked = matches!(
                 &told,
                 Err(MemberAddressUpdateError::Directory(
-                    DataDirectoryError::Locked { .. }
+                    DataDirError::Locked { .. }
                 ))
             );
             (!locked).then_some(told)

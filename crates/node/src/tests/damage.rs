@@ -12,7 +12,7 @@ use quorid_storage::{DAMAGED_STATE, DIFFERING_STATE, StateStoreOptions};
 use tokio::time::timeout;
 
 use super::harness::{DEADLINE, TestCluster, create, wait};
-use crate::{ServerStartError, ServerStartRefusalReason};
+use crate::{ServerStartError, StartRefusal};
 
 /// Starts a cluster of three servers with accounts, whose logs are cut at each checkpoint. Also returns the number of a
 /// follower.
@@ -220,7 +220,7 @@ async fn a_server_whose_log_ends_before_its_state_is_refused() {
     assert!(
         matches!(
             error,
-            ServerStartError::Refused(ServerStartRefusalReason::LogBehind { .. })
+            ServerStartError::Refused(StartRefusal::LogBehind { .. })
         ),
         "{error}"
     );

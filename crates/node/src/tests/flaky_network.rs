@@ -15,7 +15,7 @@ use std::{
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use quorid_runtime::seams::{
-    AcceptedSocketToStreamFn, BoxFuture, BoxedIo, ConnectionListener, Network, TcpNetwork,
+    AcceptedSocket, BoxFuture, BoxedIo, ConnectionListener, Network, TcpNetwork,
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -98,7 +98,7 @@ struct FlakyTestListener {
 }
 
 impl ConnectionListener for FlakyTestListener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocketToStreamFn, SocketAddr)>> {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(AcceptedSocket, SocketAddr)>> {
         Box::pin(async move {
             let (opens, from) = self.listener.accept().await?;
             let reset = Arc::new(TestConnectionResetFlag::default());
@@ -109,7 +109,7 @@ impl ConnectionListener for FlakyTestListener {
                 let io = opens()?;
                 Ok(Box::new(FlakyTestStream { io, reset, mute }) as BoxedIo)
             };
-            Ok((Box::new(open) as AcceptedSocketToStreamFn, from))
+            Ok((Box::new(open) as AcceptedSocket, from))
         })
     }
 

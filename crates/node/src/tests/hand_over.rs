@@ -5,19 +5,15 @@
 use std::time::Duration;
 
 use super::harness::TestCluster;
-use crate::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
+use crate::{RaftNode, Timing};
 
 /// Time for which the next leader is unreachable in this test. The leader sends two requests to take over in this time.
 /// A handover may take 3 s.
 const AWAY: Duration = Duration::from_millis(900);
 
 /// Starts a cluster, and returns it with its leader and a follower.
-async fn cluster() -> (
-    TestCluster,
-    (usize, RunningRaftNode),
-    (usize, RunningRaftNode),
-) {
-    let timing = RaftHeartbeatAndElectionTiming {
+async fn cluster() -> (TestCluster, (usize, RaftNode), (usize, RaftNode)) {
+    let timing = Timing {
         heartbeat_ms: 60,
         election_min_ms: 400,
         election_max_ms: 4000,

@@ -17,22 +17,20 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeValuesEdit, ClientAddress, Command, CommandOutcome, FeatureLevel, LoginName,
-    ObjectChangeKind, ObjectId, ObjectKind, ObjectOrDirectoryChangeSummary, Operation, Principal,
-    RealName, RequestId, Revision, Time,
+    AttributeEdit, ClientAddress, Command, CommandOutcome, Effect, FeatureLevel, LoginName,
+    ObjectChangeKind, ObjectId, ObjectKind, Operation, Principal, RealName, RequestId, Revision,
+    Time,
 };
 use quorid_net::{
-    named_server::ServerNameAndAddresses,
+    named_server::NamedServer,
     ports::{self, ConnectionSlotPool, ListeningPortConfig, ShutdownPhase},
     tls::{ServerTls, ServerTlsFilePaths, peer_server_name},
 };
 use quorid_runtime::seams::{
-    CallerThreadExecutor, Clock, InjectedServerDependencies, Network as _, SystemClock,
-    SystemRandomByteSource, SystemThreadExecutor, TcpNetwork,
+    CallerThreadExecutor, Clock, Network as _, Seams, SystemClock, SystemThreadExecutor,
+    TcpNetwork, ThreadRandom,
 };
-use quorid_storage::{
-    DataDirectory, RaftLogStorageOptions, ServerStorageBackend as _, StateStoreOptions,
-};
+use quorid_storage::{DataDirectory, Disk as _, LogOptions, StateStoreOptions};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
 };
@@ -47,16 +45,16 @@ use uuid::Uuid;
 
 use super::flaky_network::FlakyTestNetwork;
 use crate::{
-    ClusterNodeConfig, RaftHeartbeatAndElectionTiming, RaftTimingPreset, RunningRaftNode,
-    ServerStartError, StartingClusterNode, dialer::PeerDialer,
-    member_registry::ClusterMemberRegistry, network::PeerClientFactory, peer_port,
+    ClusterNodeConfig, RaftNode, RaftTimingPreset, ServerStartError, StartingClusterNode, Timing,
+    dialer::PeerDialer, member_registry::ClusterMemberRegistry, network::PeerClientFactory,
+    peer_port,
 };
 
 pub(super) const DEADLINE: Duration = Duration::from_secs(90);
 
 pub(super) struct TestCluster {
     pub(super) folder: TempDir,
-    pub(super) servers: Vec<ServerNameAndAddresses>,
+    pub(super) servers: Vec<NamedServer>,
     pub(super) running: BTreeMap<usize, RunningTestNode>,
     /// Highest feature level that each server supports, by the server's number. Servers that are not listed support all
     /// levels.
@@ -68,7 +66,7 @@ pub(super) struct TestCluster {
     /// Storage options for the directory's state on each server.
     pub(super) store: StateStoreOptions,
     /// Heartbeat interval and election time-outs, which a server uses from its next start on.
-    pub(super) timing: RaftHeartbeatAndElectionTiming,
+    pub(super) timing: Timing,
     /// Simulated network of each server, by the server's name.
     pub(super) networks: BTreeMap<String, FlakyTestNetwork>,
     /// Adjustable clock of each server, by the server's name.
@@ -97,7 +95,7 @@ impl Clock for SkewableTestClock {
 /// A running server of the test cluster. It has its own tokio runtime, so that it can be killed with all its tasks and
 /// connections.
 pub(super) struct RunningTestNode {
-    pub(super) node: RunningRaftNode,
+    pub(super) node: RaftNode,
     _runtime: KillableTestRuntime,
 }
 
@@ -166,7 +164,7 @@ pub(super) async fn free_address() -> String {
 
 /// Opens the data directory of a server as soon as it is unlocked. A server that was just killed may keep its locks for
 /// a moment.
-async fn free(directory: &Path, log: &RaftLogStorageOptions) -> DataDirectory {
+async fn free(directory: &Path, log: &LogOptions) -> DataDirectory {
     wait("the data directory to be free", || {
         let disk = DataDirectory::open(directory).ok()?;
         // The Raft log of a data directory has a separate lock, so the test opens the log too.
@@ -180,7 +178,7 @@ impl TestCluster {
         let folder = TempDir::new().expect("a folder");
         let mut servers = Vec::new();
         for number in 1..=size {
-            servers.push(ServerNameAndAddresses {
+            servers.push(NamedServer {
                 name: format!("s{number}"),
                 peer_address: free_address().await,
                 client_address: format!("127.0.0.1:{number}"),
@@ -230,7 +228,7 @@ impl TestCluster {
             log_keep_entries: self.keep,
             write_timeout: Duration::from_secs(5),
             store: self.store.clone(),
-            log: RaftLogStorageOptions::default(),
+            log: LogOptions::default(),
         }
     }
 
@@ -292,7 +290,7 @@ impl TestCluster {
         config: ClusterNodeConfig,
     ) -> (
         KillableTestRuntime,
-        JoinHandle<Result<RunningRaftNode, ServerStartError>>,
+        JoinHandle<Result<RaftNode, ServerStartError>>,
     ) {
         let directory = self.folder.path().join(&config.own.name);
         self.starting_in(&directory, config).await
@@ -305,16 +303,16 @@ impl TestCluster {
         config: ClusterNodeConfig,
     ) -> (
         KillableTestRuntime,
-        JoinHandle<Result<RunningRaftNode, ServerStartError>>,
+        JoinHandle<Result<RaftNode, ServerStartError>>,
     ) {
         let tls = self.tls(&config.own.name);
         let disk = free(directory, &config.log).await;
         let network = self.networks[&config.own.name].clone();
-        let outside = InjectedServerDependencies {
+        let outside = Seams {
             disk: Arc::new(disk),
             network: Arc::new(network.clone()),
             clock: Arc::clone(&self.clocks[&config.own.name]) as Arc<dyn Clock>,
-            entropy: Arc::new(SystemRandomByteSource),
+            entropy: Arc::new(ThreadRandom),
             threads: Arc::new(SystemThreadExecutor::default()),
             public_authorities: Vec::new(),
         };
@@ -363,7 +361,7 @@ impl TestCluster {
     }
 
     /// Starts a cluster of `size` servers with these heartbeat and election time-outs.
-    pub(super) async fn started(size: usize, timing: RaftHeartbeatAndElectionTiming) -> Self {
+    pub(super) async fn started(size: usize, timing: Timing) -> Self {
         let mut cluster = Self::new(size).await;
         cluster.timing = timing;
         let all: Vec<usize> = (0..size).collect();
@@ -413,7 +411,7 @@ impl TestCluster {
         }
     }
 
-    pub(super) async fn leader(&self) -> (usize, RunningRaftNode) {
+    pub(super) async fn leader(&self) -> (usize, RaftNode) {
         wait("a leader that all follow", || {
             let states: Vec<_> = self
                 .running
@@ -451,8 +449,8 @@ impl TestCluster {
         let mut last = Revision(0);
         for outcome in join_all(numbers.map(|number| self.propose(create(number)))).await {
             let done = match outcome.result {
-                Ok(ObjectOrDirectoryChangeSummary::Object(change)) => Some(change.change_kind),
-                Ok(ObjectOrDirectoryChangeSummary::Directory) | Err(_) => None,
+                Ok(Effect::Object(change)) => Some(change.change_kind),
+                Ok(Effect::Directory) | Err(_) => None,
             };
             assert_eq!(done, Some(ObjectChangeKind::Created));
             last = last.max(outcome.revision);
@@ -487,7 +485,7 @@ pub(super) async fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
 }
 
 /// Waits until a server has applied a revision.
-pub(super) async fn applies(node: &RunningRaftNode, revision: Revision) {
+pub(super) async fn applies(node: &RaftNode, revision: Revision) {
     let has_applied = || (node.applied() >= revision).then_some(());
     wait("the revision", has_applied).await;
 }
@@ -508,10 +506,10 @@ pub(super) fn create(number: u64) -> Command {
             id: ObjectId::new(Uuid::now_v7()),
             kind: ObjectKind::Person,
             edits: vec![
-                AttributeValuesEdit::login_name(
+                AttributeEdit::login_name(
                     &LoginName::parse(&format!("name{number}")).expect("valid"),
                 ),
-                AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("valid")),
+                AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
             ],
             verifier: None,
             members: Vec::new(),

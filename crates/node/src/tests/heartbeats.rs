@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::harness::{DEADLINE, TestCluster};
 use crate::{
-    member_registry::{ClusterMemberRegistry, DurableTermAndLogIndexes, OwnClusterMemberIdentity},
+    member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
     network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
     types::{RaftAppendRequest, RaftMember},
     wire,
@@ -110,10 +110,10 @@ async fn heartbeats_of_unknown_servers_and_for_another_leader_are_refused() {
             id: from,
             server: cluster.servers[other].clone(),
             starts: u64::MAX,
-            kept: Box::new(|| DurableTermAndLogIndexes {
+            kept: Box::new(|| DurableProgress {
                 term: u64::MAX,
                 last_index: u64::MAX,
-                ..DurableTermAndLogIndexes::default()
+                ..DurableProgress::default()
             }),
         });
         let network = cluster.peer_network_of(other, Arc::new(roll), PATIENCE);

@@ -8,12 +8,11 @@ use openraft::{
     storage::{IOFlushed, RaftLogStorage as _, RaftStateMachine as _},
 };
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, Command, CommonName, FeatureLevel,
+    AttributeEdit, AttributeValue, Command, CommonName, EditAction, FeatureLevel, GroupName,
     LoginName, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME,
-    ValidatedGroupName,
 };
 use quorid_runtime::seams::CallerThreadExecutor;
-use quorid_state::{DirectoryStateStore, encode_command};
+use quorid_state::{DirectoryStore, encode_command};
 use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
 
@@ -37,11 +36,9 @@ async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
         // The command is rejected, but only after it was replicated.
         let mut command = create(number as u64);
         if let Operation::Create { edits, .. } = &mut command.operation {
-            edits.push(AttributeValuesEdit {
+            edits.push(AttributeEdit {
                 attribute: REAL_NAME,
-                action: AttributeEditAction::Replace(vec![AttributeValue::Text(
-                    "x".repeat(COMMAND_BYTES),
-                )]),
+                action: EditAction::Replace(vec![AttributeValue::Text("x".repeat(COMMAND_BYTES))]),
             });
         }
         last = Some(cluster.propose(command).await.revision);
@@ -83,7 +80,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     const GROUPS: u64 = 30;
     let folder = TempDir::new().expect("a temporary folder");
     let disk = DataDirectory::open(&folder.path().join("data")).expect("a data directory");
-    let store = DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default());
+    let store = DirectoryStore::open(Arc::new(disk), StateStoreOptions::default());
     let store = Arc::new(store.expect("a state"));
     let first = RaftLogPosition { term: 1, index: 0 };
     let written = store.write(|state| state.membership(first, &[], 1, FeatureLevel::SUPPORTED));
@@ -98,8 +95,8 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     let creations = (1..=GROUPS).map(|number| Operation::Create {
         id: group(number),
         kind: ObjectKind::Group,
-        edits: vec![AttributeValuesEdit::group_name(
-            &ValidatedGroupName::parse(&format!("group{number}")).expect("valid"),
+        edits: vec![AttributeEdit::group_name(
+            &GroupName::parse(&format!("group{number}")).expect("valid"),
         )],
         verifier: None,
         members: (0..ACCOUNTS).map(account).collect(),

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use openraft::EntryPayload;
 use quorid_directory::FeatureLevel;
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DataDirectory, RaftLogEntryPayload, RaftLogPosition, StateStoreOptions, StoredRaftVote,
+    DataDirectory, LogPayload, RaftLogPosition, StateStoreOptions, StoredRaftVote,
 };
 use tempfile::TempDir;
 
@@ -17,7 +17,7 @@ use crate::{
     state_machine::position,
     types::{
         RaftAppendRequest, RaftEngine, RaftEntry, RaftLogId, RaftMember, RaftMembership,
-        RaftMembershipWithLogId, RaftSnapshot, RaftSnapshotMetadata, RaftVote,
+        RaftSnapshot, RaftSnapshotMetadata, RaftVote, StoredMembership,
     },
     wire,
 };
@@ -48,11 +48,8 @@ fn membership() -> RaftMembership {
 /// is the membership, and all other entries are blank.
 fn append(prev: Option<u64>, last: u64, committed: u64) -> RaftAppendRequest {
     let entry = |index| {
-        let blank = wire::entry(
-            RaftLogPosition { term: 1, index },
-            RaftLogEntryPayload::Blank,
-        )
-        .expect("an entry");
+        let blank =
+            wire::entry(RaftLogPosition { term: 1, index }, LogPayload::Blank).expect("an entry");
         match index {
             0 => RaftEntry {
                 payload: EntryPayload::Membership(membership()),
@@ -76,8 +73,8 @@ fn append(prev: Option<u64>, last: u64, committed: u64) -> RaftAppendRequest {
 async fn install(raft: &RaftEngine, folder: &TempDir, last: u64) -> RaftVote {
     let disk = DataDirectory::open(&folder.path().join("leader")).expect("a data directory");
     let store =
-        DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state");
-    let stored = RaftMembershipWithLogId::new(Some(at(0)), membership());
+        DirectoryStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state");
+    let stored = StoredMembership::new(Some(at(0)), membership());
     let bytes = wire::encode_stored_membership(&stored);
     let written = store.write(|state| {
         state.membership(

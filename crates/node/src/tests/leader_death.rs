@@ -8,12 +8,12 @@ use quorid_runtime::seams::Network as _;
 use tokio::time::Instant;
 
 use super::harness::{TestCluster, wait};
-use crate::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
+use crate::{RaftNode, Timing};
 
 const LEASE: Duration = Duration::from_secs(12);
 
 async fn cluster(size: usize) -> TestCluster {
-    let timing = RaftHeartbeatAndElectionTiming {
+    let timing = Timing {
         heartbeat_ms: 60,
         election_min_ms: 6000,
         election_max_ms: 12_000,
@@ -21,20 +21,20 @@ async fn cluster(size: usize) -> TestCluster {
     TestCluster::started(size, timing).await
 }
 
-fn term(node: &RunningRaftNode) -> u64 {
+fn term(node: &RaftNode) -> u64 {
     node.state().term
 }
 
-fn deaths(node: &RunningRaftNode) -> u64 {
+fn deaths(node: &RaftNode) -> u64 {
     node.status().expect("a status").leader_deaths
 }
 
-fn probes(node: &RunningRaftNode) -> u64 {
+fn probes(node: &RaftNode) -> u64 {
     node.status().expect("a status").leader_probes
 }
 
 /// The servers other than the leader, by their numbers in the test cluster.
-fn followers(cluster: &TestCluster, leader: usize) -> Vec<(usize, RunningRaftNode)> {
+fn followers(cluster: &TestCluster, leader: usize) -> Vec<(usize, RaftNode)> {
     let running = cluster.running.iter().filter(|(n, _)| **n != leader);
     running.map(|(n, it)| (*n, it.node.clone())).collect()
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::harness::{TestCluster, wait};
-use crate::{RaftHeartbeatAndElectionTiming, RunningRaftNode};
+use crate::{RaftNode, Timing};
 
 const LEASE: Duration = Duration::from_millis(3100);
 /// Minimum election time-out in these tests, counted from the end of the leader's lease. It is
@@ -14,8 +14,8 @@ const LEASE: Duration = Duration::from_millis(3100);
 const ELECTION_MIN: Duration = Duration::from_secs(3);
 
 /// Starts a cluster. Returns it with the number of the leader and the other nodes.
-async fn cluster(size: usize) -> (TestCluster, usize, Vec<RunningRaftNode>) {
-    let timing = RaftHeartbeatAndElectionTiming {
+async fn cluster(size: usize) -> (TestCluster, usize, Vec<RaftNode>) {
+    let timing = Timing {
         // Two followers start their elections a quarter of the heartbeat interval apart. With this
         // interval, the first vote ends before the second election starts, even on a busy machine.
         heartbeat_ms: 600,
@@ -31,7 +31,7 @@ async fn cluster(size: usize) -> (TestCluster, usize, Vec<RunningRaftNode>) {
 }
 
 /// Waits until one of these servers becomes the leader, and returns it.
-async fn one_leads(nodes: &[RunningRaftNode]) -> RunningRaftNode {
+async fn one_leads(nodes: &[RaftNode]) -> RaftNode {
     wait("one of the others to lead", || {
         let leading = nodes.iter().find(|node| node.state().leads());
         leading.cloned()

@@ -8,9 +8,7 @@ use quorid_storage::Fault;
 use tokio::time::{sleep, timeout};
 
 use super::harness::{DEADLINE, TestCluster, new_request, wait};
-use crate::{
-    ClusterMembershipChangeError, RunningRaftNode, ServerStartError, tests::membership::joining,
-};
+use crate::{MembershipError, RaftNode, ServerStartError, tests::membership::joining};
 
 fn raise(to: FeatureLevel) -> Command {
     Command {
@@ -26,31 +24,26 @@ fn raise(to: FeatureLevel) -> Command {
 async fn raised(
     cluster: &TestCluster,
     to: Option<FeatureLevel>,
-) -> Result<(FeatureLevel, CommandOutcome), ClusterMembershipChangeError> {
+) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
     loop {
         let (_, leader) = cluster.leader().await;
         match leader.raise_level(to, raise).await {
-            Err(
-                ClusterMembershipChangeError::Unavailable(_)
-                | ClusterMembershipChangeError::InProgress,
-            ) => {}
+            Err(MembershipError::Unavailable(_) | MembershipError::InProgress) => {}
             result => return result,
         }
         sleep(std::time::Duration::from_millis(20)).await;
     }
 }
 
-fn level(node: &RunningRaftNode) -> FeatureLevel {
+fn level(node: &RaftNode) -> FeatureLevel {
     node.status().expect("a status").level
 }
 
 /// Returns the name of the server that prevents the new feature level, and the error message.
-fn in_the_way<T: std::fmt::Debug>(
-    result: Result<T, ClusterMembershipChangeError>,
-) -> (String, String) {
+fn in_the_way<T: std::fmt::Debug>(result: Result<T, MembershipError>) -> (String, String) {
     let error = result.expect_err("refused");
     let text = error.to_string();
-    let ClusterMembershipChangeError::LevelNotSupported { name, .. } = error else {
+    let MembershipError::LevelNotSupported { name, .. } = error else {
         panic!("{text}");
     };
     (name, text)

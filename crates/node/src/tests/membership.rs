@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft::{EntryPayload, Membership};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -16,8 +16,8 @@ use tokio::{
 
 use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, applies, free_address, wait};
 use crate::{
-    ClusterMembershipChangeError, ClusterNodeConfig, RunningRaftNode, ServerStartError,
-    joint_consensus::is_joint, types::current_members,
+    ClusterNodeConfig, MembershipError, RaftNode, ServerStartError, joint_consensus::is_joint,
+    types::current_members,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -57,16 +57,10 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
 
     let again = leader.add_server(fourth.clone(), false).await;
     let again = again.expect_err("there already");
-    assert!(
-        matches!(again, ClusterMembershipChangeError::Exists(_)),
-        "{again}"
-    );
+    assert!(matches!(again, MembershipError::Exists(_)), "{again}");
     let alive = leader.replace_server("s4", fourth.clone()).await;
     let alive = alive.expect_err("it is alive");
-    assert!(
-        matches!(alive, ClusterMembershipChangeError::NotReady { .. }),
-        "{alive}"
-    );
+    assert!(matches!(alive, MembershipError::NotReady { .. }), "{alive}");
 
     eventually(|| leader.remove_server("s4")).await;
     assert_eq!(leader.state().named("s4"), None);
@@ -136,7 +130,7 @@ async fn a_server_that_lost_its_disk_is_replaced_under_its_name_by_a_new_id() {
 }
 
 /// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.
-async fn with_a_learner() -> (TestCluster, RunningRaftNode, KillableTestRuntime) {
+async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
     let mut cluster = TestCluster::new(4).await;
     let fourth = cluster.servers.pop().expect("four servers");
     cluster.start(&[0, 1, 2]).await;
@@ -148,7 +142,7 @@ async fn with_a_learner() -> (TestCluster, RunningRaftNode, KillableTestRuntime)
 
 /// Makes only the first of the two steps that change the voters, as a cancelled request does. The leader does not make
 /// the second step until the returned guard is dropped.
-async fn interrupt_change(leader: &RunningRaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
+async fn interrupt_change(leader: &RaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
     let locked = leader.inner.changing.clone().lock_owned().await;
     let members = current_members(leader.raft());
     let nodes = members.nodes().map(|(id, node)| (*id, node.clone()));
@@ -162,7 +156,7 @@ async fn interrupt_change(leader: &RunningRaftNode, voters: BTreeSet<u64>) -> im
     locked
 }
 
-fn voters(node: &RunningRaftNode) -> BTreeSet<u64> {
+fn voters(node: &RaftNode) -> BTreeSet<u64> {
     let state = node.state();
     state
         .servers
@@ -180,14 +174,14 @@ async fn a_replacement_under_another_name_continues_with_the_learner_of_an_earli
     cluster.kill(lost);
     let (lost, new) = (&cluster.servers[lost].name, &learner.config().own);
 
-    let elsewhere = ServerNameAndAddresses {
+    let elsewhere = NamedServer {
         client_address: "127.0.0.1:9".to_owned(),
         ..new.clone()
     };
     for taken in [elsewhere, cluster.servers[number].clone()] {
         let refused = leader.replace_server(lost, taken).await;
         assert!(
-            matches!(refused, Err(ClusterMembershipChangeError::Exists(_))),
+            matches!(refused, Err(MembershipError::Exists(_))),
             "{refused:?}"
         );
     }
@@ -243,12 +237,12 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     cluster.kill(away);
     // Chooses a new address for the stopped server. Nothing listens on that address yet.
     let address = free_address().await;
-    let moved = ServerNameAndAddresses {
+    let moved = NamedServer {
         name: name.clone(),
         client_address: "127.0.0.1:77".to_owned(),
         peer_address: address,
     };
-    let refused = async |moved: &ServerNameAndAddresses, why: &str| {
+    let refused = async |moved: &NamedServer, why: &str| {
         let error = leader.move_server(moved.clone()).await;
         let error = error.expect_err("refused").to_string();
         assert!(error.contains(why), "{error}");
@@ -259,18 +253,18 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     // The restarted server knows the other members, but they do not know its new address.
     let revision = cluster.write(20..40).await;
     let client_address = "127.0.0.1:78".to_owned();
-    let mistaken = ServerNameAndAddresses {
+    let mistaken = NamedServer {
         client_address,
         ..moved.clone()
     };
     refused(&mistaken, "clients reach it at 127.0.0.1:77").await;
     let other = cluster.servers[3 - number - away].clone();
-    let taken = ServerNameAndAddresses {
+    let taken = NamedServer {
         name: name.clone(),
         ..other.clone()
     };
     refused(&taken, "is reached at one of these addresses").await;
-    let stranger = ServerNameAndAddresses {
+    let stranger = NamedServer {
         name: "s9".to_owned(),
         ..moved.clone()
     };
@@ -292,7 +286,7 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
     cluster.all_at(revision).await;
     // The leader refuses a request to change its own addresses to ones that differ from its
     // configuration.
-    let mistaken = ServerNameAndAddresses {
+    let mistaken = NamedServer {
         client_address: "127.0.0.1:79".to_owned(),
         ..cluster.servers[number].clone()
     };
@@ -312,7 +306,7 @@ async fn a_new_server_is_added_only_at_the_addresses_in_its_configuration() {
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
     let (_runtime, start) = cluster.starting(joining(&fourth, &cluster)).await;
-    let mistaken = ServerNameAndAddresses {
+    let mistaken = NamedServer {
         client_address: "127.0.0.1:9".to_owned(),
         ..fourth.clone()
     };
@@ -342,7 +336,7 @@ async fn a_new_server_whose_certificate_lacks_the_host_for_clients_is_refused() 
 }
 
 /// Tries to add a server, and returns the reason of the refusal once the server answers.
-async fn refusal(leader: &RunningRaftNode, server: &ServerNameAndAddresses) -> String {
+async fn refusal(leader: &RaftNode, server: &NamedServer) -> String {
     let until = Instant::now() + DEADLINE;
     loop {
         let error = leader.add_server(server.clone(), false).await;
@@ -356,7 +350,7 @@ async fn refusal(leader: &RunningRaftNode, server: &ServerNameAndAddresses) -> S
 }
 
 /// Creates the configuration of a server that waits to be added to a cluster.
-pub(super) fn joining(server: &ServerNameAndAddresses, cluster: &TestCluster) -> ClusterNodeConfig {
+pub(super) fn joining(server: &NamedServer, cluster: &TestCluster) -> ClusterNodeConfig {
     ClusterNodeConfig {
         own: server.clone(),
         join: true,
@@ -364,21 +358,19 @@ pub(super) fn joining(server: &ServerNameAndAddresses, cluster: &TestCluster) ->
     }
 }
 
-async fn started(start: JoinHandle<Result<RunningRaftNode, ServerStartError>>) -> RunningRaftNode {
+async fn started(start: JoinHandle<Result<RaftNode, ServerStartError>>) -> RaftNode {
     let node = timeout(DEADLINE, start).await.expect("in time");
     node.expect("no panic").expect("started")
 }
 
-fn digest(node: &RunningRaftNode) -> [u8; 32] {
+fn digest(node: &RaftNode) -> [u8; 32] {
     let digest = node.read().and_then(|view| view.digest());
     digest.expect("a digest")
 }
 
 /// Repeats a change of the cluster's membership as an operator would, while the server starts or
 /// the leader is busy.
-async fn eventually<F: Future<Output = Result<(), ClusterMembershipChangeError>>>(
-    change: impl Fn() -> F,
-) {
+async fn eventually<F: Future<Output = Result<(), MembershipError>>>(change: impl Fn() -> F) {
     let until = Instant::now() + DEADLINE;
     while let Err(error) = change().await {
         assert!(Instant::now() < until, "{error}");

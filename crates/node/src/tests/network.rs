@@ -15,12 +15,12 @@ use openraft::{
     network::{RPCOption, RaftNetworkFactory as _, v2::RaftNetworkV2 as _},
     raft::VoteRequest,
 };
-use quorid_net::{named_server::ServerNameAndAddresses, tls::PeerTlsClientConfig};
+use quorid_net::{named_server::NamedServer, tls::PeerTlsClientConfig};
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
+    revoked::RevocationList,
     seams::{BoxFuture, BoxedIo, CallerThreadExecutor, ConnectionListener, Network},
 };
-use quorid_storage::{RaftLogEntryPayload, RaftLogPosition, StoredRaftVote};
+use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
 use rustls::{RootCertStore, crypto::ring};
 use tokio::{
     sync::watch,
@@ -81,7 +81,7 @@ fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
     let network: Arc<dyn Network> = Arc::clone(network) as _;
     let tls = PeerTlsClientConfig {
         config: watch::Sender::new(Arc::new(tls)).subscribe(),
-        revoked: CertificateRevocationList::default(),
+        revoked: RevocationList::default(),
     };
     let dialer = PeerDialer::new(network, tls, OPTION);
     let roll = Arc::new(ClusterMemberRegistry::new(1, None));
@@ -89,7 +89,7 @@ fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
 }
 
 fn member() -> RaftMember {
-    let server = ServerNameAndAddresses {
+    let server = NamedServer {
         name: "n2".to_owned(),
         client_address: "n2:7400".to_owned(),
         peer_address: "n2:7401".to_owned(),
@@ -115,7 +115,7 @@ fn request(prev: u64, first: u64) -> RaftAppendRequest {
             committed: true,
         }),
         prev_log_id: Some(wire::log_id(at(prev))),
-        entries: vec![wire::entry(at(first), RaftLogEntryPayload::Blank).expect("an entry")],
+        entries: vec![wire::entry(at(first), LogPayload::Blank).expect("an entry")],
         leader_commit: None,
     }
 }

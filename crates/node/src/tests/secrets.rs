@@ -3,13 +3,12 @@
 use std::fs;
 
 use quorid_directory::{
-    CommonName, LoginPageAppearance, ObjectOrDirectoryChangeSummary, Operation, Principal,
-    Revision, SsoConfiguration, Time,
+    CommonName, Effect, LoginPageAppearance, Operation, Principal, Revision, SsoConfiguration, Time,
 };
 use quorid_oidc::ClusterSecret;
 
 use super::harness::{TestCluster, applies, create, wait};
-use crate::{RunningRaftNode, ServerUnavailable};
+use crate::{RaftNode, ServerUnavailable};
 
 fn secret(byte: u8) -> ClusterSecret {
     ClusterSecret::new([byte; 32])
@@ -28,13 +27,10 @@ async fn use_secret(cluster: &TestCluster, secret: &ClusterSecret) {
         version: Revision(0),
     });
     let outcome = cluster.propose(command).await;
-    assert!(matches!(
-        outcome.result,
-        Ok(ObjectOrDirectoryChangeSummary::Directory)
-    ));
+    assert!(matches!(outcome.result, Ok(Effect::Directory)));
 }
 
-async fn wait_for(node: &RunningRaftNode, secret: &ClusterSecret) {
+async fn wait_for(node: &RaftNode, secret: &ClusterSecret) {
     wait("the secret", || node.secret(secret.fingerprint())).await;
 }
 

@@ -2,9 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use quorid_runtime::seams::{
-    InjectedServerDependencies, ServerWorkExecutor, SystemClock, SystemRandomByteSource, TcpNetwork,
-};
+use quorid_runtime::seams::{Executor, Seams, SystemClock, TcpNetwork, ThreadRandom};
 use quorid_storage::DataDirectory;
 use tokio::{runtime::Handle, sync::mpsc, time::timeout};
 
@@ -17,7 +15,7 @@ struct LogObservingPool {
     observations: mpsc::UnboundedSender<(bool, bool)>,
 }
 
-impl ServerWorkExecutor for LogObservingPool {
+impl Executor for LogObservingPool {
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
         let has_file = || self.log.read_dir().is_ok_and(|mut it| it.next().is_some());
         let before = has_file();
@@ -38,11 +36,11 @@ async fn the_log_is_opened_in_the_thread_pool() {
     let config = cluster.config(0);
     let (observations, mut observed) = mpsc::unbounded_channel();
     let log = config.data_dir.join("log");
-    let outside = InjectedServerDependencies {
+    let outside = Seams {
         disk: Arc::new(DataDirectory::open(&config.data_dir).expect("a data directory")),
         network: Arc::new(TcpNetwork),
         clock: Arc::new(SystemClock),
-        entropy: Arc::new(SystemRandomByteSource),
+        entropy: Arc::new(ThreadRandom),
         threads: Arc::new(LogObservingPool { log, observations }),
         public_authorities: Vec::new(),
     };

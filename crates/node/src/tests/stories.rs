@@ -8,7 +8,7 @@ use quorid_directory::{Command, CommandOutcome, Revision};
 use tokio::time::timeout;
 
 use super::harness::{DEADLINE, TestCluster, create, wait};
-use crate::{RunningRaftNode, ServerUnavailable};
+use crate::{RaftNode, ServerUnavailable};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn three_servers_elect_replicate_and_survive_the_loss_of_the_leader() {
@@ -209,7 +209,7 @@ impl ClusterTestScriptRunner {
         *self.roles.get(name).expect("the story named this server")
     }
 
-    fn node(&self, name: &str) -> RunningRaftNode {
+    fn node(&self, name: &str) -> RaftNode {
         self.cluster.running[&self.of(name)].node.clone()
     }
 }

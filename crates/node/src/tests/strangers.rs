@@ -4,14 +4,14 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_state::proto as state;
 use quorid_storage::StoredRaftVote;
 use tonic::{Code, Status};
 
 use super::harness::{TestCluster, wait};
 use crate::{
-    member_registry::{ClusterMemberRegistry, DurableTermAndLogIndexes, OwnClusterMemberIdentity},
+    member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
     network::PeerGrpcClient,
     wire::{self, proto},
 };
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Starts a cluster of three servers. Also returns a fourth server, which has a certificate but is
 /// no member.
-async fn three_and_a_stranger() -> (TestCluster, ServerNameAndAddresses) {
+async fn three_and_a_stranger() -> (TestCluster, NamedServer) {
     let mut cluster = TestCluster::new(4).await;
     let stranger = cluster.servers.pop().expect("four servers");
     cluster.start(&[0, 1, 2]).await;
@@ -158,7 +158,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
             id,
             server: cluster.servers[3].clone(),
             starts: u64::MAX,
-            kept: Box::new(DurableTermAndLogIndexes::default),
+            kept: Box::new(DurableProgress::default),
         });
         let network = cluster.peer_network_of(3, Arc::new(roll), PATIENCE);
         let mut client = network.client(2, &cluster.servers[1]);

@@ -1,10 +1,9 @@
 //! Tests of authorization requests and of the answers to them.
 
 use quorid_oidc::{
-    NonRedirectableOauthError, OauthAuthorizationError, OauthAuthorizationRequest,
-    OauthAuthorizationResponse, OauthError, OauthErrorCode, OauthRequestAwaitingLogin,
-    OauthResponseMode, OauthScope, OidcAppRegistration, OidcPromptParameter,
-    ValidOauthAuthorizationRequest,
+    AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
+    OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthResponseMode, OauthScope,
+    OidcAppRegistration, OidcPromptParameter, PendingAuthorization,
 };
 
 use crate::support::{
@@ -15,12 +14,12 @@ use crate::support::{
 fn check(
     app: &OidcAppRegistration,
     changes: &[(&str, &str)],
-) -> Result<ValidOauthAuthorizationRequest, OauthAuthorizationError> {
+) -> Result<AuthorizationRequest, OauthAuthorizationError> {
     let request = OauthAuthorizationRequest::parse(request_pairs(changes));
     request.map_err(OauthAuthorizationError::Page)?.check(app)
 }
 
-fn page_fault(changes: &[(&str, &str)]) -> NonRedirectableOauthError {
+fn page_fault(changes: &[(&str, &str)]) -> NonRedirectableError {
     match check(&app(), changes) {
         Err(OauthAuthorizationError::Page(fault)) => fault,
         other => panic!("no page for {changes:?}, but {other:?}"),
@@ -30,7 +29,7 @@ fn page_fault(changes: &[(&str, &str)]) -> NonRedirectableOauthError {
 fn redirect_fault(
     app: &OidcAppRegistration,
     changes: &[(&str, &str)],
-) -> (OauthAuthorizationResponse, OauthError) {
+) -> (AuthorizationResponse, OauthError) {
     match check(app, changes) {
         Err(OauthAuthorizationError::Redirect { target, error }) => {
             (target.failure(&issuer(), &error), error)
@@ -80,9 +79,9 @@ fn an_unknown_app_or_address_gets_a_page_and_never_a_redirect() {
     let long = format!("{CALLBACK}{}", "a".repeat(3000));
     assert_eq!(
         page_fault(&[("client_id", "")]),
-        NonRedirectableOauthError::MissingClientId
+        NonRedirectableError::MissingClientId
     );
-    let unknown = NonRedirectableOauthError::UnknownClient {
+    let unknown = NonRedirectableError::UnknownClient {
         client_id: "other".to_owned(),
     };
     assert_eq!(page_fault(&[("client_id", "other")]), unknown);
@@ -95,7 +94,7 @@ fn an_unknown_app_or_address_gets_a_page_and_never_a_redirect() {
         assert!(
             matches!(
                 page_fault(changes),
-                NonRedirectableOauthError::InvalidParameter(_)
+                NonRedirectableError::InvalidParameter(_)
             ),
             "{changes:?}"
         );
@@ -106,7 +105,7 @@ fn an_unknown_app_or_address_gets_a_page_and_never_a_redirect() {
     )]);
     assert!(matches!(
         fault,
-        NonRedirectableOauthError::UnregisteredRedirectUri { .. }
+        NonRedirectableError::UnregisteredRedirectUri { .. }
     ));
     let difference = "The app sent a slash at the end, which the registered address does not have.";
     assert_eq!(fault.difference().as_deref(), Some(difference));
@@ -132,7 +131,7 @@ fn a_missing_address_is_replaced_only_if_the_app_has_exactly_one() {
         .unwrap_err();
         assert_eq!(
             fault,
-            OauthAuthorizationError::Page(NonRedirectableOauthError::MissingRedirectUri)
+            OauthAuthorizationError::Page(NonRedirectableError::MissingRedirectUri)
         );
     }
 }
@@ -181,8 +180,8 @@ fn other_faults_return_to_the_app_with_the_state_and_the_issuer() {
         let (response, error) = redirect_fault(&app(), changes);
         assert_eq!(error.code(), code, "{changes:?}");
         let location = match response {
-            OauthAuthorizationResponse::Redirect { location } => location,
-            OauthAuthorizationResponse::FormPost { .. } => panic!("a form for {changes:?}"),
+            AuthorizationResponse::Redirect { location } => location,
+            AuthorizationResponse::FormPost { .. } => panic!("a form for {changes:?}"),
         };
         let start = format!(
             "{CALLBACK}{}error={}&",
@@ -205,7 +204,7 @@ fn a_repeated_or_oversized_state_is_an_error_without_a_state() {
     ] {
         let (response, error) = redirect_fault(&app(), changes);
         assert_eq!(error.code(), OauthErrorCode::InvalidRequest);
-        let OauthAuthorizationResponse::Redirect { location } = response else {
+        let AuthorizationResponse::Redirect { location } = response else {
             panic!("a form")
         };
         assert!(!location.contains("state="), "{location}");
@@ -250,8 +249,7 @@ fn the_answer_keeps_the_query_of_the_address_and_fits_into_a_header() {
         };
         let changes = [&code[..], &[("redirect_uri", registered)]].concat();
         let target = check(&app, &changes).expect("valid").target;
-        let OauthAuthorizationResponse::Redirect { location } = target.success(&issuer(), "a+b")
-        else {
+        let AuthorizationResponse::Redirect { location } = target.success(&issuer(), "a+b") else {
             panic!("a form for {registered}")
         };
         assert!(location.starts_with(start), "{location}");
@@ -269,7 +267,7 @@ fn a_form_has_the_parameters_as_fields() {
     let fields = fields
         .map(|(name, value)| (name, value.to_owned()))
         .to_vec();
-    let form = OauthAuthorizationResponse::FormPost {
+    let form = AuthorizationResponse::FormPost {
         action: CALLBACK.to_owned(),
         fields,
     };
@@ -278,7 +276,7 @@ fn a_form_has_the_parameters_as_fields() {
 
 #[test]
 fn a_request_can_continue_at_another_server_and_is_stale_after_an_hour() {
-    let pending = OauthRequestAwaitingLogin {
+    let pending = PendingAuthorization {
         request: valid_request(&[
             ("code_challenge", CHALLENGE),
             ("code_challenge_method", "S256"),
@@ -286,7 +284,7 @@ fn a_request_can_continue_at_another_server_and_is_stale_after_an_hour() {
         received_at_ms: NOW_MS,
     };
     let sealed = pending.seal(&secret(), [1; 32]);
-    let open = |now_ms| OauthRequestAwaitingLogin::open(&secret(), &sealed, now_ms);
+    let open = |now_ms| PendingAuthorization::open(&secret(), &sealed, now_ms);
     assert_eq!(open(NOW_MS + 3_600_000), Ok(pending));
     let next_day_ms = NOW_MS + 86_400_000;
     let old = open(next_day_ms).unwrap();
@@ -298,7 +296,7 @@ fn a_request_can_continue_at_another_server_and_is_stale_after_an_hour() {
 fn an_app_can_demand_a_recent_login() {
     let accepts = |changes: &[_], login_ms| {
         let request = valid_request(changes);
-        let pending = OauthRequestAwaitingLogin {
+        let pending = PendingAuthorization {
             request,
             received_at_ms: NOW_MS,
         };

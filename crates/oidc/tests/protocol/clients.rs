@@ -2,9 +2,8 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use quorid_oidc::{
-    DeviceAuthorizationRequest, IntrospectOrRevokeTokenRequest, OauthError, OauthErrorCode,
-    OauthGrantToRedeem, OauthScopeSet, OauthTokenRequest, OauthTokenResponse,
-    SecretFromOauthClient, bearer_token,
+    DeviceAuthorizationRequest, OauthError, OauthErrorCode, OauthGrantToRedeem, OauthScopeSet,
+    OauthTokenRequest, OauthTokenResponse, SecretFromOauthClient, TokenSubmission, bearer_token,
 };
 use serde_json::json;
 
@@ -21,8 +20,7 @@ fn credentials(
     form: &[(&str, &str)],
 ) -> Result<TestClientIdAndSecret, OauthErrorCode> {
     let form = [&[("token", "t")], form].concat();
-    let request = IntrospectOrRevokeTokenRequest::parse(header, pairs(&form))
-        .map_err(|error| error.code())?;
+    let request = TokenSubmission::parse(header, pairs(&form)).map_err(|error| error.code())?;
     let secret = request
         .client
         .secret
@@ -91,11 +89,7 @@ fn an_app_authenticates_by_one_method() {
 
 #[test]
 fn only_a_public_app_needs_no_secret() {
-    let parse = |form: &[_]| {
-        IntrospectOrRevokeTokenRequest::parse(None, pairs(form))
-            .unwrap()
-            .client
-    };
+    let parse = |form: &[_]| TokenSubmission::parse(None, pairs(form)).unwrap().client;
     let with = parse(&[
         ("token", "t"),
         ("client_id", "grafana"),

@@ -1,16 +1,16 @@
 //! Tests of authorization codes.
 
 use quorid_oidc::{
-    InvalidOauthCodeReason, OauthAuthorizationCodeContent, OauthError, OauthErrorCode,
-    PkceCodeChallenge, SecretFromOauthClient,
+    AuthorizationCode, InvalidOauthCodeReason, OauthError, OauthErrorCode, PkceCodeChallenge,
+    SecretFromOauthClient,
 };
 
 use crate::support::{CALLBACK, CHALLENGE, NOW_MS, VERIFIER, secret, valid_request};
 
-fn code(changes: &[(&str, &str)]) -> OauthAuthorizationCodeContent {
+fn code(changes: &[(&str, &str)]) -> AuthorizationCode {
     let request = valid_request(changes);
     let (account, session) = ("ana".to_owned(), "session".to_owned());
-    OauthAuthorizationCodeContent::new(&request, [9; 16], account, session, NOW_MS - 1, NOW_MS)
+    AuthorizationCode::new(&request, [9; 16], account, session, NOW_MS - 1, NOW_MS)
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn the_challenge_of_rfc_7636_matches_its_verifier() {
 fn a_code_opens_at_any_server_for_a_minute() {
     let code = code(&[("nonce", "n"), ("scope", "openid groups")]);
     let sealed = code.seal(&secret(), [1; 32]);
-    let open = |now_ms| OauthAuthorizationCodeContent::open(&secret(), &sealed, now_ms);
+    let open = |now_ms| AuthorizationCode::open(&secret(), &sealed, now_ms);
     assert_eq!(open(NOW_MS), Ok(code.clone()));
     assert_eq!(open(NOW_MS + 60_000), Ok(code.clone()));
     assert_eq!(
@@ -44,7 +44,7 @@ fn a_code_opens_at_any_server_for_a_minute() {
     assert_eq!(open(NOW_MS + 60_001), Err(InvalidOauthCodeReason::Expired));
     assert_eq!(open(NOW_MS - 60_001), Err(InvalidOauthCodeReason::Expired));
     assert_eq!(
-        OauthAuthorizationCodeContent::open(&secret(), &sealed[1..], NOW_MS),
+        AuthorizationCode::open(&secret(), &sealed[1..], NOW_MS),
         Err(InvalidOauthCodeReason::Invalid)
     );
     assert_eq!(

@@ -3,8 +3,8 @@
 use std::{borrow::Cow, sync::LazyLock};
 
 use quorid_oidc::{
-    ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OauthAuthorizationRequest,
-    OidcAppRegistration, OidcIssuerUrl, ValidOauthAuthorizationRequest, generate_key,
+    AuthorizationRequest, ClusterSecret, JwtSigningAlgorithm, JwtSigningKey,
+    OauthAuthorizationRequest, OidcAppRegistration, OidcIssuerUrl, generate_key,
 };
 
 pub(crate) const NOW_MS: u64 = 1_800_000_000_000;
@@ -69,7 +69,7 @@ pub(crate) fn request_pairs(
     pairs(&unchanged.chain(changes).copied().collect::<Vec<_>>())
 }
 
-pub(crate) fn valid_request(changes: &[(&str, &str)]) -> ValidOauthAuthorizationRequest {
+pub(crate) fn valid_request(changes: &[(&str, &str)]) -> AuthorizationRequest {
     let request =
         OauthAuthorizationRequest::parse(request_pairs(changes)).expect("has a client id");
     request.check(&app()).expect("valid")

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 
-use super::{ANY_BASE64, PasswordHashSchemeExample, UnsupportedPasswordHashReason};
+use super::{ANY_BASE64, PasswordHashSchemeExample, UnsupportedHash};
 
 const DJANGO: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "Django",
@@ -10,7 +10,7 @@ const DJANGO: PasswordHashSchemeExample = PasswordHashSchemeExample {
 };
 
 /// Returns the stored form of a hash of Django. `None` if the text does not begin like one.
-pub(super) fn convert(text: &str) -> Result<Option<String>, UnsupportedPasswordHashReason> {
+pub(super) fn convert(text: &str) -> Result<Option<String>, UnsupportedHash> {
     let parts: Vec<_> = text.split('$').collect();
     // Django uses the text of a salt, where other programs decode it first.
     let encoded = |salt: &str| ANY_BASE64.encode(salt);

@@ -5,9 +5,7 @@ use base64ct::{Base64ShaCrypt, Encoding as _};
 use md5::Md5;
 use sha2::Sha512;
 
-use super::{
-    PasswordHashSchemeExample, UnsupportedPasswordHashReason, digest, is_crypt_base64, same,
-};
+use super::{PasswordHashSchemeExample, UnsupportedHash, digest, is_crypt_base64, same};
 
 /// Maximum cost of an accepted hash. The number of rounds is 2 to the power of the cost.
 const COST_MAX: u64 = 20;
@@ -33,7 +31,7 @@ pub(crate) struct PhpassHash<'t> {
 
 impl<'t> PhpassHash<'t> {
     /// Parses a hash that is given as its id, such as `P`, and the text after its second `$`.
-    pub(super) fn parse(id: &str, rest: &'t str) -> Result<Self, UnsupportedPasswordHashReason> {
+    pub(super) fn parse(id: &str, rest: &'t str) -> Result<Self, UnsupportedHash> {
         let (function, hash_chars): (RoundFunction, _) = match id {
             // Drupal cuts the hash off.
             "S" => (digest::<Sha512>, 43),
@@ -54,7 +52,7 @@ impl<'t> PhpassHash<'t> {
         })
     }
 
-    pub(super) fn fits(&self, password: &[u8]) -> bool {
+    pub(super) fn verify(&self, password: &[u8]) -> bool {
         let mut made = (self.function)([self.salt.as_bytes(), password]);
         for _ in 0..1_u32 << self.cost {
             made = (self.function)([&made, password]);

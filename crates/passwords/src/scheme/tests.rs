@@ -110,17 +110,17 @@ const HASHES: &[(&str, &str)] = &[
     ),
 ];
 
-fn fits(password: &str, hash: &str) -> bool {
+fn verify(password: &str, hash: &str) -> bool {
     let verifier = given_hash(hash).expect("a hash");
     let scheme = ParsedPasswordHash::parse(verifier.as_str()).expect("a hash");
-    scheme.fits(password.as_bytes())
+    scheme.verify(password.as_bytes())
 }
 
 #[test]
 fn hashes_of_other_programs_match_only_their_password() {
     for (password, hash) in HASHES {
-        assert!(fits(password, hash), "{hash}");
-        assert!(!fits("Initial pw ü2", hash), "{hash}");
+        assert!(verify(password, hash), "{hash}");
+        assert!(!verify("Initial pw ü2", hash), "{hash}");
     }
 }
 
@@ -128,8 +128,8 @@ fn hashes_of_other_programs_match_only_their_password() {
 fn scrypt_hash_of_django_matches_only_its_password() {
     let hash = "scrypt$1024$seasalt1seasalt2seasal$8$1$\
                 rViUGqMSAyrE+E/X6/pjLm3bZ3AIUDaj+y/WWFdkyC1n2ccNet7r4psscEKvFuYd2czP1afbdiTum+NE6vZbmQ==";
-    assert!(fits(PASSWORD, hash));
-    assert!(!fits("Initial pw ü2", hash));
+    assert!(verify(PASSWORD, hash));
+    assert!(!verify("Initial pw ü2", hash));
 }
 
 #[test]
@@ -151,9 +151,9 @@ fn only_known_schemes_and_those_in_capitals_mark_a_hash() {
 #[test]
 fn bcrypt_looks_at_72_bytes_as_it_does_elsewhere() {
     let hash = "$2y$04$abcdefghijklmnopqrstuuBzzIgyKkz7xMWYSzkIjUSnxEQFQ0WNe";
-    assert!(fits(&"a".repeat(80), hash));
-    assert!(fits(&"a".repeat(72), hash));
-    assert!(!fits(&"a".repeat(71), hash));
+    assert!(verify(&"a".repeat(80), hash));
+    assert!(verify(&"a".repeat(72), hash));
+    assert!(!verify(&"a".repeat(71), hash));
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn truncated_and_changed_hashes_are_malformed() {
     ] {
         assert_eq!(
             given_hash(unknown),
-            Err(UnsupportedPasswordHashReason::Unknown),
+            Err(UnsupportedHash::Unknown),
             "{unknown}"
         );
     }
@@ -220,10 +220,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
         (HASHES[19].1.replace("$P$6", "$P$J"), "cost is 21"),
     ] {
         let error = given_hash(&hash).expect_err(&hash);
-        assert!(
-            matches!(error, UnsupportedPasswordHashReason::TooCostly { .. }),
-            "{hash}"
-        );
+        assert!(matches!(error, UnsupportedHash::TooCostly { .. }), "{hash}");
         assert!(error.to_string().contains(bound), "{error}");
     }
     // A bcrypt hash whose cost is equal to the limit is accepted.
@@ -237,10 +234,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
         scrypt.replace("p=2", "p=0"),
     ] {
         let error = given_hash(&hash).expect_err(&hash);
-        assert!(
-            matches!(error, UnsupportedPasswordHashReason::Malformed { .. }),
-            "{hash}"
-        );
+        assert!(matches!(error, UnsupportedHash::Malformed { .. }), "{hash}");
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::{
 
 pub use self::wake_queue::wake_in_batch;
 /// Threads of a server: a pool for long work, and threads for client connections.
-pub trait ServerWorkExecutor: Send + Sync + 'static {
+pub trait Executor: Send + Sync + 'static {
     /// Runs a function in the background that needs a processor or the disk for long.
     fn run(&self, work: Box<dyn FnOnce() + Send>);
 
@@ -30,7 +30,7 @@ pub trait ServerWorkExecutor: Send + Sync + 'static {
     fn connection_runtime(&self) -> Handle;
 }
 
-impl dyn ServerWorkExecutor {
+impl dyn Executor {
     /// Runs a function that needs a processor or the disk for long in the server's thread pool, and
     /// returns its result. Returns a fault if the function panics or the server shuts down.
     pub async fn run_in_pool<T: Send + 'static>(
@@ -49,7 +49,7 @@ impl dyn ServerWorkExecutor {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct CallerThreadExecutor;
 
-impl ServerWorkExecutor for CallerThreadExecutor {
+impl Executor for CallerThreadExecutor {
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
         work();
     }
@@ -107,7 +107,7 @@ impl ConnectionRuntimeThread {
     }
 }
 
-impl ServerWorkExecutor for SystemThreadExecutor {
+impl Executor for SystemThreadExecutor {
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
         drop(tokio::task::spawn_blocking(work));
     }
@@ -153,7 +153,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_task_continues_while_work_runs_on_another_thread() {
-        let threads: Arc<dyn ServerWorkExecutor> = Arc::new(SystemThreadExecutor::default());
+        let threads: Arc<dyn Executor> = Arc::new(SystemThreadExecutor::default());
         let (tell, told) = mpsc::channel();
         let elsewhere = threads.run_in_pool(move || told.recv().expect("told"));
         let here = async { tell.send(7).expect("it waits") };

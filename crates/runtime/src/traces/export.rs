@@ -265,7 +265,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        seams::{SystemRandomByteSource, TcpNetwork},
+        seams::{TcpNetwork, ThreadRandom},
         traces::RequestTrace,
     };
 
@@ -277,7 +277,7 @@ mod tests {
             method: "quorid.v1.Accounts/GetAccount",
             began_at: 0,
             began: Instant::now(),
-            entropy: Arc::new(SystemRandomByteSource),
+            entropy: Arc::new(ThreadRandom),
             parts: Mutex::default(),
         };
         CompletedTrace {

@@ -6,13 +6,12 @@ use std::{io::Write as _, sync::Arc};
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, BackupTail, backup_part::Part};
 use quorid_directory::{
-    AttributeValuesEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName,
+    AttributeEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName,
 };
 use quorid_grpc::backup::rows_of;
-use quorid_state::{DirectoryStateStore, encode_command, fuzzing::log_entries::command};
+use quorid_state::{DirectoryStore, encode_command, fuzzing::log_entries::command};
 use quorid_storage::{
-    ROW_FORMATS, RaftLogPosition, SnapshotRowCountAndChecksum, StateStoreOptions,
-    fuzzing::InMemoryFuzzDisk,
+    ROW_FORMATS, RaftLogPosition, SnapshotTotals, StateStoreOptions, fuzzing::InMemoryFuzzDisk,
 };
 
 use super::{BackupDecryptionKeys, BackupReader, MAGIC, check as check_backup};
@@ -60,9 +59,9 @@ fn compressed(content: &[u8]) -> Vec<u8> {
     encoder.finish().expect(MEMORY)
 }
 
-fn empty() -> DirectoryStateStore {
+fn empty() -> DirectoryStore {
     let disk = Arc::new(InMemoryFuzzDisk::default());
-    DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state")
+    DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state")
 }
 
 /// Returns valid initial inputs for the fuzzer: backups of an empty and of a filled state,
@@ -74,8 +73,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
             id: ObjectId::from_bytes([index; 16]),
             kind: ObjectKind::Person,
             edits: vec![
-                AttributeValuesEdit::login_name(&LoginName::parse(name).expect("a login name")),
-                AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("a real name")),
+                AttributeEdit::login_name(&LoginName::parse(name).expect("a login name")),
+                AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),
             ],
             verifier: None,
             members: Vec::new(),
@@ -97,7 +96,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     of_each.collect()
 }
 
-fn content_of(state: &DirectoryStateStore) -> Vec<u8> {
+fn content_of(state: &DirectoryStore) -> Vec<u8> {
     let mut reader = state.snapshot().expect("a snapshot");
     let mut parts = vec![Part::Head(BackupHead {
         format_version: ROW_FORMATS.newest,
@@ -108,7 +107,7 @@ fn content_of(state: &DirectoryStateStore) -> Vec<u8> {
     while let Some(chunk) = reader.next_chunk().expect("a chunk") {
         parts.push(Part::Rows(rows_of(chunk)));
     }
-    let SnapshotRowCountAndChecksum { rows, crc32 } = reader.totals();
+    let SnapshotTotals { rows, crc32 } = reader.totals();
     parts.push(Part::Tail(BackupTail { rows, crc32 }));
     let parts = parts.into_iter().map(|part| {
         let part = BackupPart { part: Some(part) }.encode_to_vec();

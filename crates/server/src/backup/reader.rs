@@ -10,8 +10,8 @@ use quorid_api::proto::{BackupHead, BackupPart, backup_part::Part};
 use quorid_directory::FeatureLevel;
 use quorid_grpc::backup::chunk_of;
 use quorid_runtime::hex;
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotRowCountAndChecksum};
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 use zstd::Decoder;
 
 use super::{BackupDecryptionKeys, MAGIC, PART_BYTES_MAX};
@@ -120,7 +120,7 @@ pub struct BackupReader<'r> {
     pub head: BackupHead,
     is_encrypted: bool,
     /// Number and checksum of all rows in the backup; none until the end of the backup was read.
-    totals: Option<SnapshotRowCountAndChecksum>,
+    totals: Option<SnapshotTotals>,
 }
 
 impl<'r> BackupReader<'r> {
@@ -199,7 +199,7 @@ impl<'r> BackupReader<'r> {
                 };
                 behind(&mut self.from)?;
                 behind(self.from.get_mut().get_mut())?;
-                self.totals = Some(SnapshotRowCountAndChecksum {
+                self.totals = Some(SnapshotTotals {
                     rows: tail.rows,
                     crc32: tail.crc32,
                 });
@@ -215,7 +215,7 @@ impl<'r> BackupReader<'r> {
     ///
     /// If [`next_chunk`](Self::next_chunk) has not reached the end of the backup yet.
     #[must_use]
-    pub fn totals(&self) -> SnapshotRowCountAndChecksum {
+    pub fn totals(&self) -> SnapshotTotals {
         self.totals.expect("the tail was read")
     }
 }
@@ -252,7 +252,7 @@ pub struct VerifiedBackupSummary {
     /// First part of the verified backup, with its format version, origin and revision.
     pub head: BackupHead,
     /// Number and checksum of all rows in the backup.
-    pub totals: SnapshotRowCountAndChecksum,
+    pub totals: SnapshotTotals,
     /// Total size of all rows in the backup, in bytes.
     pub bytes: u64,
     /// SHA-256 of the replicated state in the backup, in hexadecimal. A server at the same revision
@@ -289,10 +289,10 @@ pub fn check(
             "its cluster secret has the wrong length".to_owned(),
         ));
     }
-    let mut check = DirectoryStateStore::check_snapshot();
+    let mut check = DirectoryStore::check_snapshot();
     let mut needs_secret = false;
     while let Some(chunk) = reader.next_chunk()? {
-        needs_secret |= DirectoryStateStore::names_secret(chunk.table);
+        needs_secret |= DirectoryStore::names_secret(chunk.table);
         check.add(&chunk)?;
     }
     let totals = reader.totals();

@@ -8,15 +8,15 @@ use std::{
 use age::secrecy::ExposeSecret as _;
 use quorid_api::proto::{BackupHead, BackupPart, BackupSecret, BackupTail, backup_part::Part};
 use quorid_directory::{
-    AttributeValuesEdit, ClientAddress, Command, CommonName, FeatureLevel, LoginName, ObjectId,
-    ObjectKind, Operation, Principal, RealName, RequestId, Revision, StoredPasswordHash, Time,
+    AttributeEdit, ClientAddress, Command, CommonName, FeatureLevel, LoginName, ObjectId,
+    ObjectKind, Operation, Principal, RealName, RequestId, Revision, StoredHash, Time,
 };
 use quorid_grpc::backup::rows_of;
-use quorid_net::named_server::ServerNameAndAddresses;
-use quorid_state::{DirectoryStateStore, encode_command};
+use quorid_net::named_server::NamedServer;
+use quorid_state::{DirectoryStore, encode_command};
 use quorid_storage::{
-    DataDirectory, ROW_FORMATS, RaftLogPosition, ServerStorageBackend as _, SnapshotChunk,
-    SnapshotRowCountAndChecksum, SnapshotTotalsBuilder, StateStoreOptions,
+    DataDirectory, Disk as _, ROW_FORMATS, RaftLogPosition, SnapshotChunk, SnapshotTotals,
+    SnapshotTotalsBuilder, StateStoreOptions,
 };
 use tempfile::TempDir;
 
@@ -24,10 +24,10 @@ use super::*;
 use crate::{recover::recover, restore::restore};
 
 /// Creates a directory state with this number of accounts.
-pub(crate) fn filled(folder: &TempDir, accounts: u64) -> DirectoryStateStore {
+pub(crate) fn filled(folder: &TempDir, accounts: u64) -> DirectoryStore {
     let disk = DataDirectory::open(&folder.path().join("data")).expect("a data directory");
     let state =
-        DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state");
+        DirectoryStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state");
     for number in 1..=accounts {
         let login_name = LoginName::parse(&format!("name{number}")).expect("valid");
         let command = Command {
@@ -39,10 +39,10 @@ pub(crate) fn filled(folder: &TempDir, accounts: u64) -> DirectoryStateStore {
                 id: ObjectId::new(uuid::Uuid::from_u128(number.into())),
                 kind: ObjectKind::Person,
                 edits: vec![
-                    AttributeValuesEdit::login_name(&login_name),
-                    AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("valid")),
+                    AttributeEdit::login_name(&login_name),
+                    AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
                 ],
-                verifier: Some(StoredPasswordHash::parse("$argon2id$v=19$x$y").expect("valid")),
+                verifier: Some(StoredHash::parse("$argon2id$v=19$x$y").expect("valid")),
                 members: Vec::new(),
             },
         };
@@ -61,7 +61,7 @@ fn part(part: Part) -> BackupPart {
 }
 
 /// Creates all parts of a backup of this directory state.
-fn parts_of(state: &DirectoryStateStore) -> Vec<BackupPart> {
+fn parts_of(state: &DirectoryStore) -> Vec<BackupPart> {
     let mut reader = state.snapshot().expect("a snapshot");
     let mut parts = vec![part(Part::Head(BackupHead {
         format_version: ROW_FORMATS.newest,
@@ -72,7 +72,7 @@ fn parts_of(state: &DirectoryStateStore) -> Vec<BackupPart> {
     while let Some(chunk) = reader.next_chunk().expect("a chunk") {
         parts.push(part(Part::Rows(rows_of(chunk))));
     }
-    let SnapshotRowCountAndChecksum { rows, crc32 } = reader.totals();
+    let SnapshotTotals { rows, crc32 } = reader.totals();
     parts.push(part(Part::Tail(BackupTail { rows, crc32 })));
     parts
 }
@@ -194,8 +194,8 @@ fn only_an_encrypted_backup_contains_the_cluster_secret() {
     }
 }
 
-fn server() -> ServerNameAndAddresses {
-    ServerNameAndAddresses {
+fn server() -> NamedServer {
+    NamedServer {
         name: "s1".to_owned(),
         client_address: "s1:7400".to_owned(),
         peer_address: "s1:7401".to_owned(),
@@ -268,7 +268,7 @@ fn parts_that_are_swapped_missing_or_of_another_backup_are_refused() {
             *rows = rows_of(chunk);
         }
     }
-    let SnapshotRowCountAndChecksum { rows, crc32 } = totals.get();
+    let SnapshotTotals { rows, crc32 } = totals.get();
     forged[last] = part(Part::Tail(BackupTail { rows, crc32 }));
     for (what, parts) in [
         ("no head", without(0)),

@@ -15,16 +15,16 @@ const COMPRESSION_LEVEL: i32 = 3;
 
 /// Writes a backup file part by part.
 pub struct BackupWriter<W: Write> {
-    encoder: Encoder<'static, MaybeEncryptedBackupOutput<W>>,
+    encoder: Encoder<'static, Sink<W>>,
 }
 
 /// Output file of a backup, with or without encryption.
-enum MaybeEncryptedBackupOutput<W: Write> {
+enum Sink<W: Write> {
     Not(W),
     For(Box<StreamWriter<W>>),
 }
 
-impl<W: Write> Write for MaybeEncryptedBackupOutput<W> {
+impl<W: Write> Write for Sink<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::Not(to) => to.write(bytes),
@@ -45,16 +45,10 @@ impl<W: Write> BackupWriter<W> {
     /// file is not encrypted. The returned private keys are for [verifying](super::check) the file.
     pub fn new(to: W, recipients: &[BackupPublicKey]) -> io::Result<(Self, BackupDecryptionKeys)> {
         let (sealed, keys) = match recipients {
-            [] => (
-                MaybeEncryptedBackupOutput::Not(to),
-                BackupDecryptionKeys::default(),
-            ),
+            [] => (Sink::Not(to), BackupDecryptionKeys::default()),
             recipients => {
                 let (encryptor, keys) = encrypt(recipients)?;
-                (
-                    MaybeEncryptedBackupOutput::For(Box::new(encryptor.wrap_output(to)?)),
-                    keys,
-                )
+                (Sink::For(Box::new(encryptor.wrap_output(to)?)), keys)
             }
         };
         let mut encoder = Encoder::new(sealed, COMPRESSION_LEVEL)?;
@@ -66,7 +60,7 @@ impl<W: Write> BackupWriter<W> {
     /// Appends one part of the backup to the file. Leaves out the cluster secret if the file is not encrypted.
     pub fn write(&mut self, part: &BackupPart) -> io::Result<()> {
         let bytes = match (&part.part, self.encoder.get_ref()) {
-            (Some(Part::Head(head)), MaybeEncryptedBackupOutput::Not(_)) => {
+            (Some(Part::Head(head)), Sink::Not(_)) => {
                 let head = BackupHead {
                     cluster_secret: None,
                     ..head.clone()
@@ -74,9 +68,7 @@ impl<W: Write> BackupWriter<W> {
                 let part = Some(Part::Head(head));
                 BackupPart { part }.encode_to_vec()
             }
-            (_, MaybeEncryptedBackupOutput::Not(_) | MaybeEncryptedBackupOutput::For(_)) => {
-                part.encode_to_vec()
-            }
+            (_, Sink::Not(_) | Sink::For(_)) => part.encode_to_vec(),
         };
         let length = u32::try_from(bytes.len()).ok();
         let length = length
@@ -89,8 +81,8 @@ impl<W: Write> BackupWriter<W> {
     /// Completes the backup file. Call it after the last part was written.
     pub fn finish(self) -> io::Result<W> {
         match self.encoder.finish()? {
-            MaybeEncryptedBackupOutput::Not(to) => Ok(to),
-            MaybeEncryptedBackupOutput::For(to) => to.finish(),
+            Sink::Not(to) => Ok(to),
+            Sink::For(to) => to.finish(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::{io::ErrorKind, path::Path};
 
 use quorid_node::secrets::{ADVICE, find};
-use quorid_storage::{ServerStorageBackend, remedy, secret_candidates};
+use quorid_storage::{Disk, remedy, secret_candidates};
 
 use super::DataDirectoryProblem;
 
@@ -15,7 +15,7 @@ const RENAME: &str =
 /// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state names.
 pub(super) fn check(
     path: &Path,
-    disk: &dyn ServerStorageBackend,
+    disk: &dyn Disk,
     named: Option<[u8; 16]>,
 ) -> Option<DataDirectoryProblem> {
     let problem = |what: String, remedy: &str| Some(DataDirectoryProblem::new(what, remedy));

@@ -4,20 +4,20 @@ use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr
 
 use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
 use quorid_net::{
-    named_server::{ServerNameAndAddresses, check_address, check_reachable},
+    named_server::{NamedServer, check_address, check_reachable},
     ports::ReverseProxyPortSettings,
-    tls::{PubliclyTrustedCertificatePaths, ServerTlsFilePaths},
+    tls::{PublicCertPaths, ServerTlsFilePaths},
 };
 use quorid_outbound::mail::MailSettings;
 use quorid_passwords::{
-    ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordHashAndLengthSettings,
+    ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordSettings,
 };
 use quorid_runtime::traces::TraceExportSettings;
 
 use super::{
     BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, MailConfigSection,
-    PasswordConfigSection, RaftHeartbeatAndElectionTiming, ScheduledBackupSettings,
-    ServerConfigError, TlsConfigSection, settings::variable_of,
+    PasswordConfigSection, ScheduledBackupSettings, ServerConfigError, Timing, TlsConfigSection,
+    settings::variable_of,
 };
 
 /// Reverse proxies that are trusted by default: those on the server's own machine.
@@ -91,7 +91,7 @@ pub(super) fn console_address(
 pub(super) fn check_initial_servers(
     name: &str,
     join: bool,
-    servers: &[ServerNameAndAddresses],
+    servers: &[NamedServer],
     warnings: &mut Vec<String>,
 ) -> Result<(), ServerConfigError> {
     const KEY: &str = "initial_servers";
@@ -151,10 +151,8 @@ pub(super) fn check_initial_servers(
     Ok(())
 }
 
-pub(super) fn check_timing(
-    timing: RaftHeartbeatAndElectionTiming,
-) -> Result<(), ServerConfigError> {
-    let RaftHeartbeatAndElectionTiming {
+pub(super) fn check_timing(timing: Timing) -> Result<(), ServerConfigError> {
+    let Timing {
         heartbeat_ms,
         election_min_ms,
         election_max_ms,
@@ -226,7 +224,7 @@ pub(super) fn parse_all<T: FromStr<Err: Display>>(
 
 pub(super) fn tls(flags: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
     let public = match (flags.public_cert, flags.public_key) {
-        (Some(cert), Some(key)) => Some(PubliclyTrustedCertificatePaths { cert, key }),
+        (Some(cert), Some(key)) => Some(PublicCertPaths { cert, key }),
         (Some(_), None) => return Err(missing("tls.public_key")),
         (None, Some(_)) => return Err(missing("tls.public_cert")),
         (None, None) => None,
@@ -321,8 +319,8 @@ pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, Ser
 pub(super) fn password(
     flags: &PasswordConfigSection,
     memory_bytes: u64,
-) -> Result<PasswordHashAndLengthSettings, ServerConfigError> {
-    let preset = PasswordHashAndLengthSettings::for_cores(cores());
+) -> Result<PasswordSettings, ServerConfigError> {
+    let preset = PasswordSettings::for_cores(cores());
     let nist = flags.nist.unwrap_or(preset.nist);
     let (length_default, length_lowest) = match nist {
         true => (NIST_LENGTH_MIN, NIST_LENGTH_MIN),
@@ -331,7 +329,7 @@ pub(super) fn password(
     let memory_kib = flags.memory_kib.unwrap_or(preset.memory_kib);
     let server_memory_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);
     let affordable_threads = (server_memory_kib / 4 / memory_kib.max(1)).max(1) as usize;
-    let settings = PasswordHashAndLengthSettings {
+    let settings = PasswordSettings {
         memory_kib,
         server_memory_kib,
         iterations: flags.iterations.unwrap_or(preset.iterations),

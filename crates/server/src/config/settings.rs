@@ -3,10 +3,10 @@
 
 use std::path::PathBuf;
 
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
 use quorid_outbound::mail::MailTlsMode;
-use quorid_runtime::{access::AnonymousAccessMode, audit::AuditLogDestination};
+use quorid_runtime::{access::AccessMode, audit::AuditLogDestination};
 use serde::Deserialize;
 
 use super::LogMessageFormat;
@@ -141,7 +141,7 @@ settings! {
             value_name = "NAME=PEER_ADDRESS,CLIENT_ADDRESS",
             value_delimiter = ';'
         )]
-        pub initial_servers: Option<Vec<ServerNameAndAddresses>>,
+        pub initial_servers: Option<Vec<NamedServer>>,
         /// Wait to be added to an existing cluster, instead of forming a new one
         #[arg(long, with_env(), optional_bool())]
         pub join: Option<bool>,
@@ -158,7 +158,7 @@ settings! {
         /// Who may read the directory and create accounts: `closed` requires a login or an
         /// operator's certificate, `open` neither [default: closed]
         #[arg(long, with_env(), value_enum)]
-        pub access: Option<AnonymousAccessMode>,
+        pub access: Option<AccessMode>,
         /// In a closed directory, let accounts change their own login names [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub self_rename: Option<bool>,

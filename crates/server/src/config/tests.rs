@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use clap::Parser;
-use quorid_net::tls::PubliclyTrustedCertificatePaths;
+use quorid_net::tls::PublicCertPaths;
 use quorid_node::RaftTimingPreset;
 
 use super::*;
@@ -49,7 +49,7 @@ fn missing_settings_have_the_documented_default() {
     assert_eq!(config.own.peer_address, "10.0.0.1:7401");
     assert_eq!(config.initial_servers.len(), 3);
     assert!(!config.join && !config.form_alone);
-    assert_eq!(config.access, AnonymousAccessMode::Closed);
+    assert_eq!(config.access, AccessMode::Closed);
     assert_eq!(config.timing, RaftTimingPreset::Lan.timing());
     assert_eq!(config.checkpoint_interval_ms, 1000);
     assert_eq!(config.password.memory_kib, 19_456);
@@ -67,7 +67,7 @@ fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
     .expect("written");
     let config = format!("--config={}", path.display());
     let loaded = trio_and(&[&config, "--heartbeat-ms=60"]).expect("valid");
-    assert_eq!(loaded.access, AnonymousAccessMode::Open);
+    assert_eq!(loaded.access, AccessMode::Open);
     assert_eq!(loaded.timing.heartbeat_ms, 60);
     assert_eq!(loaded.timing.election_min_ms, 150);
     assert_eq!(loaded.tls.ca, Path::new("ca.crt"));
@@ -102,7 +102,7 @@ fn the_printed_settings_can_be_loaded_again() {
     first.tls.ca = "/a".into();
     first.tls.cert = "/b".into();
     first.tls.key = "/c".into();
-    first.tls.public = Some(PubliclyTrustedCertificatePaths {
+    first.tls.public = Some(PublicCertPaths {
         cert: "/d".into(),
         key: "/e".into(),
     });

@@ -14,9 +14,9 @@ use prost::Message as _;
 use quorid_directory::{
     AttributeValue, ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, FeatureLevel,
     InvalidClientAddress, LOGIN_NAME, LoginName, ObjectId, ObjectKind, REAL_NAME, Revision, Schema,
-    SettingChange, StateChangeEvent, StoredPasswordHash, Time,
+    SettingChange, StateChangeEvent, StoredHash, Time,
 };
-use quorid_net::named_server::ServerNameAndAddresses;
+use quorid_net::named_server::NamedServer;
 use quorid_state::StateWriteBatch;
 use quorid_storage::{
     DataDirectoryReplacement, Fault, FormatV1DataDirectory, IntoStorageFault as _, RaftLogPosition,
@@ -92,7 +92,7 @@ struct FormatV1Account {
 /// A restored account that cannot be found by its login name, because the current version
 /// normalizes that name differently.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AccountWithNonCanonicalLoginName {
+pub struct NonCanonicalAccount {
     /// Id of the account that cannot be found by its login name.
     pub id: ObjectId,
     /// Login name of the account, as format version 1 stored it.
@@ -104,7 +104,7 @@ pub struct AccountWithNonCanonicalLoginName {
 pub(super) fn restore(
     from: &Path,
     directory: &Path,
-    server: ServerNameAndAddresses,
+    server: NamedServer,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     let mut old = FormatV1DataDirectory::open(from, TABLES)?;
     let found = check(old.rows()).map_err(|fault| old.unreadable(fault))?;
@@ -149,7 +149,7 @@ struct FormatV1AccountTotals {
     accounts: u64,
     /// Total size of the rows of all accounts in format version 1, in bytes.
     bytes: u64,
-    unreachable: Vec<AccountWithNonCanonicalLoginName>,
+    unreachable: Vec<NonCanonicalAccount>,
 }
 
 /// Reads all accounts of format version 1. Returns a fault if one is damaged, or if two have the
@@ -169,7 +169,7 @@ fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
             }
         }
         if !LoginName::parse(login_name).is_ok_and(|it| it.as_str() == login_name) {
-            found.unreachable.push(AccountWithNonCanonicalLoginName {
+            found.unreachable.push(NonCanonicalAccount {
                 id: object.id,
                 login_name: login_name.to_owned(),
             });
@@ -222,7 +222,7 @@ fn copy(
 }
 
 /// Converts a row of format version 1 into an account and its password hash.
-fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredPasswordHash>), Fault> {
+fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash>), Fault> {
     const READING: &str = "reading an account";
     let row = FormatV1Account::decode(row).or_fault(READING)?;
     if row.id != key {
@@ -232,7 +232,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredPass
     let reading = || format!("{READING}, {id}");
     let verifier = match row.verifier.as_str() {
         "" => None,
-        text => Some(StoredPasswordHash::parse(text).or_fault(reading())?),
+        text => Some(StoredHash::parse(text).or_fault(reading())?),
     };
     let object = DirectoryObject {
         id,

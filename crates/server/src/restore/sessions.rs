@@ -5,14 +5,14 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{Time, end_sessions};
-use quorid_state::DirectoryStateStore;
+use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
 /// Number of tokens whose accounts share a transaction.
 const PAGE_TOKENS: usize = 1024;
 
 /// Ends the sessions, grants, remembered devices and password links of all accounts, and stores logout notices.
-pub(super) fn end_all(state: &DirectoryStateStore, now: Time) -> Result<(), Fault> {
+pub(super) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let mut cursor = None;
     loop {

@@ -13,10 +13,10 @@ use futures_util::{StreamExt as _, pin_mut};
 use quorid_directory::Time;
 use quorid_frontend::metrics::Metrics;
 use quorid_grpc::backup::parts;
-use quorid_node::{BackupError, RunningRaftNode, secrets::ADVICE};
+use quorid_node::{BackupError, RaftNode, secrets::ADVICE};
 use quorid_runtime::{
     atomic_file::{AtomicFileError, AtomicFileWriter},
-    seams::{Clock, ServerWorkExecutor},
+    seams::{Clock, Executor},
 };
 use quorid_storage::Fault;
 use tokio::time::sleep;
@@ -37,11 +37,11 @@ const ENDING: &str = ".backup";
 
 /// Task that makes the scheduled backups of this server.
 pub(super) struct ScheduledBackupTask {
-    pub(super) node: RunningRaftNode,
+    pub(super) node: RaftNode,
     pub(super) settings: ScheduledBackupSettings,
     pub(super) metrics: Arc<Metrics>,
     pub(super) clock: Arc<dyn Clock>,
-    pub(super) threads: Arc<dyn ServerWorkExecutor>,
+    pub(super) threads: Arc<dyn Executor>,
 }
 
 /// Reason why a scheduled backup failed.

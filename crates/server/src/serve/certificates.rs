@@ -4,10 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use quorid_net::{
-    named_server::ServerNameAndAddresses,
+    named_server::NamedServer,
     tls::{CertificateExpiryMonitor, ServerTls, TlsSetupError},
 };
-use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_runtime::seams::Executor;
 use quorid_storage::Fault;
 use tokio::{
     signal::unix::Signal,
@@ -25,9 +25,9 @@ const WARN: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone)]
 pub(super) struct CertificateReloader {
     pub(super) tls: Arc<ServerTls>,
-    pub(super) own: ServerNameAndAddresses,
+    pub(super) own: NamedServer,
     pub(super) expiry: CertificateExpiryMonitor,
-    pub(super) threads: Arc<dyn ServerWorkExecutor>,
+    pub(super) threads: Arc<dyn Executor>,
 }
 
 impl CertificateReloader {

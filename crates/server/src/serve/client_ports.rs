@@ -3,15 +3,15 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use axum::Router;
-use quorid_frontend::{SharedFrontendServices, metrics::Metrics};
+use quorid_frontend::{Frontend, metrics::Metrics};
 use quorid_ldap::LdapListenerSettings;
 use quorid_net::ports::{
     self, ConnectionSlotPool, ListeningPortConfig, PortProtocolConfig, ReverseProxyPortConfig,
     ReverseProxyPortSettings, ShutdownPhase,
 };
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
-    seams::{ConnectionListener, Network, ServerWorkExecutor},
+    revoked::RevocationList,
+    seams::{ConnectionListener, Executor, Network},
     source::IpNetwork,
 };
 use rustls::ServerConfig;
@@ -21,8 +21,8 @@ use tracing::info;
 /// Shared settings and state with which a server opens its ports for clients.
 pub(super) struct ClientPortOpener {
     pub(super) network: Arc<dyn Network>,
-    pub(super) threads: Arc<dyn ServerWorkExecutor>,
-    pub(super) revoked: CertificateRevocationList,
+    pub(super) threads: Arc<dyn Executor>,
+    pub(super) revoked: RevocationList,
     /// Networks of load balancers that send the client's address by the PROXY protocol.
     pub(super) balancers: Vec<IpNetwork>,
     pub(super) connections_max: usize,
@@ -61,7 +61,7 @@ impl ClientPortOpener {
         &self,
         settings: &LdapListenerSettings,
         tls: &watch::Receiver<Arc<ServerConfig>>,
-        frontend: &Arc<SharedFrontendServices>,
+        frontend: &Arc<Frontend>,
     ) -> anyhow::Result<Vec<JoinHandle<()>>> {
         let mut ports = Vec::new();
         for address in &settings.listen {

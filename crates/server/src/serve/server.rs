@@ -4,29 +4,27 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorid_directory::Revision;
-use quorid_frontend::{ClusterStatusReportCache, SharedFrontendServices, metrics::Metrics};
+use quorid_frontend::{Frontend, StatusCache, metrics::Metrics};
 use quorid_net::{
     ports::{
-        self, ConcurrentLargeResponseLimit, ConnectionSlotPool, ListeningPortConfig,
-        PortProtocolConfig, ShutdownPhase,
+        self, ConnectionSlotPool, LargeResponseLimit, ListeningPortConfig, PortProtocolConfig,
+        ShutdownPhase,
     },
     tls::ServerTls,
 };
-use quorid_node::{
-    ClusterNodeConfig, ObservedLeaderAndMembers, RunningRaftNode, StartingClusterNode, peer_port,
-};
+use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterNode, peer_port};
 use quorid_outbound::{
     logout_notices::LogoutNoticeSender,
     mail::{self, MailClient},
 };
-use quorid_passwords::PasswordHashThreadPool;
+use quorid_passwords::HashPool;
 use quorid_runtime::{
     audit::{AuditLine, AuditLineQueue},
-    seams::{CallerThreadExecutor, InjectedServerDependencies},
+    seams::{CallerThreadExecutor, Seams},
     traces::RequestTracer,
 };
 use quorid_service::DirectoryService;
-use quorid_storage::{Fault, RaftLogStorageOptions, StateStoreOptions};
+use quorid_storage::{Fault, LogOptions, StateStoreOptions};
 use quorid_web::Web;
 use tokio::{
     sync::watch,
@@ -41,7 +39,7 @@ use super::{
 };
 use crate::{
     config::ValidatedServerConfig,
-    routes::{self, LateInitializedHttpRouter},
+    routes::{self, LateRouter},
 };
 
 /// Time that open client connections get during a server's shutdown to end by themselves.
@@ -56,9 +54,9 @@ const COMPARE_INTERVAL: Duration = Duration::from_secs(10);
 const PEERS_SHARE: usize = 8;
 
 /// A running server: a member of its cluster with open ports.
-pub struct RunningQuoridServer {
+pub struct RunningServer {
     config: ValidatedServerConfig,
-    node: RunningRaftNode,
+    node: RaftNode,
     service: Arc<DirectoryService>,
     phase: watch::Sender<ShutdownPhase>,
     clients: JoinHandle<()>,
@@ -70,13 +68,13 @@ pub struct RunningQuoridServer {
     audit: Option<Arc<AuditLineQueue>>,
 }
 
-impl RunningQuoridServer {
+impl RunningServer {
     /// Starts a server: opens its ports, calls `opened`, joins or forms the cluster, and starts to
     /// serve clients. Waits for the other servers without a time limit.
     pub async fn start(
         config: ValidatedServerConfig,
         tls: &ServerTls,
-        outside: InjectedServerDependencies,
+        outside: Seams,
         opened: impl FnOnce(),
     ) -> anyhow::Result<Self> {
         let (client_listener, client_port) =
@@ -98,7 +96,7 @@ impl RunningQuoridServer {
                 metrics.traces_lost.clone(),
             )
         });
-        let InjectedServerDependencies {
+        let Seams {
             clock,
             entropy,
             network,
@@ -126,7 +124,7 @@ impl RunningQuoridServer {
             None => None,
         };
         let (phase, phases) = watch::channel(ShutdownPhase::Serving);
-        let door = LateInitializedHttpRouter::default();
+        let door = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
         let peers = ListeningPortConfig {
             name: "peer",
@@ -173,7 +171,7 @@ impl RunningQuoridServer {
         );
         opened();
 
-        let passwords = PasswordHashThreadPool::new(
+        let passwords = HashPool::new(
             config.password.clone(),
             Arc::clone(&entropy),
             Arc::clone(&threads),
@@ -198,7 +196,7 @@ impl RunningQuoridServer {
             Arc::clone(&clock),
             entropy,
         )
-        .audited(audit.clone());
+        .with_audit_log(audit.clone());
         let service = Arc::new(service);
         service.count_guesses();
         service.start_housekeeping();
@@ -218,7 +216,7 @@ impl RunningQuoridServer {
             let notices = mail::notices::run(Arc::downgrade(&service), client, service.revision());
             drop(threads.connection_runtime().spawn(notices));
         }
-        let frontend = Arc::new(SharedFrontendServices {
+        let frontend = Arc::new(Frontend {
             name: config.own.name.clone(),
             shared: config.shared(),
             console_address: config.console_address.clone(),
@@ -229,13 +227,13 @@ impl RunningQuoridServer {
             traces,
             expiry,
             phase: phases,
-            long_answers: ConcurrentLargeResponseLimit::default(),
+            long_answers: LargeResponseLimit::default(),
             started,
             backup_directory: config
                 .backup
                 .as_ref()
                 .map_or_else(String::new, |it| it.directory.display().to_string()),
-            servers: ClusterStatusReportCache::default(),
+            servers: StatusCache::default(),
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
@@ -299,7 +297,7 @@ impl RunningQuoridServer {
     /// Returns a channel with the leader and the members of the cluster, which is updated at each
     /// change.
     #[must_use]
-    pub fn cluster(&self) -> watch::Receiver<Arc<ObservedLeaderAndMembers>> {
+    pub fn cluster(&self) -> watch::Receiver<Arc<ObservedCluster>> {
         self.node.cluster()
     }
 
@@ -377,9 +375,9 @@ fn node_config(config: &ValidatedServerConfig) -> ClusterNodeConfig {
             checkpoint_bytes: config.checkpoint_bytes,
             compact_below_free_bytes: config.disk_reserve_bytes,
         },
-        log: RaftLogStorageOptions {
+        log: LogOptions {
             cache_bytes: bytes(config.log_cache_bytes),
-            ..RaftLogStorageOptions::default()
+            ..LogOptions::default()
         },
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorid_node::ObservedLeaderAndMembers;
+use quorid_node::ObservedCluster;
 use sd_notify::NotifyState;
 use tokio::{sync::watch, time::sleep};
 use tracing::warn;
@@ -38,7 +38,7 @@ pub(super) async fn keep_alive() {
 
 /// Reports the current leader of the cluster to the service manager as status text, until the
 /// server stops.
-pub(super) async fn follow(mut cluster: watch::Receiver<Arc<ObservedLeaderAndMembers>>) {
+pub(super) async fn follow(mut cluster: watch::Receiver<Arc<ObservedCluster>>) {
     loop {
         let status = status(&cluster.borrow_and_update());
         tell(&[NotifyState::Status(&status)]);
@@ -48,7 +48,7 @@ pub(super) async fn follow(mut cluster: watch::Receiver<Arc<ObservedLeaderAndMem
     }
 }
 
-fn status(cluster: &ObservedLeaderAndMembers) -> String {
+fn status(cluster: &ObservedCluster) -> String {
     let term = cluster.term;
     match cluster.leader_member() {
         Some(_) if cluster.leads() => format!("leads in term {term}"),

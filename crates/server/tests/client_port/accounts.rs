@@ -11,7 +11,7 @@ use quorid_api::proto::{
     accounts_client::AccountsClient, requests_client::RequestsClient,
     validate_request::Request as Change, validate_response::Result as Validated,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, Request, Streaming, client::Grpc, transport::Channel};
 use tonic_prost::ProstCodec;
 
@@ -33,7 +33,7 @@ fn create(login_name: &str) -> CreateAccountRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_is_answered_as_it_was_created() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = accounts(&server.connect_as_operator().await);
     let created = operator.create_account(create("ana")).await;
     let created = created.expect("created");
@@ -62,7 +62,7 @@ async fn an_account_is_answered_as_it_was_created() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validated_account_is_answered_as_it_would_be_and_not_created() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let channel = server.connect_as_operator().await;
     let mut client = RequestsClient::new(channel.clone());
     let mut validate = async |new| {
@@ -95,7 +95,7 @@ async fn a_validated_account_is_answered_as_it_would_be_and_not_created() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_with_the_etag_of_an_older_version_is_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = accounts(&server.connect_as_operator().await);
     let created = operator
         .create_account(create("ana"))
@@ -124,7 +124,7 @@ async fn an_update_with_the_etag_of_an_older_version_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_of_large_accounts_are_split_into_pages_within_the_message_limit() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = accounts(&server.connect_as_operator().await);
     create_long_accounts(&mut operator, 80).await;
     let (mut listed, mut pages, mut token) = (0, 0, String::new());
@@ -151,7 +151,7 @@ async fn lists_of_large_accounts_are_split_into_pages_within_the_message_limit()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_reads_no_pages_is_sent_no_more_of_them() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let channel = server.connect_as_operator().await;
     let mut operator = accounts(&channel);
     create_long_accounts(&mut operator, 4).await;
@@ -178,7 +178,7 @@ async fn a_client_that_reads_no_pages_is_sent_no_more_of_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_are_sent_pages_while_unauthenticated_clients_read_none() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     create_long_accounts(&mut accounts(&server.connect_as_operator().await), 4).await;
     let mut unread = Vec::new();
     // The server keeps at most eight unread pages for each client address.

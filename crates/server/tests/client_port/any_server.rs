@@ -18,7 +18,7 @@ use quorid_api::{
         schema_client::SchemaClient,
     },
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::{task::JoinSet, time::sleep};
 use tonic::{Code, Request, metadata::MetadataValue, transport::Channel};
 
@@ -70,7 +70,7 @@ fn guess(login_name: &str, password: &str) -> CheckPasswordRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
-    let [leader, follower, other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, follower, other] = TestServer::start_three(AccessMode::Closed).await;
     // A load balancer sends requests to the server that answers 200 on `/leader`.
     for (server, status) in [(&leader, "200"), (&follower, "503"), (&other, "503")] {
         let answer = server.get("/leader").await;
@@ -149,7 +149,7 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_that_does_not_lead() {
-    let [_leader, follower, _other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
     let channel = follower.connect_as_operator().await;
     let mut people = accounts(&channel);
     let mut groups = GroupsClient::new(channel.clone());
@@ -266,7 +266,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
-    let [leader, follower, _other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
     let mut operator = accounts(&follower.connect_as_operator().await);
     let mut ask = async |answer: &'static str| {
         let mut request = Request::new(creation("ana"));
@@ -281,7 +281,7 @@ async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_passwords_at_different_servers_are_counted_together() {
-    let [leader, one, other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, one, other] = TestServer::start_three(AccessMode::Closed).await;
     let mut operator = accounts(&one.connect_as_operator().await);
     operator
         .create_account(creation("ana"))
@@ -324,7 +324,7 @@ async fn create_all(mut server: AccountsClient<Channel>, writer: usize) -> usize
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_go_on_at_the_next_leader_while_the_old_one_is_stopped() {
-    let [leader, one, other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, one, other] = TestServer::start_three(AccessMode::Closed).await;
     let mut writers = JoinSet::new();
     for writer in 0..8 {
         let server = [&one, &other][writer % 2];
@@ -357,7 +357,7 @@ async fn requests_go_on_at_the_next_leader_while_the_old_one_is_stopped() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_whose_certificate_was_revoked_changes_nothing_at_a_server_that_is_behind() {
-    let [leader, follower, _other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
     let mut servers = cluster(&leader.connect_as_operator().await);
     for number in 0..10 {
         let name = format!("olga{number}");
@@ -394,7 +394,7 @@ async fn an_operator_whose_certificate_was_revoked_changes_nothing_at_a_server_t
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_without_a_majority_answers_no_quorum() {
-    let [leader, other, alone] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, other, alone] = TestServer::start_three(AccessMode::Closed).await;
     leader.server.stop().await.expect("stopped");
     other.server.stop().await.expect("stopped");
     let mut operator = accounts(&alone.connect_as_operator().await);

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     Account, AttributeEdit, CheckPasswordRequest, CreateAccountRequest, CreateGroupRequest, Group,
     UpdateAccountRequest, attribute_edit::Action, groups_client::GroupsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value, json};
 use tonic::{Code, Request};
 
@@ -67,7 +67,7 @@ async fn next(audit: &mut AuditLogTestReader, action: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut audit = server.audit();
     let first = audit.until(|line| line["action"] == "start").await;
     assert_eq!(first.len(), 1, "{first:?}");
@@ -146,7 +146,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_whose_client_gave_up_is_in_the_audit_log() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut audit = server.audit();
     let channel = server.connect_as_operator().await;
     let mut operator = accounts(&channel);

@@ -11,7 +11,7 @@ use quorid_api::proto::{
     ListAccountsRequest, ReadOptions, ReplaceServerRequest, UpdateAccountRequest,
 };
 use quorid_runtime::{
-    access::AnonymousAccessMode,
+    access::AccessMode,
     seams::{Clock as _, SystemClock},
 };
 use rustls::HandshakeKind;
@@ -57,7 +57,7 @@ fn create(login_name: &str, real_name: &str) -> CreateAccountRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_accounts_are_refused_and_the_server_goes_on() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let long = "x".repeat(5000);
     for name in ["", " ", "a/b", "bell\u{7}", long.as_str()] {
@@ -88,7 +88,7 @@ async fn bad_accounts_are_refused_and_the_server_goes_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_account_names_and_read_options_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     for name in ["", "ana", "accounts/ana", "accounts/1234"] {
         let get = GetAccountRequest {
@@ -118,7 +118,7 @@ async fn bad_account_names_and_read_options_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_pages_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let list = |page_size, page_token: &str| ListAccountsRequest {
         kinds: 0,
@@ -135,7 +135,7 @@ async fn bad_pages_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_changes_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let update = |etag: &str, mask: Option<&str>| UpdateAccountRequest {
         account: Some(Account {
@@ -157,7 +157,7 @@ async fn bad_changes_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_with_invalid_names_or_addresses_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = cluster(&server.connect_as_operator().await);
     let good = ("n2", "10.0.0.2:7400", "10.0.0.2:7401");
     for (name, client_address, peer_address) in [
@@ -208,7 +208,7 @@ async fn servers_with_invalid_names_or_addresses_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undecodable_and_oversized_messages_are_the_callers_error() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let channel = server.connect_without_certificate().await;
 
     let mut raw = tonic::client::Grpc::new(channel.clone());
@@ -252,7 +252,7 @@ async fn undecodable_and_oversized_messages_are_the_callers_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_and_foreign_certificates_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let foreign_ca = ClientPortTestCa::new();
     let foreign = foreign_ca.operator("root");
     let expired = server
@@ -278,7 +278,7 @@ async fn expired_and_foreign_certificates_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_resumed_tls_session_does_not_outlive_its_certificate() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let expiry = now() + Duration::from_secs(10);
     let files = server.ca.operator_until("brief", expiry);
     let config = client_config(&server.ca, Some(&files), b"http/1.1");

@@ -14,7 +14,7 @@ use quorid_api::proto::{
     groups_client::GroupsClient,
 };
 use quorid_directory::{Principal, Revision};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_service::ChangePageLimits;
 use tonic::{Code, Streaming, transport::Channel};
 
@@ -115,7 +115,7 @@ async fn history(channel: &Channel, name: &str) -> Vec<Change> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let (ana, ben, made) = story(&operator).await;
     set(&operator, "ana", "title", "Head").await; // An unchanged value creates no record in the history.
@@ -177,7 +177,7 @@ async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_history_is_read_in_pages() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let (ana, _, made) = story(&operator).await;
     let (mut seen, mut token) = (Vec::new(), String::new());
@@ -208,7 +208,7 @@ async fn a_history_is_read_in_pages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_reads_its_own_history_and_no_others() {
-    for access in [AnonymousAccessMode::Closed, AnonymousAccessMode::Open] {
+    for access in [AccessMode::Closed, AccessMode::Open] {
         let server = TestServer::start(access).await;
         let (operator, stranger) = (
             server.connect_as_operator().await,
@@ -264,7 +264,7 @@ async fn next(stream: &mut Streaming<WatchChangesResponse>) -> WatchChangesRespo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscriber_gets_each_change_once_from_its_start_revision() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let (_, _, made) = story(&operator).await;
     let oldest = WatchChangesRequest {
@@ -300,7 +300,7 @@ async fn a_subscriber_gets_each_change_once_from_its_start_revision() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_right_that_is_taken_away_ends_the_watch() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let (operator, stranger) = (
         server.connect_as_operator().await,
         server.connect_without_certificate().await,
@@ -347,7 +347,7 @@ async fn a_right_that_is_taken_away_ends_the_watch() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_soon_ends_change_streams_with_a_reason() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let mut stream = watch(&operator, WatchChangesRequest::default()).await;
     next(&mut stream).await;
@@ -375,7 +375,7 @@ fn undo(revision: u64) -> RevertChangeRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_can_be_reverted_by_those_with_the_right_to_the_opposite_one() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let (operator, stranger) = (
         server.connect_as_operator().await,
         server.connect_without_certificate().await,
@@ -412,7 +412,7 @@ async fn a_change_can_be_reverted_by_those_with_the_right_to_the_opposite_one() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn owners_cannot_revert_a_rename_where_they_cannot_rename() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let (operator, stranger) = (
         server.connect_as_operator().await,
         server.connect_without_certificate().await,
@@ -466,7 +466,7 @@ pub(crate) async fn create_without_password(operator: &Channel, login_name: &str
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_member() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let mut made = large_changes(&operator, 60).await;
 
@@ -488,7 +488,7 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_is_revertible_although_others_are_made_meanwhile() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     let (_, created) = create(&operator, "ana").await;
     let (service, mut caller) = (server.server.service(), operator_caller());

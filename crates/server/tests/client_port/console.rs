@@ -11,7 +11,7 @@ mod rights;
 use std::time::Duration;
 
 use quorid_api::proto::{Account, groups_client::GroupsClient};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::{
     io::AsyncReadExt as _,
     time::{sleep, timeout},
@@ -82,7 +82,7 @@ fn hidden<'a>(page: &'a str, name: &str) -> &'a str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_form_changes_only_the_fields_that_were_touched() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let cookie = log_in(&server, "sesame").await.expect("logged in");
     let page = server.get_with("/console", &[&cookie]).await;
@@ -115,7 +115,7 @@ async fn a_form_changes_only_the_fields_that_were_touched() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_is_valid_at_every_server_until_a_logout_or_disabled_account_at_one() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     create_ana(&servers[0]).await;
     assert_eq!(header(&servers[1].get("/").await, "location"), "/console");
     assert_eq!(log_in(&servers[1], "wrong").await, None);
@@ -176,7 +176,7 @@ async fn page_with(server: &TestServer, path: &str, cookie: &str, text: &str) ->
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_page_ends_with_its_session() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let cookie = log_in(&server, "sesame").await.expect("logged in");
     let page = server.get_with("/console", &[&cookie]).await;
@@ -203,7 +203,7 @@ async fn a_live_page_ends_with_its_session() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_finds_all_accounts_whose_names_begin_with_the_text() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let names: Vec<_> = (10..51).map(|number| format!("ben{number}")).collect();
     let mut operator = accounts(&server.connect_as_operator().await);
@@ -236,7 +236,7 @@ async fn a_search_finds_all_accounts_whose_names_begin_with_the_text() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_has_a_preview_and_creates_nothing_twice() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(server.connect_as_operator().await);
     // Only operators can assign POSIX numbers.
@@ -283,6 +283,6 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_can_be_switched_off() {
     let off = |settings: &mut quorid_server::config::ServerSettings| settings.console = Some(false);
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, off).await;
+    let server = TestServer::start_changed(AccessMode::Closed, off).await;
     assert_eq!(status(&server.get("/console").await), "404");
 }

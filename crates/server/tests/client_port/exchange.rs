@@ -11,7 +11,7 @@ use quorid_api::{
         requests_client::RequestsClient,
     },
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Code, Status, Streaming, transport::Channel};
@@ -120,7 +120,7 @@ fn login_name(answer: Result<Answered, Status>) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_of_many_requests_at_once_gets_its_own_answer() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut stream = RequestStreamTestClient::open(&server.connect_as_operator().await).await;
     for id in 1..=900 {
         stream.ask(id, create(&format!("user{id}")));
@@ -165,7 +165,7 @@ async fn each_of_many_requests_at_once_gets_its_own_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_ends_at_its_deadline_or_when_it_is_cancelled() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut stream =
         RequestStreamTestClient::open(&server.connect_without_certificate().await).await;
     stream.ask(1, wait());
@@ -194,7 +194,7 @@ async fn a_request_ends_at_its_deadline_or_when_it_is_cancelled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_beyond_the_limit_are_refused_and_cancelling_makes_room() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut stream = RequestStreamTestClient::open(&server.connect_as_operator().await).await;
     for id in 1..=UNDER_WAY_MAX {
         stream.ask(id, wait());
@@ -211,7 +211,7 @@ async fn requests_beyond_the_limit_are_refused_and_cancelling_makes_room() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_request_ends_the_stream_after_the_others_are_answered() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let channel = server.connect_without_certificate().await;
     let nothing = ExchangeRequest {
         id: 2,
@@ -253,7 +253,7 @@ async fn an_invalid_request_ends_the_stream_after_the_others_are_answered() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_refuses_long_pages() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let channel = server.connect_without_certificate().await;
     exchange(&channel, None, create("ana"))
         .await
@@ -282,7 +282,7 @@ async fn a_stream_refuses_long_pages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_ends_a_stream_with_an_error_that_allows_a_retry() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut stream =
         RequestStreamTestClient::open(&server.connect_without_certificate().await).await;
     stream.ask(1, create("ana"));
@@ -295,7 +295,7 @@ async fn a_shutdown_ends_a_stream_with_an_error_that_allows_a_retry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_without_a_certificate_has_at_most_two_streams() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let (channel, operator) = (
         server.connect_without_certificate().await,
         server.connect_as_operator().await,
@@ -325,7 +325,7 @@ async fn a_connection_without_a_certificate_has_at_most_two_streams() {
 /// limits how much it can send.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_reader_loses_nothing() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let channel = server.connect_without_certificate().await;
     let mut other = RequestStreamTestClient::open(&channel).await;
     let mut slow = RequestStreamTestClient::open(&channel).await;

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     Account, Attribute, CheckPasswordRequest, CreateAccountRequest, GetAccountRequest,
     accounts_client::AccountsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, with_login};
@@ -45,7 +45,7 @@ fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = accounts(&server.connect_as_operator().await);
     create(&mut operator, "ana", &[]).await;
     create(&mut operator, "dora", &[("disabled", "true")]).await;
@@ -70,7 +70,7 @@ async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_that_logged_in_keeps_working_while_others_guess() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create(
         &mut accounts(&server.connect_as_operator().await),
         "ana",

@@ -1,7 +1,7 @@
 //! Tests of the day of the last login: the logins that store it, and the callers that see it.
 
 use quorid_api::proto::{CheckPasswordRequest, GetAccountRequest, ListAccountsRequest};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
 use crate::{
@@ -33,7 +33,7 @@ async fn logged_in(channel: &Channel, login: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn logins_at_a_follower_are_stored_and_shown_to_staff_and_to_the_account_itself() {
-    let [leader, follower, _other] = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
     fill(&leader.connect_as_operator().await).await;
     let channel = leader.connect_without_certificate().await;
 

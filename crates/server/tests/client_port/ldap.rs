@@ -24,7 +24,7 @@ use quorid_api::proto::{
     CreateTokenRequest, RevokeTokensRequest, revoke_tokens_request::Tokens as Revoked,
     tokens_client::TokensClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::net::TcpStream;
 
 use self::client::{LdapTestClient, filled, search, values};
@@ -36,7 +36,7 @@ const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_binds_with_a_token_in_place_of_its_password() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     filled(&servers[0]).await;
     let operator = servers[1].connect_as_operator().await;
     let mut tokens = TokensClient::new(operator);
@@ -78,7 +78,7 @@ async fn a_program_binds_with_a_token_in_place_of_its_password() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_clients_that_log_in_can_read() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     filled(&server).await;
     let mut client = LdapTestClient::stranger(&server).await;
     let asked = client.search(LDAP_BASE, "(uid=ana)").await;
@@ -130,7 +130,7 @@ async fn only_clients_that_log_in_can_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_find_the_expected_entries() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut client = filled(&server).await;
     for (filter, expected) in [
         (
@@ -208,7 +208,7 @@ async fn filters_find_the_expected_entries() {
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_are_added_changed_renamed_and_deleted() {
     use LdapModifyType::{Add, Delete, Replace};
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let ok = LdapResultCode::Success;
     for (dn, changes, expected) in [
@@ -334,7 +334,7 @@ async fn entries_are_added_changed_renamed_and_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_password_replaces_the_old_one_at_every_server_at_once() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     filled(&servers[0]).await;
     let mut own = LdapTestClient::stranger(&servers[1]).await;
     let (mut old, ok) = ("sesame".to_owned(), LdapResultCode::Success);
@@ -383,7 +383,7 @@ async fn read_in_pages(client: &mut LdapTestClient, size: i64) -> (Vec<String>, 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_have_every_entry_once_and_size_limits_are_reported() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     for (size, expected) in [(5, 2), (2, 5), (1, 9)] {
         let (mut seen, pages) = read_in_pages(&mut operator, size).await;
@@ -418,7 +418,7 @@ async fn pages_have_every_entry_once_and_size_limits_are_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn passwords_need_tls_and_start_tls_gives_it() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     filled(&server).await;
     let stream = TcpStream::connect(&server.ldap).await.expect("connected");
     let mut client = LdapTestClient::new(stream);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use quorid_api::proto::GetClusterRequest;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use crate::support::{TestServer, cluster};
 
@@ -20,7 +20,7 @@ fn metrics(text: &str) -> BTreeSet<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_dashboard_and_documentation_name_metrics_that_a_server_has() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     // The server lists a counter with labels only after its first count, so the test makes a
     // request.
     let mut asking = cluster(&server.connect_without_certificate().await);

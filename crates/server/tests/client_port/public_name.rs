@@ -3,7 +3,7 @@
 
 use std::{fs, io, net::SocketAddr, sync::Arc};
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 use tokio::{
@@ -85,7 +85,7 @@ pub(crate) fn written(request: &str, headers: &[&str], body: &str) -> String {
 }
 
 async fn start_behind_proxy() -> (TestServer, String) {
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         settings.http_proxies = Some(vec![PROXY.to_owned()]);
     });
     let server = server.await;
@@ -185,7 +185,7 @@ async fn browsers_get_the_public_certificate_by_its_name_and_others_that_of_the_
     let [cert, key] = ["public.crt", "public.key"].map(|name| folder.path().join(name));
     fs::write(&cert, public.cert.pem()).expect("written");
     fs::write(&key, public.signing_key.serialize_pem()).expect("written");
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         settings.tls.public_cert = Some(cert.clone());
         settings.tls.public_key = Some(key.clone());
     });

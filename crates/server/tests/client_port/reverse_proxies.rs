@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use rustls_pki_types::CertificateDer;
 use tempfile::TempDir;
 use tokio::{
@@ -118,7 +118,7 @@ fn configuration(below: &str, replacements: Vec<(String, String)>) -> String {
 async fn log_in_through(
     start: impl FnOnce(&ReverseProxyTestFixture, Vec<(String, String)>) -> Command,
 ) {
-    let servers = TestServer::start_three_changed(AnonymousAccessMode::Closed, |settings| {
+    let servers = TestServer::start_three_changed(AccessMode::Closed, |settings| {
         settings.http_proxies = Some(vec![PROXY.to_owned()]);
     });
     let servers = servers.await;

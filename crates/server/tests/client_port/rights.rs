@@ -11,7 +11,7 @@ use quorid_api::proto::{
     CreateGroupRequest, DeleteAccountRequest, GetAccountRequest, Group, ListAccountsRequest,
     UpdateAccountRequest, attribute_edit::Action, groups_client::GroupsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, Status, transport::Channel};
 
 use self::asking::{AuthorizationTestGrpcClient, TestGrpcCallMode};
@@ -226,7 +226,7 @@ async fn fill_deleted(operator: &Channel, number: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_call_is_allowed_as_in_the_table() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let (operator, stranger) = (
         server.connect_as_operator().await,
         server.connect_without_certificate().await,
@@ -277,7 +277,7 @@ async fn every_call_is_allowed_as_in_the_table() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_missing() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_operator().await).await;
     let stranger = server.connect_without_certificate().await;
     let mut groups = GroupsClient::new(stranger);
@@ -304,7 +304,7 @@ async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_miss
 
 #[tokio::test(flavor = "multi_thread")]
 async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let (operator, stranger) = (
         server.connect_as_operator().await,
         server.connect_without_certificate().await,
@@ -371,7 +371,7 @@ fn the_table_has_every_call_of_the_api() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn staff_attributes_are_shown_to_staff_and_to_the_account_itself() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     fill(&operator).await;
     let numbered = UpdateAccountRequest {

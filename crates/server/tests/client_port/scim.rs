@@ -13,7 +13,7 @@ use quorid_api::proto::{
     groups_client::GroupsClient, schema_client::SchemaClient, tokens_client::TokensClient,
 };
 use quorid_net::tls::ServerTlsFilePaths;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use crate::{
@@ -183,7 +183,7 @@ async fn with_program(servers: &[TestServer]) -> String {
 /// Sends the SCIM requests in a text and checks the responses. A blank line separates the blocks. The last line of a
 /// block has the expected response.
 async fn tell(story: &str) {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     let token = with_program(&servers).await;
     let mut client = ScimTestClient::with_token(&servers, &token);
     let mut names: HashMap<String, String> = HashMap::new();
@@ -265,7 +265,7 @@ async fn filled(client: &mut ScimTestClient<'_>) -> [String; 4] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let [ana, _, staff, all] = filled(&mut client).await;
     for (path, filter, expected) in [
@@ -367,7 +367,7 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn attributes_of_the_site_are_in_an_extension_under_their_own_names() {
     const BADGE: &str = "urn:ietf:params:scim:schemas:extension:quorid:2.0:User:badge_number";
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let badge = AddAttributeRequest {
         attribute: Some(AttributeDefinition {
             name: "badge_number".to_owned(),

@@ -7,7 +7,7 @@ use quorid_api::proto::{
     Account, CreateAccountRequest, GetClusterRequest, GetServerRequest, ListAccountsRequest,
     RemoveServerRequest, WatchClusterRequest,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 use tonic_reflection::pb::v1::{
@@ -19,7 +19,7 @@ use crate::support::{TestServer, accounts, cluster, refusal, revision};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anyone_sees_the_cluster_and_operators_see_its_digest() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut stranger = cluster(&server.connect_without_certificate().await);
     let mut operator = cluster(&server.connect_as_operator().await);
     let view = stranger
@@ -70,7 +70,7 @@ async fn anyone_sees_the_cluster_and_operators_see_its_digest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_are_listed_in_pages() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let mut created = Vec::new();
     for n in 0..5 {
@@ -122,7 +122,7 @@ async fn accounts_are_listed_in_pages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_checks_and_reflection_work() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let channel = server.connect_without_certificate().await;
     let mut health = HealthClient::new(channel.clone());
     for service in ["", "quorid.v1.Accounts"] {
@@ -179,7 +179,7 @@ async fn described(
 /// The tool grpcurl uses server reflection to print the details of errors.
 #[tokio::test(flavor = "multi_thread")]
 async fn reflection_describes_the_details_of_errors() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut reflection = ServerReflectionClient::new(server.connect_without_certificate().await);
     for detail in ["google.rpc.ErrorInfo", "google.rpc.RetryInfo"] {
         let mut asked = vec![MessageRequest::FileContainingSymbol(detail.to_owned())];
@@ -203,7 +203,7 @@ async fn reflection_describes_the_details_of_errors() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_reports_health_readiness_and_metrics() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut stranger = accounts(&server.connect_without_certificate().await);
     refusal(stranger.list_accounts(ListAccountsRequest::default()).await);
     let table = [
@@ -230,7 +230,7 @@ async fn http_reports_health_readiness_and_metrics() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_soon_ends_watches_with_a_reason() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let channel = server.connect_without_certificate().await;
     let watch = cluster(&channel)
         .watch_cluster(WatchClusterRequest {})

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     schema_client::SchemaClient,
 };
 use quorid_directory::FeatureLevel;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
 use crate::{
@@ -63,7 +63,7 @@ async fn an_attribute_keeps_its_values_when_an_upgrade_brings_a_built_in_one_of_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_ldap_and_scim_a_name_means_the_attribute_of_the_site() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let operator = servers[0].connect_as_operator().await;
     accounts(&operator)
         .create_account(person("ana", ""))

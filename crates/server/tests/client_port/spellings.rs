@@ -38,7 +38,10 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
         ("ipek@example.org", "ben"),
     ] {
         assert_eq!(resolve(typed).await, owner.to_lowercase());
-        let mail = service.forgotten(&caller, typed).await.expect("read");
+        let mail = service
+            .create_reset_mail(&caller, typed)
+            .await
+            .expect("read");
         assert_eq!(mail.expect("a link").login_name, owner.to_lowercase());
     }
     // Separate counts of wrong passwords would reveal that the address is unknown.

@@ -14,7 +14,7 @@ use quorid_api::proto::{
     Account, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest, GetAccountRequest,
     ListAccountsRequest, UpdateAccountRequest, accounts_client::AccountsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Request, Response, Status, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, request_id, revision, with_login};
@@ -47,9 +47,9 @@ async fn tell(story: &str) {
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
     let (access, self_rename) = match lines.next() {
-        Some("access closed") => (AnonymousAccessMode::Closed, false),
-        Some("access closed, self_rename") => (AnonymousAccessMode::Closed, true),
-        Some("access open") => (AnonymousAccessMode::Open, false),
+        Some("access closed") => (AccessMode::Closed, false),
+        Some("access closed, self_rename") => (AccessMode::Closed, true),
+        Some("access open") => (AccessMode::Open, false),
         other => panic!("a story begins with its access: {other:?}"),
     };
     let server = TestServer::start_with(access, self_rename).await;

@@ -22,16 +22,16 @@ use quorid_api::proto::{
 };
 use quorid_directory::{ClientAddress, CommonName, FeatureLevel, RequestId, Revision, Time};
 use quorid_net::{
-    named_server::ServerNameAndAddresses,
+    named_server::NamedServer,
     tls::{ServerTls, ServerTlsFilePaths},
 };
 use quorid_node::RaftTimingPreset;
 use quorid_runtime::{
-    access::AnonymousAccessMode,
+    access::AccessMode,
     audit::AuditLogDestination,
     seams::{
-        BoxFuture, BoxedIo, Clock, ConnectionListener, InjectedServerDependencies, Network,
-        SystemClock, SystemRandomByteSource, SystemThreadExecutor, TcpNetwork,
+        BoxFuture, BoxedIo, Clock, ConnectionListener, Network, Seams, SystemClock,
+        SystemThreadExecutor, TcpNetwork, ThreadRandom,
     },
 };
 use quorid_server::{
@@ -39,10 +39,10 @@ use quorid_server::{
         LdapConfigSection, PasswordConfigSection, ServerSettings, TlsConfigSection,
         ValidatedServerConfig,
     },
-    serve::RunningQuoridServer,
+    serve::RunningServer,
 };
-use quorid_service::{ForwardOrRefusePolicy, RequestingClient};
-use quorid_storage::{DataDirectory, DataDirectoryError};
+use quorid_service::{Caller, IfNotLeader};
+use quorid_storage::{DataDirError, DataDirectory};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _};
 use serde_json::Value;
@@ -125,24 +125,24 @@ pub(crate) struct TestServer {
     pub(crate) ldap: String,
     /// Address of the test server's port for reverse proxies.
     pub(crate) http: String,
-    pub(crate) server: RunningQuoridServer,
+    pub(crate) server: RunningServer,
     pub(crate) clock: Arc<TestClock>,
 }
 
 impl TestServer {
-    pub(crate) async fn start(access: AnonymousAccessMode) -> Self {
+    pub(crate) async fn start(access: AccessMode) -> Self {
         Self::start_with(access, false).await
     }
 
     /// Starts a test server. `self_rename` allows accounts without a role to change their own login names.
-    pub(crate) async fn start_with(access: AnonymousAccessMode, self_rename: bool) -> Self {
+    pub(crate) async fn start_with(access: AccessMode, self_rename: bool) -> Self {
         let change = |settings: &mut ServerSettings| settings.self_rename = Some(self_rename);
         Self::start_changed(access, change).await
     }
 
     /// Starts a test server after the function `change` has changed its settings.
     pub(crate) async fn start_changed(
-        access: AnonymousAccessMode,
+        access: AccessMode,
         change: impl Fn(&mut ServerSettings),
     ) -> Self {
         let [server] = start_servers(access, change, FeatureLevel::SUPPORTED).await;
@@ -151,7 +151,7 @@ impl TestServer {
 
     /// Starts a test server that supports no higher feature level than this one, like an older version.
     pub(crate) async fn start_at_level(level: FeatureLevel) -> Self {
-        let [server] = start_servers(AnonymousAccessMode::Closed, |_| {}, level).await;
+        let [server] = start_servers(AccessMode::Closed, |_| {}, level).await;
         server
     }
 
@@ -162,7 +162,7 @@ impl TestServer {
     }
 
     /// Like [`Self::upgraded`], and calls `meanwhile` while the server is stopped.
-    pub(crate) async fn restarted(self, meanwhile: impl FnOnce(&ServerNameAndAddresses)) -> Self {
+    pub(crate) async fn restarted(self, meanwhile: impl FnOnce(&NamedServer)) -> Self {
         let state = Arc::clone(&self.server.cluster().borrow());
         let members = [state.leader_member().expect("a leader").server.clone()];
         self.server.stop().await.expect("stopped");
@@ -170,7 +170,7 @@ impl TestServer {
         let (own, network) = (&members[0], Arc::new(PreboundPortsTestNetwork::default()));
         network.hold_at(&own.peer_address).await;
         network.hold_at(&own.client_address).await;
-        let settings = (AnonymousAccessMode::Closed, |_: &mut ServerSettings| {});
+        let settings = (AccessMode::Closed, |_: &mut ServerSettings| {});
         let (outside, level) = ((network, Arc::clone(&self.clock)), FeatureLevel::SUPPORTED);
         let server = start_server(settings, &self.ca, outside, own, &members, level).await;
         let mut cluster = server.cluster();
@@ -180,13 +180,13 @@ impl TestServer {
     }
 
     /// Starts a cluster of three servers, and returns the leader first.
-    pub(crate) async fn start_three(access: AnonymousAccessMode) -> [Self; 3] {
+    pub(crate) async fn start_three(access: AccessMode) -> [Self; 3] {
         Self::start_three_changed(access, |_| {}).await
     }
 
     /// Starts a cluster of three servers after `change` has changed the settings of each. Returns the leader first.
     pub(crate) async fn start_three_changed(
-        access: AnonymousAccessMode,
+        access: AccessMode,
         change: impl Fn(&mut ServerSettings),
     ) -> [Self; 3] {
         let mut servers = start_servers(access, change, FeatureLevel::SUPPORTED).await;
@@ -358,7 +358,7 @@ impl AuditLogTestReader {
 
 /// Starts the servers of one test cluster, and waits until all of them know the same leader.
 pub(crate) async fn start_servers<const N: usize>(
-    access: AnonymousAccessMode,
+    access: AccessMode,
     change: impl Fn(&mut ServerSettings),
     supports: FeatureLevel,
 ) -> [TestServer; N] {
@@ -368,7 +368,7 @@ pub(crate) async fn start_servers<const N: usize>(
     let (mut members, mut others) = (Vec::new(), Vec::new());
     for number in 1..=N {
         others.push((network.hold().await, network.hold().await));
-        members.push(ServerNameAndAddresses {
+        members.push(NamedServer {
             name: format!("n{number}"),
             peer_address: network.hold().await,
             client_address: network.hold().await,
@@ -407,13 +407,13 @@ pub(crate) async fn start_servers<const N: usize>(
 }
 
 async fn start_server(
-    (access, change): (AnonymousAccessMode, impl Fn(&mut ServerSettings)),
+    (access, change): (AccessMode, impl Fn(&mut ServerSettings)),
     ca: &ClientPortTestCa,
     (network, clock): (Arc<PreboundPortsTestNetwork>, Arc<TestClock>),
-    own: &ServerNameAndAddresses,
-    members: &[ServerNameAndAddresses],
+    own: &NamedServer,
+    members: &[NamedServer],
     supports: FeatureLevel,
-) -> RunningQuoridServer {
+) -> RunningServer {
     let tls = ca.server(&own.name);
     let mut settings = ServerSettings {
         name: Some(own.name.clone()),
@@ -443,15 +443,15 @@ async fn start_server(
     let mut config = ValidatedServerConfig::from_settings(settings).expect("configuration");
     config.supports = supports;
     let tls = ServerTls::load(&config.tls).expect("certificates");
-    let outside = InjectedServerDependencies {
+    let outside = Seams {
         disk: Arc::new(open_when_unlocked(&config).await),
         network,
         clock,
-        entropy: Arc::new(SystemRandomByteSource),
+        entropy: Arc::new(ThreadRandom),
         threads: Arc::new(SystemThreadExecutor::start(1).expect("threads")),
         public_authorities: Vec::new(),
     };
-    let server = RunningQuoridServer::start(config, &tls, outside, || {}).await;
+    let server = RunningServer::start(config, &tls, outside, || {}).await;
     server.expect("started")
 }
 
@@ -460,7 +460,7 @@ async fn open_when_unlocked(config: &ValidatedServerConfig) -> DataDirectory {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         match DataDirectory::open(&config.data_dir) {
-            Err(DataDirectoryError::Locked { .. }) if Instant::now() < deadline => {
+            Err(DataDirError::Locked { .. }) if Instant::now() < deadline => {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
             opened => return opened.expect("directory"),
@@ -602,14 +602,14 @@ pub(crate) fn outcome(answer: ExchangeResponse) -> Result<Answered, Status> {
 }
 
 /// An operator who calls the service directly.
-pub(crate) fn operator_caller() -> RequestingClient {
-    RequestingClient {
+pub(crate) fn operator_caller() -> Caller {
+    Caller {
         address: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
         operator: Some(CommonName::of_certificate("olga")),
         certificate: None,
         login: None,
         principal: None,
-        if_not_leader: ForwardOrRefusePolicy::Forward,
+        if_not_leader: IfNotLeader::Forward,
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,

@@ -4,7 +4,7 @@ use quorid_api::proto::{
     Account, CreateAccountRequest, CreateTokenRequest, GetAccountRequest, ListTokensRequest,
     RevokeTokensRequest, revoke_tokens_request::Tokens as Revoked, tokens_client::TokensClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, Request, transport::Channel};
 
 use crate::support::{TestServer, accounts, refusal, request_id, with_login};
@@ -74,7 +74,7 @@ fn revocation(id: &str) -> RevokeTokensRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_valid_at_every_server_until_it_is_revoked_at_one() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     let operator = with_gitea(&servers[1]).await;
     for round in 0..10 {
         let (id, text) = create(&operator, "read").await;
@@ -104,7 +104,7 @@ async fn a_token_is_valid_at_every_server_until_it_is_revoked_at_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_limited_by_its_scope_and_by_its_account() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = with_gitea(&server).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let described = || quorid_api::proto::UpdateAccountRequest {
@@ -146,7 +146,7 @@ async fn a_token_is_limited_by_its_scope_and_by_its_account() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_with_the_same_secret_gets_the_same_token() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = with_gitea(&server).await;
     let mut tokens = tokens(&operator);
     let asked = CreateTokenRequest {
@@ -183,7 +183,7 @@ async fn a_retry_with_the_same_secret_gets_the_same_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_that_revokes_itself_gets_the_same_answer_for_a_retry() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = with_gitea(&server).await;
     let (id, text) = create(&operator, "write").await;
     let mut client = tokens(&server.connect_without_certificate().await);
@@ -198,7 +198,7 @@ async fn a_token_that_revokes_itself_gets_the_same_answer_for_a_retry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut audit = server.audit();
     let operator = with_gitea(&server).await;
     let (id, text) = create(&operator, "write").await;
@@ -251,7 +251,7 @@ async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_tokens_are_limited_by_address_and_valid_ones_still_work() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = with_gitea(&server).await;
     let (_, right) = create(&operator, "read").await;
     let mut client = accounts(&server.connect_without_certificate().await);

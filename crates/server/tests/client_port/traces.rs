@@ -5,7 +5,7 @@ use std::time::Duration;
 use prost::Message as _;
 use quorid_api::proto::{Account, CreateAccountRequest, GetAccountRequest};
 use quorid_runtime::{
-    access::AnonymousAccessMode,
+    access::AccessMode,
     traces::proto::{ExportTraceServiceRequest, Span},
 };
 use tokio::{
@@ -84,7 +84,7 @@ fn create(login_name: &str, flags: &str) -> Request<CreateAccountRequest> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_spans_of_a_create_are_part_of_the_trace_of_its_client() {
     let (url, mut spans) = collector().await;
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         settings.trace_collector = Some(url.clone());
     });
     let server = server.await;
@@ -157,7 +157,7 @@ async fn requests_are_answered_while_the_collector_hangs() {
             held.push(stream);
         }
     });
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         settings.trace_collector = Some(url.clone());
     });
     let server = server.await;

@@ -1,12 +1,10 @@
 //! Audit lines for logins.
 
-use quorid_directory::{
-    ChangeAuthor, DirectoryObject, DirectoryObjectReader as _, Principal, TokenId,
-};
+use quorid_directory::{ChangeAuthor, DirectoryObject, ObjectView as _, Principal, TokenId};
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
-use super::{about, selector_line};
-use crate::{DirectoryService, RequestingClient, ServiceError, guard::LoginAttempt};
+use super::{object_line, selector_line};
+use crate::{Caller, DirectoryService, ServiceError, guard::LoginAttempt};
 
 impl DirectoryService {
     /// Writes the outcome of a login to the audit log.
@@ -22,16 +20,11 @@ impl DirectoryService {
     }
 
     /// Writes a login to the audit log that was refused for its second factor, or for the lack of one.
-    pub fn login_refused(
-        &self,
-        caller: &RequestingClient,
-        account: &DirectoryObject,
-        reason: &str,
-    ) {
+    pub fn login_refused(&self, caller: &Caller, account: &DirectoryObject, reason: &str) {
         let mut line = AuditLine {
             action: "login",
             address: caller.address.to_string(),
-            ..about(account)
+            ..object_line(account)
         };
         line.set_reason(reason);
         self.login_noted(Some(line), false);
@@ -41,7 +34,7 @@ impl DirectoryService {
     pub(crate) fn login_line(&self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
         self.audit.as_ref()?;
         let mut line = match attempt.account {
-            Some(account) => about(account),
+            Some(account) => object_line(account),
             None => selector_line(attempt.named),
         };
         line.action = "login";
@@ -56,7 +49,7 @@ impl DirectoryService {
     /// recently.
     pub(crate) fn known_login_line(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
     ) -> Result<Option<AuditLine>, ServiceError> {
         if self.audit.is_none() {
@@ -76,16 +69,12 @@ impl DirectoryService {
             },
             token: by.token,
             token_label: by.token_label,
-            ..account.as_ref().map(about).unwrap_or_default()
+            ..account.as_ref().map(object_line).unwrap_or_default()
         }))
     }
 
     /// Creates the audit line for a login with an invalid token.
-    pub(crate) fn token_line(
-        &self,
-        caller: &RequestingClient,
-        token: TokenId,
-    ) -> Option<AuditLine> {
+    pub(crate) fn token_line(&self, caller: &Caller, token: TokenId) -> Option<AuditLine> {
         self.audit.as_ref()?;
         Some(AuditLine {
             action: "login",

@@ -4,8 +4,7 @@
 //! Adding a factor, or logging in with one, together with the receipt confirms the account's factors.
 
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, LoginRequirement, ObjectId, Revision,
-    has_confirmed_factor,
+    LoginRequirement, ObjectId, ObjectView as _, Revision, StateView as _, has_confirmed_factor,
 };
 use zeroize::Zeroizing;
 

@@ -1,9 +1,9 @@
 //! Adding second factors to the account of the person who is logged in.
 
 use quorid_directory::{
-    DirectoryStateReader as _, FeatureLevel, NewSecondFactor, ObjectOrDirectoryChangeSummary,
-    Operation, REAL_NAME, SecondFactorCredential, SecondFactorKind, TokenId, TokenLabel,
-    TokenSecretDigest, check_factor_change, has_second_factor,
+    Effect, FactorCredential, FeatureLevel, NewSecondFactor, Operation, REAL_NAME,
+    SecondFactorKind, StateView as _, TokenId, TokenLabel, TokenSecretDigest, check_factor_change,
+    has_second_factor,
 };
 use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
 use zeroize::Zeroizing;
@@ -13,7 +13,7 @@ use super::{
     login::passkey_verifiers,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{DirectoryService, RequestingClient, WebConsoleUser};
+use crate::{Caller, DirectoryService, SessionUser};
 
 /// Purpose under which the seeds of authenticator apps are encrypted with the cluster secret.
 pub(super) const TOTP_SEED: &str = "totp seed";
@@ -37,7 +37,7 @@ pub struct TotpEnrolment {
 impl DirectoryService {
     /// Whether the person's login is recent and strong enough to begin a change of their second factors.
     #[must_use]
-    pub fn may_begin_factor_change(&self, user: &WebConsoleUser) -> bool {
+    pub fn may_begin_factor_change(&self, user: &SessionUser) -> bool {
         let ends = self.clock.now().after(ENROLMENT_MS);
         check_factor_change(&user.account, (user.logged_in, user.login), ends).is_ok()
     }
@@ -46,7 +46,7 @@ impl DirectoryService {
     /// person's app may have it already.
     pub fn begin_totp_enrolment(
         &self,
-        user: &WebConsoleUser,
+        user: &SessionUser,
         sealed: Option<&str>,
     ) -> Result<TotpEnrolment, SecondFactorError> {
         let earlier = sealed.and_then(|sealed| self.open_seed(user, sealed).ok());
@@ -64,11 +64,7 @@ impl DirectoryService {
         })
     }
 
-    fn open_seed(
-        &self,
-        user: &WebConsoleUser,
-        sealed: &str,
-    ) -> Result<TotpSeed, SecondFactorError> {
+    fn open_seed(&self, user: &SessionUser, sealed: &str) -> Result<TotpSeed, SecondFactorError> {
         let seed = self.open_enrolment(SecondFactorStep::TotpEnrolment, user, sealed)?;
         let seed = seed.as_slice().try_into();
         Ok(TotpSeed::new(seed.or(Err(SecondFactorError::Expired))?))
@@ -77,7 +73,7 @@ impl DirectoryService {
     fn open_enrolment(
         &self,
         step: SecondFactorStep,
-        user: &WebConsoleUser,
+        user: &SessionUser,
         sealed: &str,
     ) -> Result<Zeroizing<Vec<u8>>, SecondFactorError> {
         let state = self.open_step(step, sealed)?;
@@ -90,8 +86,8 @@ impl DirectoryService {
     /// Adds an authenticator app if `code` is its current code. Returns recovery codes if it is the first second factor.
     pub async fn add_totp(
         &self,
-        caller: &RequestingClient,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        user: &SessionUser,
         sealed: &str,
         code: &str,
         receipt: &str,
@@ -105,11 +101,11 @@ impl DirectoryService {
             kind: SecondFactorKind::Totp,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(*secret.derive(TOTP_SEED, seed.expose())),
-            credential: SecondFactorCredential {
+            credential: FactorCredential {
                 verifier: secret.wrap(TOTP_SEED, self.random_bytes(), seed.expose()),
                 next_step: step + 1,
                 is_unconfirmed: self.lacks_receipt(user, receipt)?,
-                ..SecondFactorCredential::default()
+                ..FactorCredential::default()
             },
         };
         self.add_factor(caller, user, Some(factor)).await
@@ -118,7 +114,7 @@ impl DirectoryService {
     /// Creates the request to a browser to make a passkey for the person. Also returns the address at which it works.
     pub fn begin_passkey_enrolment(
         &self,
-        user: &WebConsoleUser,
+        user: &SessionUser,
     ) -> Result<(PasskeyPrompt, String), SecondFactorError> {
         let account = &user.account;
         let owner = PasskeyOwner {
@@ -140,8 +136,8 @@ impl DirectoryService {
     /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second factor.
     pub async fn add_passkey(
         &self,
-        caller: &RequestingClient,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        user: &SessionUser,
         label: TokenLabel,
         (challenge, response): (&str, &str),
         receipt: &str,
@@ -154,23 +150,19 @@ impl DirectoryService {
             kind: SecondFactorKind::Passkey,
             label,
             digest: TokenSecretDigest::from_bytes(passkey.id_digest),
-            credential: SecondFactorCredential {
+            credential: FactorCredential {
                 verifier: passkey.stored,
                 sign_count: passkey.sign_count,
                 is_synced: passkey.is_synced,
                 is_unconfirmed: self.lacks_receipt(user, receipt)?,
-                ..SecondFactorCredential::default()
+                ..FactorCredential::default()
             },
         };
         self.add_factor(caller, user, Some(factor)).await
     }
 
     /// Whether a new factor must be marked as added without a password link.
-    fn lacks_receipt(
-        &self,
-        user: &WebConsoleUser,
-        receipt: &str,
-    ) -> Result<bool, SecondFactorError> {
+    fn lacks_receipt(&self, user: &SessionUser, receipt: &str) -> Result<bool, SecondFactorError> {
         let level = self.node.read()?.level()?;
         Ok(level >= FeatureLevel::CONFIRMED_FACTORS
             && !self.is_receipt_of(receipt, &user.account.id)?)
@@ -179,8 +171,8 @@ impl DirectoryService {
     /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.
     pub async fn renew_recovery_codes(
         &self,
-        caller: &RequestingClient,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        user: &SessionUser,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         self.add_factor(caller, user, None).await
     }
@@ -188,8 +180,8 @@ impl DirectoryService {
     /// Adds a second factor. New recovery codes come with the first factor, or alone if `factor` is `None`.
     async fn add_factor(
         &self,
-        caller: &RequestingClient,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        user: &SessionUser,
         factor: Option<NewSecondFactor>,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let count = match factor.is_some() && has_second_factor(&user.account) {
@@ -204,13 +196,14 @@ impl DirectoryService {
             kind: SecondFactorKind::RecoveryCode,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(code.digest(user.account.id.as_bytes())),
-            credential: SecondFactorCredential::default(),
+            credential: FactorCredential::default(),
         });
         let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
         let principal = self.authenticate(caller).await?;
         let added = self.propose_any(caller, principal, None, operation).await?;
         // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
-        let is_stored = matches!(added.effect, ObjectOrDirectoryChangeSummary::Object(change) if change.version == added.revision);
+        let is_stored =
+            matches!(added.effect, Effect::Object(change) if change.version == added.revision);
         let codes = codes.iter().filter(|_| is_stored);
         Ok(codes.map(RecoveryCode::text).collect())
     }

@@ -1,11 +1,10 @@
 //! Logins in a browser: by password, by password and second factor, or by a passkey alone.
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, DirectoryObjectReader as _, DirectorySetting,
-    DirectoryStateReader as _, FeatureLevel, LoginRequirement, NewTokenSpec, ObjectId,
-    ObjectSelector, Operation, PresentedToken, Principal, Rejection, SecondFactorKind,
-    SecondFactorLogin, SecondFactorProof, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    has_second_factor,
+    AccountToken, DirectoryObject, DirectorySetting, FeatureLevel, LoginRequirement, NewTokenSpec,
+    ObjectId, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Rejection,
+    SecondFactorKind, SecondFactorLogin, SecondFactorProof, StateView as _, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, has_second_factor,
 };
 use quorid_factors::{PasskeyAssertion, PasskeyChallenge, RecoveryCode, TotpSeed, is_totp_code};
 use subtle::ConstantTimeEq as _;
@@ -16,7 +15,7 @@ use super::{
     enrolment::TOTP_SEED,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{DirectoryService, ReadConsistency, RequestingClient, ServiceError};
+use crate::{Caller, DirectoryService, ReadConsistency, ServiceError};
 
 /// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -98,10 +97,10 @@ impl DirectoryService {
     /// browser is not remembered.
     pub async fn begin_session(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
-        let caller = &RequestingClient {
+        let caller = &Caller {
             checks_second_factor: true,
             ..caller.clone()
         };
@@ -241,7 +240,7 @@ impl DirectoryService {
     /// Completes a login by a second factor. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
     pub async fn finish_login(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         verified: &str,
         answer: SecondFactorAnswer<'_>,
         browser: &BrowserStateAtLogin,
@@ -277,7 +276,7 @@ impl DirectoryService {
     /// Logs a person in by a passkey alone, which must have verified the person.
     pub async fn log_in_by_passkey(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         challenge: &str,
         response: &str,
         browser: &BrowserStateAtLogin,
@@ -336,7 +335,7 @@ impl DirectoryService {
     /// counted it, so neither simultaneous guesses nor a new leader give an attacker more tries.
     async fn verify_totp(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: &Principal,
         tokens: &[AccountToken],
         code: &str,
@@ -364,7 +363,7 @@ impl DirectoryService {
     /// Proposes the one command of a login with a verified second factor or remembered device.
     async fn log_in_with(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         principal: Principal,
         account: ObjectId,
         proof: SecondFactorProof,

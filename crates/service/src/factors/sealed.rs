@@ -6,7 +6,7 @@ use quorid_directory::{ObjectId, Revision, Time};
 use zeroize::Zeroizing;
 
 use super::SecondFactorError;
-use crate::{DirectoryService, SsoAvailability, SsoIssuerWithKeys};
+use crate::{DirectoryService, Issuer, SsoAvailability};
 
 /// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own step only.
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +53,7 @@ pub(super) struct SecondFactorStepState {
 
 impl DirectoryService {
     /// Returns the issuer, whose cluster secret and host name second factors need.
-    pub(super) fn issuer_for_factors(&self) -> Result<Arc<SsoIssuerWithKeys>, SecondFactorError> {
+    pub(super) fn issuer_for_factors(&self) -> Result<Arc<Issuer>, SecondFactorError> {
         match self.sso()? {
             SsoAvailability::Ready(sso) => Ok(sso),
             SsoAvailability::Off => Err(SecondFactorError::NotSetUp),

@@ -4,9 +4,9 @@ use std::{cell::RefCell, collections::HashMap, time::Duration};
 
 use futures_util::future::join_all;
 use quorid_directory::LoginName;
-use quorid_node::ForwardOrRefusePolicy;
-use quorid_passwords::{PasswordHashAndLengthSettings, PasswordHashingError, Scope};
-use quorid_runtime::seams::{ServerWorkExecutor, SystemRandomByteSource};
+use quorid_node::IfNotLeader;
+use quorid_passwords::{PasswordHashingError, PasswordSettings, Scope};
+use quorid_runtime::seams::{Executor, ThreadRandom};
 use tokio::{
     runtime::Handle,
     time::{sleep, timeout},
@@ -31,7 +31,7 @@ const TRY: Duration = Duration::from_millis(7);
 /// Simulated thread pool in which every job takes as long as a password hash.
 struct SimulatedHashThreadPool;
 
-impl ServerWorkExecutor for SimulatedHashThreadPool {
+impl Executor for SimulatedHashThreadPool {
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
         tokio::spawn(async {
             sleep(HASH).await;
@@ -47,16 +47,16 @@ impl ServerWorkExecutor for SimulatedHashThreadPool {
 /// Number of password guesses that the server has checked, for each login name.
 type TestPasswordGuessCounts = RefCell<HashMap<String, u32>>;
 
-async fn guard() -> (PasswordGuessThrottle, StoredPasswordHash) {
-    let settings = PasswordHashAndLengthSettings {
+async fn guard() -> (PasswordGuessThrottle, StoredHash) {
+    let settings = PasswordSettings {
         memory_kib: 8,
         iterations: 1,
         threads: 1,
-        ..PasswordHashAndLengthSettings::for_cores(1)
+        ..PasswordSettings::for_cores(1)
     };
-    let passwords = PasswordHashThreadPool::new(
+    let passwords = HashPool::new(
         settings,
-        Arc::new(SystemRandomByteSource),
+        Arc::new(ThreadRandom),
         Arc::new(SimulatedHashThreadPool),
     );
     let passwords = Arc::new(passwords.expect("valid settings"));
@@ -80,7 +80,7 @@ fn password(typed: &str) -> ClearTextPassword {
 /// Simulated client with its own network address.
 struct SimulatedLoginClient<'a> {
     guard: &'a PasswordGuessThrottle,
-    caller: RequestingClient,
+    caller: Caller,
 }
 
 impl<'a> SimulatedLoginClient<'a> {
@@ -89,12 +89,12 @@ impl<'a> SimulatedLoginClient<'a> {
         let address = format!("10.{network}.{high}.{low}:50000");
         Self {
             guard,
-            caller: RequestingClient {
+            caller: Caller {
                 address: ClientAddress::parse(&address).expect("valid"),
                 operator: None,
                 certificate: None,
                 login: None,
-                if_not_leader: ForwardOrRefusePolicy::Refuse,
+                if_not_leader: IfNotLeader::Refuse,
                 principal: None,
                 state_is_current: false,
                 dry_run: false,
@@ -104,12 +104,7 @@ impl<'a> SimulatedLoginClient<'a> {
         }
     }
 
-    async fn log_in(
-        &self,
-        name: &str,
-        typed: &str,
-        is: &StoredPasswordHash,
-    ) -> Result<bool, ServiceError> {
+    async fn log_in(&self, name: &str, typed: &str, is: &StoredHash) -> Result<bool, ServiceError> {
         let attempt = LoginAttempt {
             caller: &self.caller,
             named: &ObjectSelector::LoginName(LoginName::parse(name).expect("valid")),
@@ -123,7 +118,7 @@ impl<'a> SimulatedLoginClient<'a> {
     }
 
     /// Repeats a login until it succeeds. Returns the time that this takes.
-    async fn gets_in(&self, name: &str, is: &StoredPasswordHash) -> Duration {
+    async fn gets_in(&self, name: &str, is: &StoredHash) -> Duration {
         let start = Instant::now();
         while !matches!(self.log_in(name, "secret", is).await, Ok(true)) {
             sleep(RETRY).await;
@@ -136,7 +131,7 @@ impl<'a> SimulatedLoginClient<'a> {
     async fn guesses(
         &self,
         name: impl Fn(u32) -> String,
-        is: &StoredPasswordHash,
+        is: &StoredHash,
         answered: &TestPasswordGuessCounts,
     ) {
         let (start, mut tried) = (Instant::now(), 0);
@@ -249,17 +244,17 @@ async fn typing_errors_before_a_login_at_a_follower_never_cause_a_delay() {
     for day in 1..=20 {
         for typed in [2 * day, 2 * day + 1] {
             assert_eq!(
-                tell(ReportedPasswordAttemptOutcome::NotYet),
-                LoginDelayAndLockDecision::default(),
+                tell(AttemptOutcome::NotYet),
+                ThrottleDecision::default(),
                 "day {day}"
             );
             assert_eq!(
-                tell(ReportedPasswordAttemptOutcome::Wrong(typed)),
-                LoginDelayAndLockDecision::default(),
+                tell(AttemptOutcome::Wrong(typed)),
+                ThrottleDecision::default(),
                 "day {day}"
             );
         }
-        tell(ReportedPasswordAttemptOutcome::Right);
+        tell(AttemptOutcome::Right);
     }
 }
 

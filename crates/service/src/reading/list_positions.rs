@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 use quorid_directory::{ObjectChangeKind, ObjectId, ObjectKind, Revision, SearchFilter};
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{AccessCheckedDirectoryReader, RunningDirectorySearch};
+use super::{Reader, RunningDirectorySearch};
 use crate::ServiceError;
 
 /// Number of page ends in lists of accounts or groups that a server remembers.
@@ -37,7 +37,7 @@ struct ListPosition {
     total: usize,
 }
 
-impl AccessCheckedDirectoryReader {
+impl Reader {
     /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the number of all results.
     pub async fn page_by_index(
         &self,
@@ -47,7 +47,7 @@ impl AccessCheckedDirectoryReader {
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
         let kinds = only_kinds(&search.filter);
         let known = match kinds.and_then(|it| self.positions.nearest(it, skip, self.revision)) {
-            Some(known) => known.corrected(&self.view)?.filter(|it| it.passed <= skip),
+            Some(known) => known.advance_to(&self.view)?.filter(|it| it.passed <= skip),
             None => None,
         };
         search.after = known.map(|it| it.after);
@@ -109,7 +109,7 @@ impl RecentListPositions {
 impl ListPosition {
     /// Returns this position with the numbers at the revision of `view`. `None` if there were too many changes since, or
     /// the history no longer has all of them.
-    fn corrected(mut self, view: &DirectoryReadView) -> Result<Option<Self>, Fault> {
+    fn advance_to(mut self, view: &ReadView) -> Result<Option<Self>, Fault> {
         if view.changes_floor()? > self.revision {
             return Ok(None);
         }

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, GroupMembership, ObjectId, ObjectKind,
-    StagedChangePhase,
+    GroupMembership, ObjectId, ObjectKind, ObjectView as _, StagedChangePhase, StateView as _,
 };
 use quorid_state::GroupMembersStep;
 
-use super::{AccessCheckedDirectoryReader, ServiceError};
+use super::{Reader, ServiceError};
 
 /// Position in a list of group members. The list may contain all accounts of the directory.
 #[derive(Debug, Clone)]
@@ -22,7 +21,7 @@ pub struct GroupMemberCursor {
     after: Option<GroupMembership>,
 }
 
-impl AccessCheckedDirectoryReader {
+impl Reader {
     /// Reads at most `limit` visible direct members of a group that follow `after`. The position of the next step may
     /// be that of a hidden member, so it must not be sent to a client.
     pub fn members_step(
@@ -33,7 +32,7 @@ impl AccessCheckedDirectoryReader {
     ) -> Result<GroupMembersStep, ServiceError> {
         let mut step = self.view.members_step(group, after, limit)?;
         step.members
-            .retain(|it| self.sight.shows_object(it.kind, &it.member));
+            .retain(|it| self.visibility.shows_object(it.kind, &it.member));
         Ok(step)
     }
 
@@ -56,7 +55,7 @@ impl AccessCheckedDirectoryReader {
                 members.truncate(limit);
                 return Ok((members, has_more));
             }
-            self.turn().await;
+            self.wait_for_turn().await;
         }
     }
 

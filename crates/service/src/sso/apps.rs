@@ -7,11 +7,8 @@ use quorid_directory::{
 };
 
 use super::{
-    super::{
-        AccessCheckedDirectoryReader, DirectoryService, ReadConsistency, RequestingClient,
-        ServiceError,
-    },
-    SsoApp, registered,
+    super::{Caller, DirectoryService, ReadConsistency, Reader, ServiceError},
+    SsoApp, to_sso_app,
 };
 
 /// Entry in the operators' list of apps that use single sign-on.
@@ -23,7 +20,7 @@ pub struct SsoAppListItem {
     pub is_active: bool,
 }
 
-impl AccessCheckedDirectoryReader {
+impl Reader {
     /// Returns up to `limit` apps that use single sign-on, sorted by name.
     pub async fn apps(&self, limit: usize) -> Result<Vec<SsoAppListItem>, ServiceError> {
         let filter = SearchFilter::And(vec![
@@ -37,7 +34,7 @@ impl AccessCheckedDirectoryReader {
             .iter()
             .filter(|it| is_app(it))
             .map(|app| SsoAppListItem {
-                app: registered(app),
+                app: to_sso_app(app),
                 is_active: self.lets_in(app),
             });
         let mut apps: Vec<_> = listed.collect();
@@ -80,7 +77,7 @@ impl DirectoryService {
     /// Examines at most `limit` apps.
     pub async fn apps_to_open(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         person: &ObjectId,
         limit: usize,
     ) -> Result<Vec<SsoApp>, ServiceError> {

@@ -6,18 +6,18 @@ use std::{
 };
 
 use quorid_directory::{
-    DirectoryObjectReader as _, DirectoryStateReader as _, FeatureLevel, LoginPageAppearance,
-    Operation, Revision, SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
+    FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
+    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey, StateView as _,
 };
 use quorid_oidc::{ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, generate_key};
-use quorid_runtime::seams::ServerWorkExecutor;
+use quorid_runtime::seams::Executor;
 use quorid_storage::{Fault, IntoStorageFault as _};
 use tokio::time::sleep;
 use tracing::{info, warn};
 use zeroize::Zeroizing;
 
 use super::{
-    super::{DirectoryService, RequestingClient, ResultWithRevision, ServiceError},
+    super::{AtRevision, Caller, DirectoryService, ServiceError},
     EARLIER_SECRET, LoginPageAppearanceChange, PRIVATE_KEY, SsoAvailability,
 };
 
@@ -29,7 +29,7 @@ const TRIES: usize = 5;
 
 /// Requested change of the configuration of single sign-on. Fields that are `None` keep their value.
 #[derive(Debug, Default)]
-pub struct SsoConfigurationChangeRequest {
+pub struct SsoUpdate {
     /// New issuer URL: the common address at which browsers and apps reach the cluster.
     pub issuer: Option<OidcIssuerUrl>,
     /// Whether the request may replace an existing issuer URL. All apps must then be reconfigured.
@@ -43,7 +43,7 @@ pub struct SsoConfigurationChangeRequest {
 
 /// Reason why the configuration of single sign-on was not changed.
 #[derive(Debug, thiserror::Error)]
-pub enum SsoConfigurationChangeError {
+pub enum SsoUpdateError {
     /// Single sign-on is not set up yet, and the request has no issuer URL.
     #[error(
         "single sign-on is not set up; give the address under which browsers reach all servers, such as https://id.example.org"
@@ -66,7 +66,7 @@ pub enum SsoConfigurationChangeError {
     Failed(#[from] ServiceError),
 }
 
-impl From<Fault> for SsoConfigurationChangeError {
+impl From<Fault> for SsoUpdateError {
     fn from(fault: Fault) -> Self {
         Self::Failed(fault.into())
     }
@@ -85,9 +85,9 @@ impl DirectoryService {
     /// Returns the configuration of single sign-on.
     pub async fn sso_overview(
         &self,
-        caller: &RequestingClient,
-    ) -> Result<ResultWithRevision<SsoConfigurationOverview>, ServiceError> {
-        self.operate(caller).await?;
+        caller: &Caller,
+    ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
+        self.authorize_cluster_change(caller).await?;
         self.read_barrier(caller).await?;
         self.overview()
     }
@@ -95,19 +95,21 @@ impl DirectoryService {
     /// Sets up single sign-on or changes its configuration. Returns the new one.
     pub async fn change_sso(
         &self,
-        caller: &RequestingClient,
-        change: SsoConfigurationChangeRequest,
-        threads: &Arc<dyn ServerWorkExecutor>,
-    ) -> Result<ResultWithRevision<SsoConfigurationOverview>, SsoConfigurationChangeError> {
+        caller: &Caller,
+        change: SsoUpdate,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
         // Only the leader can share a new cluster secret. The appearance needs none.
         let principal = match change.issuer.is_some() || change.renews_keys {
-            true => self.operate(caller).await?,
+            true => self.authorize_cluster_change(caller).await?,
             false => self.operator(caller, "changing the cluster").await?,
         };
         for _ in 0..TRIES {
             self.read_barrier(caller).await?;
             let stored = self.node.read()?.sso_configuration()?;
-            let new = self.changed(stored.clone(), &change, threads).await?;
+            let new = self
+                .apply_sso_update(stored.clone(), &change, threads)
+                .await?;
             if stored.as_ref() == Some(&new) {
                 return Ok(self.overview()?);
             }
@@ -126,19 +128,19 @@ impl DirectoryService {
                 return Ok(self.overview()?);
             }
         }
-        Err(SsoConfigurationChangeError::ChangedMeanwhile)
+        Err(SsoUpdateError::ChangedMeanwhile)
     }
 
     /// Computes the configuration that a change leads to. A new issuer gets signing keys at once, because no app knows
     /// earlier ones.
-    async fn changed(
+    async fn apply_sso_update(
         &self,
         stored: Option<SsoConfiguration>,
-        change: &SsoConfigurationChangeRequest,
-        threads: &Arc<dyn ServerWorkExecutor>,
-    ) -> Result<SsoConfiguration, SsoConfigurationChangeError> {
+        change: &SsoUpdate,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<SsoConfiguration, SsoUpdateError> {
         let (issuer, version, mut appearance) = match (&stored, &change.issuer) {
-            (None, None) => return Err(SsoConfigurationChangeError::NoIssuer),
+            (None, None) => return Err(SsoUpdateError::NoIssuer),
             (None, Some(issuer)) => (
                 issuer.to_string(),
                 Revision(0),
@@ -150,7 +152,7 @@ impl DirectoryService {
                     .map_or(stored.issuer.as_str(), OidcIssuerUrl::as_str);
                 if wanted != stored.issuer && !change.replaces_issuer {
                     let issuer = stored.issuer.clone();
-                    return Err(SsoConfigurationChangeError::IssuerIsSet { issuer });
+                    return Err(SsoUpdateError::IssuerIsSet { issuer });
                 }
                 (wanted.to_owned(), stored.version, stored.appearance.clone())
             }
@@ -222,7 +224,7 @@ impl DirectoryService {
         &self,
         algorithm: JwtSigningAlgorithm,
         secret: &ClusterSecret,
-        threads: &Arc<dyn ServerWorkExecutor>,
+        threads: &Arc<dyn Executor>,
     ) -> Result<SsoSigningKey, Fault> {
         const GENERATING: &str = "generating a signing key";
         let entropy = Arc::clone(&self.entropy);
@@ -240,13 +242,13 @@ impl DirectoryService {
         })
     }
 
-    fn overview(&self) -> Result<ResultWithRevision<SsoConfigurationOverview>, ServiceError> {
+    fn overview(&self) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
         let view = self.node.read()?;
         let configuration = view.sso_configuration()?;
         let secret = configuration
             .as_ref()
             .and_then(|it| self.node.secret(it.secret));
-        Ok(ResultWithRevision {
+        Ok(AtRevision {
             value: SsoConfigurationOverview {
                 has_secret: secret.is_some(),
                 configuration,
@@ -268,7 +270,7 @@ impl DirectoryService {
     /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.
     pub async fn rotate_signing_keys(
         &self,
-        threads: &Arc<dyn ServerWorkExecutor>,
+        threads: &Arc<dyn Executor>,
     ) -> Result<(), ServiceError> {
         if self.node.check_leader().is_err() {
             return Ok(());
@@ -280,7 +282,7 @@ impl DirectoryService {
     }
 
     /// Does the changes of the signing keys that are due, and logs a failure. The leader tries again later.
-    pub async fn rotate_signing_keys_or_warn(&self, threads: &Arc<dyn ServerWorkExecutor>) {
+    pub async fn rotate_signing_keys_or_warn(&self, threads: &Arc<dyn Executor>) {
         if let Err(error) = self.rotate_signing_keys(threads).await {
             warn!(
                 event = "signing_keys_failed",
@@ -292,7 +294,7 @@ impl DirectoryService {
     async fn rotate_keys_of(
         &self,
         algorithm: JwtSigningAlgorithm,
-        threads: &Arc<dyn ServerWorkExecutor>,
+        threads: &Arc<dyn Executor>,
     ) -> Result<(), ServiceError> {
         let (name, now) = (algorithm.as_str(), self.clock.now());
         let Some(mut sso) = self.node.read()?.sso_configuration()? else {
@@ -328,7 +330,7 @@ impl DirectoryService {
 
     /// Starts a task that rotates the signing keys whenever this server is the Raft leader. The
     /// task ends when the server stops.
-    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn ServerWorkExecutor>) {
+    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn Executor>) {
         // The key rotation task holds only a weak reference to the service, so that it does not
         // keep a stopped server alive.
         let service: Weak<Self> = Arc::downgrade(self);

@@ -9,19 +9,16 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AccountToken, DirectoryObjectReader as _, NewTokenSpec, OauthAppGrant, ObjectSelector,
-    Operation, PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret, TokenSecretDigest,
+    AccountToken, NewTokenSpec, OauthAppGrant, ObjectSelector, ObjectView as _, Operation,
+    PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
+    TokenSecretDigest,
 };
 use quorid_oidc::DeviceLoginUserCode;
 use tokio::time::Instant;
 
 use super::{
-    super::{
-        DirectoryService, RequestingClient, ServiceError, WebConsoleUser,
-        failure_counters::LoginAccountOrNameKey,
-    },
-    ActiveOauthGrant, SsoApp, SsoIssuerWithKeys, is_accepted,
+    super::{Caller, DirectoryService, ServiceError, SessionUser, failure_counters::LoginTarget},
+    ActiveGrant, Issuer, SsoApp, is_accepted,
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
@@ -58,7 +55,7 @@ pub enum DeviceLoginPollStatus {
     /// The device code was never issued, has expired or is used up.
     Expired,
     /// A person has approved the device's login. The secret is that of its refresh token.
-    Allowed(Box<ActiveOauthGrant>, TokenSecret),
+    Allowed(Box<ActiveGrant>, TokenSecret),
 }
 
 /// Pending login of a device, for the page on which a person approves or refuses it.
@@ -77,8 +74,8 @@ impl DirectoryService {
     /// Stores a pending login of an app on a device, under the code that the device shows. Returns its random digest.
     pub async fn begin_device_login(
         &self,
-        caller: &RequestingClient,
-        sso: &SsoIssuerWithKeys,
+        caller: &Caller,
+        sso: &Issuer,
         app: &SsoApp,
         code: &DeviceLoginUserCode,
         scopes: &str,
@@ -106,13 +103,13 @@ impl DirectoryService {
     /// used. Wrong codes are delayed like wrong passwords, for the session and its address (RFC 8628, section 5.1).
     pub async fn waiting_device(
         &self,
-        caller: &RequestingClient,
-        sso: &SsoIssuerWithKeys,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        sso: &Issuer,
+        user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
         self.read_barrier(caller).await?;
-        let target = LoginAccountOrNameKey::of_token(user.session);
+        let target = LoginTarget::of_token(user.session);
         self.guard.check_delay(caller, target, self.limits()?)?;
         let found = self.find_waiting_device(sso, code)?;
         if found.is_none() {
@@ -127,7 +124,7 @@ impl DirectoryService {
 
     fn find_waiting_device(
         &self,
-        sso: &SsoIssuerWithKeys,
+        sso: &Issuer,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
         let view = self.node.read()?;
@@ -143,7 +140,7 @@ impl DirectoryService {
         }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
-            app: super::registered(&app),
+            app: super::to_sso_app(&app),
             token,
         }))
     }
@@ -151,9 +148,9 @@ impl DirectoryService {
     /// Allows or refuses the login of a device.
     pub async fn decide_device_login(
         &self,
-        caller: &RequestingClient,
-        sso: &SsoIssuerWithKeys,
-        user: &WebConsoleUser,
+        caller: &Caller,
+        sso: &Issuer,
+        user: &SessionUser,
         (code, device): (&DeviceLoginUserCode, &PendingDeviceLogin),
         allow: bool,
     ) -> Result<(), ServiceError> {
@@ -200,8 +197,8 @@ impl DirectoryService {
     /// 0.2 have no `digest`. The caller must have passed a read barrier.
     pub async fn device_login(
         &self,
-        caller: &RequestingClient,
-        sso: &SsoIssuerWithKeys,
+        caller: &Caller,
+        sso: &Issuer,
         app: &SsoApp,
         code: &DeviceLoginUserCode,
         digest: Option<TokenSecretDigest>,
@@ -250,16 +247,16 @@ impl DirectoryService {
 
 /// Derives the id and the refresh token of a device's grant. Below feature level 13, `seed` is the code that the device
 /// shows, because servers of version 0.2 look for the grant there.
-fn derived_grant(sso: &SsoIssuerWithKeys, seed: &[u8]) -> (TokenId, TokenSecret) {
+fn derived_grant(sso: &Issuer, seed: &[u8]) -> (TokenId, TokenSecret) {
     let secret = TokenSecret::new(*sso.secret.derive("device refresh token", seed));
     (derived_id(sso, "device grant", seed), secret)
 }
 
-fn pending_id(sso: &SsoIssuerWithKeys, code: &DeviceLoginUserCode) -> TokenId {
+fn pending_id(sso: &Issuer, code: &DeviceLoginUserCode) -> TokenId {
     derived_id(sso, "device code", code.as_str().as_bytes())
 }
 
-fn derived_id(sso: &SsoIssuerWithKeys, purpose: &str, seed: &[u8]) -> TokenId {
+fn derived_id(sso: &Issuer, purpose: &str, seed: &[u8]) -> TokenId {
     let bytes = sso.secret.derive(purpose, seed);
     TokenId::from_bytes(std::array::from_fn(|at| bytes[at]))
 }

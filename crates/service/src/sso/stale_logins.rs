@@ -7,9 +7,9 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::try_join_all;
 use quorid_directory::{
-    DirectoryStateReader as _, ObjectId, Operation, Revision, Time, TokenId, has_stale_logins,
+    ObjectId, Operation, Revision, StateView as _, Time, TokenId, has_stale_logins,
 };
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::sleep;
 use tracing::{debug, info};
@@ -73,7 +73,7 @@ struct Sweep {
 
 impl Sweep {
     /// Returns the next accounts with stale logins.
-    fn step(&mut self, view: &DirectoryReadView, now: Time) -> Result<Vec<ObjectId>, Fault> {
+    fn step(&mut self, view: &ReadView, now: Time) -> Result<Vec<ObjectId>, Fault> {
         let mut stale = Vec::new();
         if view.sso_configuration()?.is_none() {
             return Ok(stale);
@@ -100,7 +100,7 @@ impl Sweep {
 
     /// Returns members that have left a group since the last step, so that they need not wait for a long pass. The pass
     /// finds those of larger changes.
-    fn removed_members(&mut self, view: &DirectoryReadView) -> Result<BTreeSet<ObjectId>, Fault> {
+    fn removed_members(&mut self, view: &ReadView) -> Result<BTreeSet<ObjectId>, Fault> {
         let (mut members, mut changes) = (BTreeSet::new(), 0);
         let Some(seen) = self.seen.replace(view.revision()?) else {
             return Ok(members);

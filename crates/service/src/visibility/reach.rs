@@ -1,11 +1,10 @@
 //! Recognizes searches that can find no other person because of the setting `visible_attributes`.
 
 use quorid_directory::{
-    AttributeReadAccessLevel, LOGIN_NAME, ObjectKind, SchemaAttribute, SearchFilter,
-    VisibleAttributes,
+    LOGIN_NAME, ObjectKind, ReadAccess, SchemaAttribute, SearchFilter, VisibleAttributes,
 };
 use quorid_runtime::access::AccessDenied;
-use quorid_state::DirectoryReadView;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::Visibility;
@@ -23,7 +22,7 @@ impl Visibility {
     /// The error that replaces an empty result of this search, if any. Reads nothing of other accounts.
     pub(crate) fn denial(
         &self,
-        view: &DirectoryReadView,
+        view: &ReadView,
         filter: &SearchFilter,
     ) -> Result<Option<AccessDenied>, Fault> {
         let Some(own) = self
@@ -73,8 +72,7 @@ impl Visibility {
             | SearchFilter::Between { attribute, .. }
             | SearchFilter::Present { attribute } => {
                 let row = self.schema.by_number(*attribute).filter(|row| {
-                    row.kinds.contains(&ObjectKind::Person)
-                        && row.read_by == AttributeReadAccessLevel::Everyone
+                    row.kinds.contains(&ObjectKind::Person) && row.read_by == ReadAccess::Everyone
                 });
                 match row {
                     Some(row) if self.of_persons.includes(row) => Reach::Anybody,

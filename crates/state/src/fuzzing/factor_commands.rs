@@ -2,10 +2,10 @@
 //! alone, because each needs ids from an earlier one.
 
 use quorid_directory::{
-    AttributeValuesEdit, Command, LoginName, NewSecondFactor, NewTokenSpec, ObjectId, ObjectKind,
-    ObjectSelector, Operation, Principal, RealName, Revision, SecondFactorCredential,
-    SecondFactorKind, SecondFactorLogin, SecondFactorProof, StoredPasswordHash, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+    AttributeEdit, Command, FactorCredential, LoginName, NewSecondFactor, NewTokenSpec, ObjectId,
+    ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision, SecondFactorKind,
+    SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel, TokenPurpose,
+    TokenScope, TokenSecretDigest,
 };
 
 use super::log_entries::command;
@@ -22,13 +22,13 @@ const RECOVERY_CODE: u8 = 4;
 /// enters a wrong code, logs in with each factor, and removes one. Then an operator resets the others.
 pub(super) fn commands() -> Vec<Command> {
     let account = || ObjectSelector::AccountId(PERSON);
-    let hash = StoredPasswordHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA");
+    let hash = StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA");
     let create = Operation::Create {
         id: PERSON,
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&LoginName::parse("ana").expect("a login name")),
-            AttributeValuesEdit::real_name(&RealName::parse("Ana").expect("a real name")),
+            AttributeEdit::login_name(&LoginName::parse("ana").expect("a login name")),
+            AttributeEdit::real_name(&RealName::parse("Ana").expect("a real name")),
         ],
         verifier: Some(hash.expect("a password hash")),
         members: Vec::new(),
@@ -93,9 +93,9 @@ fn factor(byte: u8, kind: SecondFactorKind) -> NewSecondFactor {
         kind,
         label: TokenLabel::default(),
         digest: TokenSecretDigest::from_bytes([byte; 32]),
-        credential: SecondFactorCredential {
+        credential: FactorCredential {
             verifier: vec![byte; 8],
-            ..SecondFactorCredential::default()
+            ..FactorCredential::default()
         },
     }
 }

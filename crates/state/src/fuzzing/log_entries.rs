@@ -6,10 +6,9 @@ use std::{fmt::Debug, sync::Arc};
 use bytes::Bytes;
 use prost::Message as _;
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, ClientAddress, Command,
-    CommandOutcomeWithObject, CommonName, InMemoryDirectoryState, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, Operation, PasswordHashChange, Principal, RealName, RequestId, Revision,
-    Schema, StoredPasswordHash, Time,
+    AttributeEdit, AttributeValue, ClientAddress, Command, CommandReply, CommonName, EditAction,
+    HashChange, LoginName, MemoryState, ObjectId, ObjectKind, ObjectSelector, Operation, Principal,
+    RealName, RequestId, Revision, Schema, StoredHash, Time,
 };
 use quorid_storage::{
     Fault, RaftLogPosition, StateStoreOptions,
@@ -17,7 +16,7 @@ use quorid_storage::{
 };
 
 use super::factor_commands;
-use crate::{DirectoryStateStore, change, decode_command, encode_command, object, outcome};
+use crate::{DirectoryStore, change, decode_command, encode_command, object, outcome};
 
 /// Maximum number of commands in one fuzz input. Longer inputs reach no new code.
 const COMMANDS_MAX: usize = 64;
@@ -60,8 +59,8 @@ fn commands(mut bytes: &[u8]) {
         .into_iter()
         .filter_map(|bytes| decode_command(&bytes).ok().map(|command| (bytes, command)))
         .collect();
-    let mut memory = InMemoryDirectoryState::new();
-    let mut expected: Vec<CommandOutcomeWithObject> = Vec::new();
+    let mut memory = MemoryState::new();
+    let mut expected: Vec<CommandReply> = Vec::new();
     for (revision, (bytes, command)) in (1..).zip(&decoded) {
         same_value(bytes, decode_command, encode_command);
         expected.push(memory.execute(Revision(revision), command));
@@ -71,7 +70,7 @@ fn commands(mut bytes: &[u8]) {
         return;
     }
     let disk = Arc::new(InMemoryFuzzDisk::default());
-    let store = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("a state");
+    let store = DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state");
     let outcomes = store.write(|state| {
         (1..)
             .zip(&decoded)
@@ -90,10 +89,9 @@ fn commands(mut bytes: &[u8]) {
 pub fn seeds() -> Vec<Vec<u8>> {
     let name = |text: &str| LoginName::parse(text).expect("a login name");
     let real_name = || RealName::parse("Some One").expect("a real name");
-    let verifier =
-        || StoredPasswordHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA").expect("valid");
+    let verifier = || StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA").expect("valid");
     let id = |number: u8| ObjectId::from_bytes([number; 16]);
-    let phone = |action: fn(Vec<AttributeValue>) -> AttributeEditAction| AttributeValuesEdit {
+    let phone = |action: fn(Vec<AttributeValue>) -> EditAction| AttributeEdit {
         attribute: Schema::builtin()
             .by_name("phone")
             .expect("an attribute")
@@ -104,9 +102,9 @@ pub fn seeds() -> Vec<Vec<u8>> {
         id: id(number),
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&name(text)),
-            AttributeValuesEdit::real_name(&real_name()),
-            phone(AttributeEditAction::Add),
+            AttributeEdit::login_name(&name(text)),
+            AttributeEdit::real_name(&real_name()),
+            phone(EditAction::Add),
         ],
         verifier: with_password.then(verifier),
         members: Vec::new(),
@@ -129,21 +127,21 @@ pub fn seeds() -> Vec<Vec<u8>> {
         change(
             by_name("ana"),
             vec![
-                AttributeValuesEdit::login_name(&name("νίκος")),
-                phone(AttributeEditAction::Replace),
+                AttributeEdit::login_name(&name("νίκος")),
+                phone(EditAction::Replace),
             ],
-            PasswordHashChange::Keep,
+            HashChange::Keep,
         ),
         change(
             ObjectSelector::AccountId(id(1)),
-            vec![phone(AttributeEditAction::Remove)],
-            PasswordHashChange::Set(verifier()),
+            vec![phone(EditAction::Remove)],
+            HashChange::Set(verifier()),
         ),
         create(3, "ben", false),
         change(
             ObjectSelector::AccountId(id(1)),
-            vec![phone(|_| AttributeEditAction::Clear)],
-            PasswordHashChange::Remove,
+            vec![phone(|_| EditAction::Clear)],
+            HashChange::Remove,
         ),
         delete(by_name("νίκος")),
         delete(by_name("ben")),
@@ -157,8 +155,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
 
 /// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that it produces.
 fn seeds_of(commands: &[Command]) -> Vec<Vec<u8>> {
-    let mut memory = InMemoryDirectoryState::new();
-    let replies: Vec<CommandOutcomeWithObject> = (1..)
+    let mut memory = MemoryState::new();
+    let replies: Vec<CommandReply> = (1..)
         .zip(commands)
         .map(|(revision, command)| memory.execute(Revision(revision), command))
         .collect();

@@ -82,7 +82,7 @@ fn a_command_above_the_feature_level_is_refused_and_changes_nothing() {
         }
     );
     let after = store.read().expect("a view");
-    let digest = |view: &DirectoryReadView| view.digest().expect("a digest");
+    let digest = |view: &ReadView| view.digest().expect("a digest");
     assert_eq!(digest(&after), digest(&before));
     assert_eq!(after.revision().expect("read"), Revision(2));
 }

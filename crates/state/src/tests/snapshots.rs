@@ -2,13 +2,12 @@
 
 use bytes::Bytes;
 use quorid_directory::{
-    AttributeValue, AttributeValuesEdit, CustomAttributeDefinition, CustomAttributeProperties,
-    DirectoryHistoryReader as _, DirectoryObject, DirectoryObjectReader as _, GroupMemberEdits,
-    HistoryRecord, ObjectChangeRecord, ObjectId, ObjectSelector, Operation, PasswordHashChange,
-    Revision, Schema, Tombstone,
+    AttributeEdit, AttributeProperties, AttributeValue, ChangeRecord, Definition,
+    DirectoryHistoryReader as _, DirectoryObject, GroupMemberEdits, HashChange, HistoryRecord,
+    ObjectId, ObjectSelector, ObjectView as _, Operation, Revision, Schema, Tombstone,
 };
 use quorid_storage::{
-    Fault, RaftLogPosition, SnapshotChunk, SnapshotReadyToInstall, SnapshotRowCountAndChecksum,
+    Fault, RaftLogPosition, SnapshotChunk, SnapshotReadyToInstall, SnapshotTotals,
     SnapshotTotalsBuilder, StateStore, StateTable,
 };
 use tempfile::TempDir;
@@ -18,11 +17,11 @@ use super::{
     store,
 };
 use crate::{
-    DirectoryStateStore, change, codec, encode_command, expirations, index, member, object,
-    outcome, proto, schema, single_values, token, tombstone, unique, verifier,
+    DirectoryStore, change, codec, encode_command, expirations, index, member, object, outcome,
+    proto, schema, single_values, token, tombstone, unique, verifier,
 };
 
-pub(super) fn chunks(store: &StateStore) -> (Vec<SnapshotChunk>, SnapshotRowCountAndChecksum) {
+pub(super) fn chunks(store: &StateStore) -> (Vec<SnapshotChunk>, SnapshotTotals) {
     let mut reader = store.snapshot().expect("a snapshot");
     let mut chunks = Vec::new();
     while let Some(chunk) = reader.next_chunk().expect("a chunk") {
@@ -34,7 +33,7 @@ pub(super) fn chunks(store: &StateStore) -> (Vec<SnapshotChunk>, SnapshotRowCoun
 fn load(
     store: &StateStore,
     chunks: &[SnapshotChunk],
-    totals: SnapshotRowCountAndChecksum,
+    totals: SnapshotTotals,
 ) -> Result<SnapshotReadyToInstall, Fault> {
     let mut loader = store.loader()?;
     for chunk in chunks {
@@ -117,13 +116,13 @@ fn a_damaged_snapshot_is_refused_and_the_state_is_unchanged() {
 /// Creates a directory state with three accounts, a group that has the first account as a member,
 /// an account that was deleted while it was in the group, and a reserved login name that the third
 /// account had earlier.
-fn with_a_group(folder: &TempDir) -> DirectoryStateStore {
+fn with_a_group(folder: &TempDir) -> DirectoryStore {
     let store = filled(folder, 3);
     let join = Operation::Change {
         target: ObjectSelector::GroupId(object_id(50)),
         expected_version: None,
         edits: Vec::new(),
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits {
             add: vec![ObjectSelector::AccountId(object_id(0))],
             remove: Vec::new(),
@@ -134,11 +133,11 @@ fn with_a_group(folder: &TempDir) -> DirectoryStateStore {
             let titled = Operation::Change {
                 target: ObjectSelector::AccountId(object_id(1)),
                 expected_version: None,
-                edits: vec![AttributeValuesEdit::set(
+                edits: vec![AttributeEdit::set(
                     Schema::builtin().by_name("title").expect("there").number,
                     AttributeValue::Text("Boss".to_owned()),
                 )],
-                verifier: PasswordHashChange::Keep,
+                verifier: HashChange::Keep,
                 members: None,
             };
             let group = || ObjectSelector::GroupId(object_id(50));
@@ -146,7 +145,7 @@ fn with_a_group(folder: &TempDir) -> DirectoryStateStore {
                 target: group(),
                 expected_version: None,
                 edits: Vec::new(),
-                verifier: PasswordHashChange::Keep,
+                verifier: HashChange::Keep,
                 members: Some(GroupMemberEdits {
                     add: vec![ObjectSelector::AccountId(object_id(60))],
                     remove: Vec::new(),
@@ -159,8 +158,8 @@ fn with_a_group(folder: &TempDir) -> DirectoryStateStore {
             let rename = Operation::Change {
                 target: ObjectSelector::AccountId(object_id(2)),
                 expected_version: None,
-                edits: vec![AttributeValuesEdit::login_name(&login_name(61))],
-                verifier: PasswordHashChange::Keep,
+                edits: vec![AttributeEdit::login_name(&login_name(61))],
+                verifier: HashChange::Keep,
                 members: None,
             };
             let operations = [
@@ -230,7 +229,7 @@ fn broken_objects(first: &DirectoryObject) -> [InvalidSnapshotRowTestCase; 6] {
 
 fn broken_attributes() -> [InvalidSnapshotRowTestCase; 3] {
     let builtin = Some(Bytes::copy_from_slice(&5_u32.to_be_bytes()));
-    let second = CustomAttributeDefinition::new(CustomAttributeProperties {
+    let second = Definition::new(AttributeProperties {
         name: "site_1".to_owned(),
         ..definition(0).properties()
     });
@@ -296,18 +295,18 @@ fn broken_memberships() -> [InvalidSnapshotRowTestCase; 4] {
 /// Returns corruptions of the first row of each history table in a snapshot. The first history
 /// record is the creation of the first account, and the first row of `mentions` belongs to the
 /// member of the group.
-fn broken_changes(sender: &DirectoryStateStore) -> [InvalidSnapshotRowTestCase; 6] {
+fn broken_changes(sender: &DirectoryStore) -> [InvalidSnapshotRowTestCase; 6] {
     let view = sender.read().expect("a view");
     let first = view.change(Revision(1)).expect("read").expect("a change");
-    let longer = ObjectChangeRecord {
+    let longer = ChangeRecord {
         name: "x".repeat(100),
         ..first.clone()
     };
-    let of_another = ObjectChangeRecord {
+    let of_another = ChangeRecord {
         id: object_id(99),
         ..first
     };
-    let encoded = |record: &ObjectChangeRecord| {
+    let encoded = |record: &ChangeRecord| {
         Some(Bytes::from(change::encode(&HistoryRecord::Object(
             record.clone(),
         ))))
@@ -331,7 +330,7 @@ fn broken_changes(sender: &DirectoryStateStore) -> [InvalidSnapshotRowTestCase; 
     ]
 }
 
-fn broken_deleted(sender: &DirectoryStateStore) -> [InvalidSnapshotRowTestCase; 13] {
+fn broken_deleted(sender: &DirectoryStore) -> [InvalidSnapshotRowTestCase; 13] {
     let view = sender.read().expect("a view");
     let found = view.tombstone(&object_id(60)).expect("read");
     let gone = found.expect("a tombstone");

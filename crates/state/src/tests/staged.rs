@@ -1,8 +1,7 @@
 //! Tests of the stored state with staged changes.
 
 use quorid_directory::{
-    DirectoryStateReader as _, OutcomeAndHistoryRetention, StagedChangeCommit, StagedChangeId,
-    StagedChangeStep,
+    Retention, StagedChangeCommit, StagedChangeId, StagedChangeStep, StateView as _,
 };
 use quorid_storage::ReadOnlyDataDirectory;
 
@@ -21,8 +20,8 @@ fn create_account(number: u64) -> Operation {
         id: account_id(number),
         kind: ObjectKind::Person,
         edits: vec![
-            AttributeValuesEdit::login_name(&name),
-            AttributeValuesEdit::real_name(&RealName::parse("Some One").expect("valid")),
+            AttributeEdit::login_name(&name),
+            AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
         ],
         verifier: None,
         members: Vec::new(),
@@ -30,12 +29,12 @@ fn create_account(number: u64) -> Operation {
 }
 
 /// Number of members according to the history that `quorid salvage` reads from a copy of the state.
-fn salvaged_members(store: &DirectoryStateStore, folder: &TempDir) -> usize {
+fn salvaged_members(store: &DirectoryStore, folder: &TempDir) -> usize {
     store.checkpoint().expect("a checkpoint");
     let path = folder.path().join("copy.redb");
     fs::copy(folder.path().join("data/state.redb"), &path).expect("copied");
     let disk = Arc::new(ReadOnlyDataDirectory::with_state_file(&path));
-    let copy = DirectoryStateStore::open(disk, StateStoreOptions::default()).expect("opened");
+    let copy = DirectoryStore::open(disk, StateStoreOptions::default()).expect("opened");
     settle_committed_changes(&copy).expect("settled");
     let mut members = 0;
     let view = copy.read().expect("a view");
@@ -55,9 +54,9 @@ fn salvaged_members(store: &DirectoryStateStore, folder: &TempDir) -> usize {
 
 #[test]
 fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
-    let retention = OutcomeAndHistoryRetention {
+    let retention = Retention {
         settled_members_max: 150,
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     };
     let (group, change) = (object_id(0), StagedChangeId(7));
     let accounts = |is_wanted: fn(&u64) -> bool| {
@@ -78,7 +77,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
             target: ObjectSelector::GroupId(group),
             expected_version: None,
             edits: Vec::new(),
-            verifier: PasswordHashChange::Keep,
+            verifier: HashChange::Keep,
             members: Some(GroupMemberEdits {
                 add: accounts(|it| *it < 450 || it % 3 == 0),
                 remove: Vec::new(),
@@ -104,7 +103,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
     ];
     let creations = (0..ACCOUNTS).map(create_account);
     let folder = TempDir::new().expect("folder");
-    let (store, mut model) = (store(&folder), InMemoryDirectoryState::new());
+    let (store, mut model) = (store(&folder), MemoryState::new());
     let (mut salvaged, mut short_steps) = (Vec::new(), 0);
 
     for (index, operation) in (1..).zip(creations.chain(story)) {

@@ -1,14 +1,14 @@
 //! Tests of the stored state with suspended memberships.
 
-use quorid_directory::{DirectoryStateReader as _, OutcomeAndHistoryRetention, decide_with};
+use quorid_directory::{Retention, StateView as _, decide_with};
 
 use super::*;
 
 /// Executes a command with other retention limits, and stores its events on disk and in the model.
 pub(super) fn write_with(
-    retention: &OutcomeAndHistoryRetention,
-    store: &DirectoryStateStore,
-    model: &mut InMemoryDirectoryState,
+    retention: &Retention,
+    store: &DirectoryStore,
+    model: &mut MemoryState,
     index: u64,
     command: &Command,
 ) {
@@ -27,10 +27,10 @@ pub(super) fn write_with(
 
 #[test]
 fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
-    let retention = OutcomeAndHistoryRetention {
+    let retention = Retention {
         ended_memberships_max: 20,
         redacted_bytes_max: 0,
-        ..OutcomeAndHistoryRetention::STANDARD
+        ..Retention::STANDARD
     };
     let account = |number| ObjectSelector::AccountId(object_id(number));
     let group = || ObjectSelector::GroupId(object_id(99));
@@ -42,7 +42,7 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
         target: group(),
         expected_version: None,
         edits: Vec::new(),
-        verifier: PasswordHashChange::Keep,
+        verifier: HashChange::Keep,
         members: Some(GroupMemberEdits {
             add: (0..30).map(account).collect(),
             remove: Vec::new(),
@@ -63,7 +63,7 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
     ];
     let accounts = (0..30).map(|number| (create(number, number, false), false));
     let folder = TempDir::new().expect("folder");
-    let (store, mut model) = (store(&folder), InMemoryDirectoryState::new());
+    let (store, mut model) = (store(&folder), MemoryState::new());
 
     for (index, (operation, is_suspended)) in (1..).zip(accounts.chain(story)) {
         write_with(

@@ -25,10 +25,7 @@ impl InMemoryTestStateFile {
     }
 
     fn open(&self) -> io::Result<ChecksummedFile> {
-        ChecksummedFile::open(
-            Box::new(self.clone()),
-            StateFileCorruptionReporter::default(),
-        )
+        ChecksummedFile::open(Box::new(self.clone()), DamageReporter::default())
     }
 }
 

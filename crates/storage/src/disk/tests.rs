@@ -21,7 +21,7 @@ fn why_not(opened: io::Result<Arc<dyn DurableRaftLog>>) -> io::Error {
 fn only_damage_is_a_reason_to_replace_the_server() {
     let folder = TempDir::new().expect("a folder");
     let directory = DataDirectory::open(folder.path()).expect("a directory");
-    let options = RaftLogStorageOptions::default();
+    let options = LogOptions::default();
     drop(directory.open_log(&options).expect("a log"));
     let log = folder.path().join(LOG);
     let file = crate::wal::tests::last_log_file(folder.path());
@@ -65,7 +65,7 @@ fn an_identity_that_root_writes_belongs_to_the_owner_of_the_directory() {
         chown(folder.path(), Some(12_345), Some(12_346)).expect("given away");
     }
     directory
-        .save_identity(&ServerIdentityFileContent::default())
+        .save_identity(&ServerIdentity::default())
         .expect("written");
     let owner = |path: &Path| {
         let found = fs::metadata(path).expect("a file");
@@ -138,7 +138,7 @@ fn too_few_open_files_are_named_and_no_reason_to_remove_anything() {
     while let Ok(file) = File::open(folder.path()) {
         open.push(file);
     }
-    let error = why_not(directory.open_log(&RaftLogStorageOptions::default()));
+    let error = why_not(directory.open_log(&LogOptions::default()));
     drop(open);
     assert!(
         error.to_string().contains("may have 40 files open"),

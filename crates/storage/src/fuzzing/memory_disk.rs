@@ -5,10 +5,7 @@ use std::{collections::BTreeSet, io, sync::Arc};
 use parking_lot::Mutex;
 use redb::{StorageBackend as _, backends::InMemoryBackend};
 
-use crate::{
-    DurableRaftLog, RaftLogStorageOptions, RandomAccessStateFile, ServerIdentityFileContent,
-    ServerStorageBackend,
-};
+use crate::{Disk, DurableRaftLog, LogOptions, RandomAccessStateFile, ServerIdentity};
 
 /// An in-memory disk that stores only the names of its files. The content of a file is lost when it is closed.
 #[derive(Debug, Default)]
@@ -21,8 +18,8 @@ impl InMemoryFuzzDisk {
     }
 }
 
-impl ServerStorageBackend for InMemoryFuzzDisk {
-    fn open_log(&self, _: &RaftLogStorageOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
+impl Disk for InMemoryFuzzDisk {
+    fn open_log(&self, _: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -51,11 +48,11 @@ impl ServerStorageBackend for InMemoryFuzzDisk {
         Ok(())
     }
 
-    fn identity(&self) -> io::Result<Option<ServerIdentityFileContent>> {
+    fn identity(&self) -> io::Result<Option<ServerIdentity>> {
         Ok(None)
     }
 
-    fn save_identity(&self, _: &ServerIdentityFileContent) -> io::Result<()> {
+    fn save_identity(&self, _: &ServerIdentity) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

@@ -2,9 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{
-    RaftLogEntryPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote, wal::record::LogRecord,
-};
+use crate::{LogPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote, wal::record::LogRecord};
 
 /// Number of ways of decoding that the first byte of a fuzz input can select.
 pub const KINDS: u8 = 4;
@@ -53,9 +51,9 @@ pub fn seeds(command: Vec<u8>) -> Vec<Vec<u8>> {
         LogRecord::Committed(at),
         LogRecord::TruncatedAfter(Some(at)),
         LogRecord::Purged(at),
-        LogRecord::Entry(at, RaftLogEntryPayload::Blank),
-        LogRecord::Entry(at, RaftLogEntryPayload::Command(command.into())),
-        LogRecord::Entry(at, RaftLogEntryPayload::Membership(membership)),
+        LogRecord::Entry(at, LogPayload::Blank),
+        LogRecord::Entry(at, LogPayload::Command(command.into())),
+        LogRecord::Entry(at, LogPayload::Membership(membership)),
         LogRecord::Summary {
             summary,
             synced: Some(100),

@@ -10,8 +10,7 @@ use std::{
 use tempfile::TempDir;
 
 use crate::{
-    DataDirectory, DurableRaftLog, RaftLogStorageOptions, ReadOnlyDataDirectory,
-    ServerStorageBackend as _, disk,
+    DataDirectory, Disk as _, DurableRaftLog, LogOptions, ReadOnlyDataDirectory, disk,
     wal::tests::{append, entries},
 };
 
@@ -45,7 +44,7 @@ impl Image {
     }
 
     fn log(&self) -> Arc<dyn DurableRaftLog> {
-        let log = self.directory().open_log(&RaftLogStorageOptions::default());
+        let log = self.directory().open_log(&LogOptions::default());
         log.expect("a log")
     }
 

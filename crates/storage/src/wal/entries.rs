@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, io, ops::Range};
 
 use super::record::LogRecord;
-use crate::log::{RaftLogEntryPayload, RaftLogPosition, RaftLogSummary};
+use crate::log::{LogPayload, RaftLogPosition, RaftLogSummary};
 
 /// The entries of the log that are neither purged nor truncated.
 pub(super) struct LogEntryIndex {
@@ -11,7 +11,7 @@ pub(super) struct LogEntryIndex {
     first: u64,
     locations: VecDeque<LogEntryLocation>,
     /// Payloads of the last entries. It contains all that are not on disk yet.
-    cache: VecDeque<RaftLogEntryPayload>,
+    cache: VecDeque<LogPayload>,
     /// Total size of the records of the cached entries.
     cached_bytes: u64,
     cached_bytes_max: u64,
@@ -127,7 +127,7 @@ impl LogEntryIndex {
     pub(super) fn cached(
         &self,
         indexes: Range<u64>,
-    ) -> impl Iterator<Item = (RaftLogPosition, RaftLogEntryPayload)> {
+    ) -> impl Iterator<Item = (RaftLogPosition, LogPayload)> {
         let first = self.first_cached();
         self.locations(indexes)
             .map(move |(at, _)| (at, self.cache[(at.index - first) as usize].clone()))

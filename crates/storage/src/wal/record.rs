@@ -7,7 +7,7 @@ use std::io;
 
 use bytes::{BufMut as _, Bytes};
 
-use crate::log::{RaftLogEntryPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote};
+use crate::log::{LogPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote};
 
 /// Size of the type at the beginning of each record. Its first three bytes are always 0.
 pub(super) const TYPE_BYTES: usize = 4;
@@ -31,7 +31,7 @@ const PAYLOAD_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LogRecord {
     Vote(StoredRaftVote),
-    Entry(RaftLogPosition, RaftLogEntryPayload),
+    Entry(RaftLogPosition, LogPayload),
     Committed(RaftLogPosition),
     /// All entries after this position are removed.
     TruncatedAfter(Option<RaftLogPosition>),
@@ -108,9 +108,9 @@ impl LogRecord {
             }
             Self::Entry(at, payload) => {
                 let kind = match payload {
-                    RaftLogEntryPayload::Blank => 0,
-                    RaftLogEntryPayload::Command(_) => 1,
-                    RaftLogEntryPayload::Membership(_) => 2,
+                    LogPayload::Blank => 0,
+                    LogPayload::Command(_) => 1,
+                    LogPayload::Membership(_) => 2,
                 };
                 let bytes = payload.bytes();
                 if bytes.len() > PAYLOAD_BYTES_MAX {
@@ -228,7 +228,7 @@ impl LogRecordDecoder<'_> {
         Ok(LogRecord::Summary { summary, synced })
     }
 
-    fn payload(&mut self) -> io::Result<RaftLogEntryPayload> {
+    fn payload(&mut self) -> io::Result<LogPayload> {
         let [kind] = self.array()?;
         let length = u32::from_be_bytes(self.array()?) as usize;
         if length > PAYLOAD_BYTES_MAX {
@@ -237,10 +237,10 @@ impl LogRecordDecoder<'_> {
         let start = self.advance(length)?;
         let bytes = self.content.slice(start..self.at);
         match kind {
-            0 if bytes.is_empty() => Ok(RaftLogEntryPayload::Blank),
+            0 if bytes.is_empty() => Ok(LogPayload::Blank),
             0 => Err(invalid("blank log entry that is not empty".to_owned())),
-            1 => Ok(RaftLogEntryPayload::Command(bytes)),
-            2 => Ok(RaftLogEntryPayload::Membership(bytes)),
+            1 => Ok(LogPayload::Command(bytes)),
+            2 => Ok(LogPayload::Membership(bytes)),
             other => Err(invalid(format!("log entry of unknown kind {other}"))),
         }
     }

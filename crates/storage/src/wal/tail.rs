@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     damage::is_wrong_data,
-    log::{RaftLogEntryPayload, RaftLogPosition, RaftLogSummary},
+    log::{LogPayload, RaftLogPosition, RaftLogSummary},
 };
 
 /// The part of a log that follows a checkpoint.
@@ -21,7 +21,7 @@ use crate::{
 pub struct LogTail {
     checkpoint: Option<RaftLogPosition>,
     /// The entries after the checkpoint, without a hole.
-    pub entries: Vec<(RaftLogPosition, RaftLogEntryPayload)>,
+    pub entries: Vec<(RaftLogPosition, LogPayload)>,
     /// Summary of all readable records, also of those after `gap`.
     pub summary: RaftLogSummary,
     /// The damage at which `entries` end; `None` if nothing is lost.

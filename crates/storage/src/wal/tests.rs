@@ -14,12 +14,12 @@ use tempfile::TempDir;
 use super::*;
 use crate::{limited_process, tests::disk};
 
-pub(crate) fn entries(from: u64, count: u64) -> Vec<(RaftLogPosition, RaftLogEntryPayload)> {
+pub(crate) fn entries(from: u64, count: u64) -> Vec<(RaftLogPosition, LogPayload)> {
     (from..from + count)
         .map(|index| {
             (
                 RaftLogPosition { term: 1, index },
-                RaftLogEntryPayload::Command(Bytes::from(vec![b'x'; 100])),
+                LogPayload::Command(Bytes::from(vec![b'x'; 100])),
             )
         })
         .collect()
@@ -52,9 +52,7 @@ fn a_log_with_a_torn_tail_keeps_every_whole_entry() {
         {
             let disk = disk(&folder);
             append(
-                &*disk
-                    .open_log(&RaftLogStorageOptions::default())
-                    .expect("a log"),
+                &*disk.open_log(&LogOptions::default()).expect("a log"),
                 0,
                 10,
             );
@@ -69,7 +67,7 @@ fn a_log_with_a_torn_tail_keeps_every_whole_entry() {
         lose_sync_mark(&path);
         let disk = disk(&folder);
         let log = disk
-            .open_log(&RaftLogStorageOptions::default())
+            .open_log(&LogOptions::default())
             .expect("a torn tail is no damage");
         let kept = log.read(0, u64::MAX).expect("read");
         assert!(
@@ -88,9 +86,7 @@ fn a_log_that_was_damaged_in_the_middle_is_not_opened() {
     {
         let disk = disk(&folder);
         append(
-            &*disk
-                .open_log(&RaftLogStorageOptions::default())
-                .expect("a log"),
+            &*disk.open_log(&LogOptions::default()).expect("a log"),
             0,
             10,
         );
@@ -104,7 +100,7 @@ fn a_log_that_was_damaged_in_the_middle_is_not_opened() {
     file.write_all(&[0xff; 8]).expect("write");
     drop(file);
     let disk = disk(&folder);
-    assert!(disk.open_log(&RaftLogStorageOptions::default()).is_err());
+    assert!(disk.open_log(&LogOptions::default()).is_err());
 }
 
 /// Writes a Raft log with `write`. Returns the path and the content of its last file.
@@ -114,11 +110,7 @@ fn written_log(
 ) -> (std::path::PathBuf, Vec<u8>) {
     {
         let disk = disk(folder);
-        write(
-            &*disk
-                .open_log(&RaftLogStorageOptions::default())
-                .expect("a log"),
-        );
+        write(&*disk.open_log(&LogOptions::default()).expect("a log"));
     }
     let path = last_log_file(&folder.path().join("data"));
     let bytes = fs::read(&path).expect("the file");
@@ -134,7 +126,7 @@ fn lose_sync_mark(path: &Path) {
 fn reopened(folder: &TempDir, path: &Path, bytes: &[u8]) -> io::Result<usize> {
     fs::write(path, bytes).expect("written");
     lose_sync_mark(path);
-    let log = disk(folder).open_log(&RaftLogStorageOptions::default())?;
+    let log = disk(folder).open_log(&LogOptions::default())?;
     Ok(log.read(0, u64::MAX)?.len())
 }
 
@@ -243,7 +235,7 @@ fn the_log_takes_one_encoding_of_each_value_only() {
 #[test]
 fn the_last_file_grows_in_steps_and_is_cut_when_the_log_is_closed() {
     let folder = TempDir::new().expect("folder");
-    let options = RaftLogStorageOptions::default();
+    let options = LogOptions::default();
     let log = disk(&folder).open_log(&options).expect("a log");
     let path = last_log_file(&folder.path().join("data"));
     let length = || fs::metadata(&path).expect("the file").len();
@@ -288,10 +280,10 @@ fn a_record_that_ends_in_the_zeros_is_cut_off() {
 #[test]
 fn entries_are_read_from_several_files_and_purged_files_are_removed() {
     let folder = TempDir::new().expect("folder");
-    let options = RaftLogStorageOptions {
+    let options = LogOptions {
         cache_bytes: 500,
         file_bytes: 1000,
-        ..RaftLogStorageOptions::default()
+        ..LogOptions::default()
     };
     let indexes = |log: &dyn DurableRaftLog, from, to| -> Vec<u64> {
         let entries = log.read(from, to).expect("read");
@@ -316,10 +308,10 @@ fn entries_are_read_from_several_files_and_purged_files_are_removed() {
 #[test]
 fn appends_do_not_wait_for_the_disk_when_they_need_new_files() {
     let folder = TempDir::new().expect("folder");
-    let options = RaftLogStorageOptions {
+    let options = LogOptions {
         cache_bytes: 1,
         file_bytes: 1000,
-        ..RaftLogStorageOptions::default()
+        ..LogOptions::default()
     };
     let log = disk(&folder).open_log(&options).expect("a log");
     let (resume, paused) = mpsc::channel::<()>();
@@ -345,7 +337,7 @@ fn appends_do_not_wait_for_the_disk_when_they_need_new_files() {
 #[test]
 fn records_that_contradict_the_log_are_refused_and_change_nothing() {
     let folder = TempDir::new().expect("folder");
-    let options = RaftLogStorageOptions::default();
+    let options = LogOptions::default();
     let log = disk(&folder).open_log(&options).expect("a log");
     let vote = |term, candidate| {
         let committed = false;
@@ -384,7 +376,7 @@ fn after_a_failed_write_all_writes_fail_with_its_error() {
         );
     }
     let folder = TempDir::new().expect("folder");
-    let options = RaftLogStorageOptions::default();
+    let options = LogOptions::default();
     let log = disk(&folder).open_log(&options).expect("a log");
     append(&*log, 0, 1);
     let (done, flushed) = mpsc::channel();

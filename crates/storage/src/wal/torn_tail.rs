@@ -18,7 +18,7 @@ use super::{
     reader::LogFileContent,
     record::{HEAD_BYTES_MAX, LogRecord, TYPE_BYTES, UnreadableLogRecord},
 };
-use crate::{disk, log::RaftLogStorageOptions};
+use crate::{disk, log::LogOptions};
 
 /// Size of a disk sector in bytes. A disk writes a sector completely or not at all.
 const SECTOR_BYTES: usize = 512;
@@ -94,7 +94,7 @@ impl LogFileContent {
     /// Number of bytes from this offset on, without zeros at the end that may have been preallocated.
     pub(super) fn written_bytes_from(&self, at: usize) -> usize {
         let zeros = self.bytes.len() - self.zeros_from.max(at);
-        match zeros as u64 > RaftLogStorageOptions::default().preallocated_bytes {
+        match zeros as u64 > LogOptions::default().preallocated_bytes {
             true => self.bytes.len() - at,
             false => self.zeros_from.saturating_sub(at),
         }

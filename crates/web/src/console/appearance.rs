@@ -7,17 +7,16 @@ use http::{StatusCode, request::Parts};
 use quorid_directory::{LoginPageAppearance, Role, SsoConfiguration};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_service::{
-    LoginPageAppearanceChange, ServiceError, SsoAvailability, SsoConfigurationChangeError,
-    SsoConfigurationChangeRequest,
+    LoginPageAppearanceChange, ServiceError, SsoAvailability, SsoUpdate, SsoUpdateError,
 };
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     file_forms::{FileForm, UploadedFile},
     for_operators_only,
-    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
     problem, respond_to,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 use crate::Web;
 
@@ -32,8 +31,8 @@ const FORM: FileForm = FileForm {
     page: show,
 };
 
-pub(super) fn show(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError> {
-    let page = WebConsolePage::new("Appearance");
+pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
+    let page = Page::new("Appearance");
     if !visit.has(Role::Operator) {
         return Ok(for_operators_only(page));
     }
@@ -85,11 +84,11 @@ pub(super) fn show(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Ser
         ""
     };
     Ok(page
-        .done(done)
+        .with_success(done)
         .section(PageSection::default().lead(lead).form(form)))
 }
 
-fn fields(visit: &LoggedInConsoleRequest, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
+fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
     let color = if stored.color.is_empty() {
         DEFAULT_COLOR
     } else {
@@ -137,21 +136,16 @@ pub(super) async fn change(frontend: &Arc<Web>, head: &Parts, body: Body) -> Res
     {
         Ok(_) => respond_to(
             &visit,
-            Ok(WebConsoleResponse::To(
-                "/console/appearance?done=saved".to_owned(),
-            )),
+            Ok(Reply::To("/console/appearance?done=saved".to_owned())),
         ),
-        Err(SsoConfigurationChangeError::Failed(error)) => {
+        Err(SsoUpdateError::Failed(error)) => {
             FORM.refuse(&visit, problem::status(&error), &problem::text(&error))
         }
         Err(why) => invalid(why.to_string()),
     }
 }
 
-fn request(
-    visit: &LoggedInConsoleRequest,
-    logo: Option<UploadedFile>,
-) -> Result<SsoConfigurationChangeRequest, String> {
+fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, String> {
     let form = &visit.form;
     let logo = logo
         .map(|it| it.content.to_vec())
@@ -168,9 +162,9 @@ fn request(
         .find("issuer")
         .map(|it| OidcIssuerUrl::parse(it.trim()))
         .transpose();
-    Ok(SsoConfigurationChangeRequest {
+    Ok(SsoUpdate {
         issuer: issuer.map_err(|why| why.to_string())?,
         appearance: appearance.map_err(|why| why.to_string())?,
-        ..SsoConfigurationChangeRequest::default()
+        ..SsoUpdate::default()
     })
 }

@@ -5,28 +5,25 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, DirectoryObject, OPENS_APP, ObjectId,
-    ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, ValidatedGroupName,
+    AttributeEdit, AttributeValue, DirectoryObject, EditAction, GroupName, OPENS_APP, ObjectId,
+    ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose,
 };
 use quorid_oidc::{
     AUTHORIZE_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH, USERINFO_PATH,
 };
-use quorid_service::{
-    AccessCheckedDirectoryReader, ObjectChangeRequest, ObjectCreationRequest, ServiceError,
-    SsoAvailability,
-};
+use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     fields::{self, FormFieldErrors, WebFormWithErrors},
     objects,
     own_apps::APPS_MAX,
     page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage,
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+        PageSection,
     },
     problem, tokens,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// Web console form field for an attribute of a single sign-on app, with its label and help text.
@@ -180,15 +177,13 @@ pub(super) fn path(app: &ObjectId) -> String {
 }
 
 /// Lists all apps.
-pub(super) async fn list(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let mut page = WebConsolePage::new("All apps");
+pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
+    let mut page = Page::new("All apps");
     if matches!(visit.service().sso()?, SsoAvailability::Off) {
-        return Ok(WebConsoleResponse::Page(page.section(how_to_set_up())));
+        return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
-        page = page.done("Deleted. You can restore it for a while.");
+        page = page.with_success("Deleted. You can restore it for a while.");
     }
     let reading = visit.reading().await?;
     let mut rows = Vec::new();
@@ -219,7 +214,7 @@ pub(super) async fn list(
     let page = page
         .link("New app", "/console/apps/new")
         .section(PageSection::default().lead(lead).table(table));
-    Ok(WebConsoleResponse::Page(page))
+    Ok(Reply::Page(page))
 }
 
 fn how_to_set_up() -> PageSection {
@@ -231,23 +226,17 @@ fn how_to_set_up() -> PageSection {
 }
 
 /// Shows the form for a new app.
-pub(super) async fn new(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn new(visit: &Visit) -> Result<Reply, ServiceError> {
     let page = match visit.service().sso()? {
-        SsoAvailability::Off => WebConsolePage::new("New app").section(how_to_set_up()),
+        SsoAvailability::Off => Page::new("New app").section(how_to_set_up()),
         SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
             new_page(visit, &visit.reading().await?, &FormFieldErrors::new())
         }
     };
-    Ok(WebConsoleResponse::Page(page))
+    Ok(Reply::Page(page))
 }
 
-fn new_page(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
-    wrong: &FormFieldErrors,
-) -> WebConsolePage {
+fn new_page(visit: &Visit, reading: &Reader, wrong: &FormFieldErrors) -> Page {
     let given = |field: &SsoAppFormField| {
         let row = reading.schema().by_usual_name(field.attribute)?;
         let mut input = fields::field(row);
@@ -277,7 +266,7 @@ fn new_page(
         submit: "Create app",
         ..PageForm::default()
     };
-    WebConsolePage::new("New app")
+    Page::new("New app")
         .link("All apps", "/console/apps/all")
         .section(PageSection::default().form(form))
 }
@@ -286,13 +275,11 @@ fn new_page(
 ///
 /// This takes several writes, in the same order as `quorid app add`. The redirect URIs are set
 /// last, so nobody can log in to the app before its allowed groups are set.
-pub(super) async fn create(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn create(visit: &Visit) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let again = |wrong: &FormFieldErrors, status, text: &str| {
         let page = new_page(visit, &reading, wrong).error(status, text);
-        Ok(WebConsoleResponse::Page(page))
+        Ok(Reply::Page(page))
     };
     let marked = "Nothing was created: see the fields that are marked.";
     let edits = match fields::edits(&reading, None, ObjectKind::Service, &visit.form)? {
@@ -318,7 +305,7 @@ pub(super) async fn create(
             }
         }
     }
-    let new = ObjectCreationRequest::new(ObjectKind::Service, edits);
+    let new = CreateRequest::new(ObjectKind::Service, edits);
     let created = match visit.by_password() {
         Ok(caller) => visit.service().create(&caller, new).await,
         Err(error) => Err(error),
@@ -336,10 +323,10 @@ pub(super) async fn create(
     let named = ObjectSelector::AccountId(app);
     let finished = async {
         for group in groups {
-            let edit = AttributeEditAction::Add(vec![reference(&app)]);
+            let edit = EditAction::Add(vec![reference(&app)]);
             change_group(visit, group, edit).await?;
         }
-        let change = ObjectChangeRequest::new(named.clone(), addresses);
+        let change = ChangeRequest::new(named.clone(), addresses);
         visit.service().modify(&visit.caller, change).await
     };
     match finished.await {
@@ -349,14 +336,9 @@ pub(super) async fn create(
                 problem::text(&error)
             );
             let page = page(visit, &named, None).await?;
-            Ok(WebConsoleResponse::Page(
-                page.error(problem::status(&error), text),
-            ))
+            Ok(Reply::Page(page.error(problem::status(&error), text)))
         }
-        Ok(_) if is_public => Ok(WebConsoleResponse::To(format!(
-            "{}?done=created",
-            path(&app)
-        ))),
+        Ok(_) if is_public => Ok(Reply::To(format!("{}?done=created", path(&app)))),
         Ok(_) => with_secret(visit, &named).await,
     }
 }
@@ -365,11 +347,8 @@ fn reference(app: &ObjectId) -> AttributeValue {
     AttributeValue::Text(app.to_string())
 }
 
-fn find_group(
-    reading: &AccessCheckedDirectoryReader,
-    name: &str,
-) -> Result<Option<DirectoryObject>, ServiceError> {
-    match ValidatedGroupName::parse(name) {
+fn find_group(reading: &Reader, name: &str) -> Result<Option<DirectoryObject>, ServiceError> {
+    match GroupName::parse(name) {
         Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
         Err(_) => Ok(None),
     }
@@ -377,40 +356,35 @@ fn find_group(
 
 /// Changes which apps the members of a group may open.
 async fn change_group(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     group: ObjectId,
-    action: AttributeEditAction,
+    action: EditAction,
 ) -> Result<(), ServiceError> {
-    let edit = AttributeValuesEdit {
+    let edit = AttributeEdit {
         attribute: OPENS_APP,
         action,
     };
-    let change = ObjectChangeRequest::new(ObjectSelector::GroupId(group), vec![edit]);
+    let change = ChangeRequest::new(ObjectSelector::GroupId(group), vec![edit]);
     visit.service().modify(&visit.caller, change).await?;
     Ok(())
 }
 
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
-async fn with_secret(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     match tokens::create(visit, named, TokenPurpose::ClientSecret).await {
         Ok(created) => {
             let app = created.shown.token.account;
             let client_id = &created.shown.login_name;
-            let page = WebConsolePage::new(format!("Settings for {client_id}"))
+            let page = Page::new(format!("Settings for {client_id}"))
                 .lead("Copy the client secret now: it is shown only once, and no server stores it.")
                 .link("I have copied it", path(&app));
             let [settings, addresses] = settings(visit, client_id, Some(&created.text))?;
-            Ok(WebConsoleResponse::Page(
-                page.section(settings).section(addresses),
-            ))
+            Ok(Reply::Page(page.section(settings).section(addresses)))
         }
         Err(error) => {
             let (status, text) = error.shown();
             let page = page(visit, named, None).await?;
-            Ok(WebConsoleResponse::Page(page.error(status, text)))
+            Ok(Reply::Page(page.error(status, text)))
         }
     }
 }
@@ -418,7 +392,7 @@ async fn with_secret(
 /// Creates the page sections with the OpenID Connect settings that an operator copies into the
 /// app's configuration.
 fn settings(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     client_id: &str,
     secret: Option<&str>,
 ) -> Result<[PageSection; 2], ServiceError> {
@@ -453,23 +427,23 @@ fn settings(
 
 /// Creates the page of an app.
 pub(super) async fn page(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
     given: Option<WebFormWithErrors<'_>>,
-) -> Result<WebConsolePage, ServiceError> {
+) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let found = reading
         .find(named)?
         .filter(|it| it.kind == ObjectKind::Service);
     let app = found.ok_or_else(|| objects::missing(&reading, named))?;
-    let allowed = visit.service().allowed(&visit.caller, &app).await?;
+    let allowed = visit.service().allowed_actions(&visit.caller, &app).await?;
     let text = |name: &str| {
         let row = reading.schema().by_usual_name(name);
         let value = row.and_then(|row| app.values(row.number).first());
         value.map_or_else(String::new, ToString::to_string)
     };
     let (name, address) = (text("app_name"), text("app_address"));
-    let mut page = WebConsolePage::new(if name.is_empty() { app.name() } else { &name });
+    let mut page = Page::new(if name.is_empty() { app.name() } else { &name });
     page = page.link("All apps", "/console/apps/all");
     if !address.is_empty() {
         page = page.link("Open the app", address);
@@ -510,7 +484,7 @@ pub(super) async fn page(
 }
 
 async fn secrets(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
@@ -530,10 +504,7 @@ async fn secrets(
         .form(form))
 }
 
-async fn groups(
-    reading: &AccessCheckedDirectoryReader,
-    app: &DirectoryObject,
-) -> Result<PageSection, ServiceError> {
+async fn groups(reading: &Reader, app: &DirectoryObject) -> Result<PageSection, ServiceError> {
     let to = format!("{}/groups", path(&app.id));
     let groups = reading.groups_that_open(&app.id).await?;
     let lead = match groups.len() {
@@ -571,15 +542,15 @@ async fn groups(
 
 /// Adds a group whose members may open the app, or removes one.
 pub(super) async fn change_groups(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = reading
         .find(named)?
         .ok_or_else(|| objects::missing(&reading, named))?;
     let (group, action) = match visit.form.get("remove").parse::<ObjectId>() {
-        Ok(group) => (group, AttributeEditAction::Remove(vec![reference(&app.id)])),
+        Ok(group) => (group, EditAction::Remove(vec![reference(&app.id)])),
         Err(_) => {
             let name = visit.form.get("add").trim();
             let Some(group) = find_group(&reading, name)? else {
@@ -587,26 +558,23 @@ pub(super) async fn change_groups(
                 let page = page(visit, named, None)
                     .await?
                     .error(StatusCode::NOT_FOUND, text);
-                return Ok(WebConsoleResponse::Page(page));
+                return Ok(Reply::Page(page));
             };
-            (group.id, AttributeEditAction::Add(vec![reference(&app.id)]))
+            (group.id, EditAction::Add(vec![reference(&app.id)]))
         }
     };
     drop(reading);
     change_group(visit, group, action).await?;
-    Ok(WebConsoleResponse::To(format!(
-        "{}?done=saved",
-        path(&app.id)
-    )))
+    Ok(Reply::To(format!("{}?done=saved", path(&app.id))))
 }
 
 /// Creates or revokes a client secret.
 pub(super) async fn change_secrets(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     match tokens::revoke(visit).await? {
-        true => Ok(WebConsoleResponse::To(format!(
+        true => Ok(Reply::To(format!(
             "{}?done=saved",
             objects::path_here(visit, named)
         ))),
@@ -617,9 +585,9 @@ pub(super) async fn change_secrets(
 /// Adds a redirect URI to an app's registration. An operator triggers this with a button on the
 /// error page for an unregistered URI.
 pub(super) async fn allow_redirect_uri(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let row = reading.schema().by_number(REDIRECT_URI);
     let parsed = row.map(|row| row.syntax.parse(visit.form.get("add")));
@@ -627,17 +595,17 @@ pub(super) async fn allow_redirect_uri(
     let Some(Ok(uri)) = parsed else {
         let text = "This is not a valid redirect URI. Nothing was changed.";
         let page = page(visit, named, None).await?;
-        return Ok(WebConsoleResponse::Page(
+        return Ok(Reply::Page(
             page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
         ));
     };
-    let edit = AttributeValuesEdit {
+    let edit = AttributeEdit {
         attribute: REDIRECT_URI,
-        action: AttributeEditAction::Add(vec![uri]),
+        action: EditAction::Add(vec![uri]),
     };
-    let change = ObjectChangeRequest::new(named.clone(), vec![edit]);
+    let change = ChangeRequest::new(named.clone(), vec![edit]);
     visit.service().modify(&visit.caller, change).await?;
-    Ok(WebConsoleResponse::To(format!(
+    Ok(Reply::To(format!(
         "{}?done=saved",
         objects::path_here(visit, named)
     )))

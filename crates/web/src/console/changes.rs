@@ -2,20 +2,19 @@
 //! can undo changes there.
 
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, ChangeAuthor, DirectoryWideChange, HistoryRecord,
-    ObjectChangeKind, ObjectChangeRecord, ObjectSelector, PasswordChangeInHistory, Revision,
-    Schema, SchemaAttribute, SecondFactorKind, SettingValueUnit, TokenPurpose, VisibleAttributes,
+    AttributeSyntax, AttributeValue, ChangeAuthor, ChangeRecord, DirectoryWideChange,
+    HistoryRecord, ObjectChangeKind, ObjectSelector, PasswordEffect, Revision, Schema,
+    SchemaAttribute, SecondFactorKind, SettingValueUnit, TokenPurpose, VisibleAttributes,
 };
 use quorid_service::{
-    AccessCheckedDirectoryReader, ChangePageLimits, ClientViewOfChange, ObjectHistoryCursor,
-    ReadConsistency, ServiceError,
+    ChangePageLimits, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError, VisibleChange,
 };
 
 use super::{
-    WebConsoleResponse, fields,
+    Reply, fields,
     objects::path,
-    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, shortened},
-    visit::LoggedInConsoleRequest,
+    page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened},
+    visit::Visit,
 };
 
 /// Size of a page of changes in the web console. Further members of a change are only counted.
@@ -27,22 +26,19 @@ const PAGE: ChangePageLimits = ChangePageLimits {
 /// Length after which a value, such as an SSH key, is cut off.
 const VALUE_CHARS_MAX: usize = 80;
 
-pub(super) async fn history(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let number = |name| visit.query.get(name).parse().ok().map(Revision);
     let (own, mention) = (number("own"), number("mention"));
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
     let service = visit.service();
     let history = service.history(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
-    let mut page = WebConsolePage::new("History");
+    let mut page = Page::new("History");
     let (is_group, id) = match named {
         ObjectSelector::AccountId(id) => (false, *id),
         ObjectSelector::GroupId(id) => (true, *id),
         ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
-            return Ok(WebConsoleResponse::To("/console".to_owned()));
+            return Ok(Reply::To("/console".to_owned()));
         }
     };
     let to = path(named.kind(), id);
@@ -62,32 +58,28 @@ pub(super) async fn history(
     let section = PageSection::default()
         .lead(lead)
         .table(table(visit, history.changes).await?);
-    Ok(WebConsoleResponse::Page(page.section(section)))
+    Ok(Reply::Page(page.section(section)))
 }
 
 /// Web console page with the latest changes of the whole directory.
-pub(super) async fn latest(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     let latest = visit.service().latest_changes(&visit.caller, PAGE).await?;
-    let page = WebConsolePage::new("Changes")
+    let page = Page::new("Changes")
         .section(PageSection::new("The latest").table(table(visit, latest.value).await?));
-    Ok(WebConsoleResponse::Page(WebConsolePage {
+    Ok(Reply::Page(Page {
         is_live: true,
         revision: Some(latest.revision),
         ..page
     }))
 }
 
-pub(super) async fn revert(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
     let revision = visit.form.get("revision").parse().unwrap_or_default();
     let undone = visit
         .service()
         .revert(&visit.caller, Revision(revision), None)
         .await?;
-    Ok(WebConsoleResponse::To(match undone.value.record.object() {
+    Ok(Reply::To(match undone.value.record.object() {
         Some(record) if record.done != ObjectChangeKind::Deleted => {
             format!("{}?done=reverted", path(record.kind, record.id))
         }
@@ -95,10 +87,7 @@ pub(super) async fn revert(
     }))
 }
 
-async fn table(
-    visit: &LoggedInConsoleRequest,
-    changes: Vec<ClientViewOfChange>,
-) -> Result<HtmlTable, ServiceError> {
+async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, ServiceError> {
     let revertible = visit.service().revertible(&visit.caller, &changes).await?;
     let reading = visit.reading().await?;
     let rows = changes.into_iter().map(|change| {
@@ -163,10 +152,10 @@ async fn table(
 }
 
 fn of_object(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
-    change: &ClientViewOfChange,
-    record: &ObjectChangeRecord,
+    visit: &Visit,
+    reading: &Reader,
+    change: &VisibleChange,
+    record: &ChangeRecord,
 ) -> Result<Vec<String>, ServiceError> {
     let what = match record.done {
         ObjectChangeKind::Created => "created",
@@ -187,7 +176,7 @@ fn of_object(
     for (number, values) in record.attributes.iter().filter(|_| shown) {
         let row = change.schema.by_number(*number);
         let text = |values| of_values(visit, reading, row, values);
-        let name = named(&change.schema, *number);
+        let name = attribute_name(&change.schema, *number);
         lines.push(match values.before.is_empty() {
             true => format!("{name}: {}", text(&values.after)?),
             false => format!(
@@ -198,9 +187,9 @@ fn of_object(
         });
     }
     match record.password {
-        PasswordChangeInHistory::Kept => {}
-        PasswordChangeInHistory::Set { .. } => lines.push("Password: set".to_owned()),
-        PasswordChangeInHistory::Removed { .. } => lines.push("Password: removed".to_owned()),
+        PasswordEffect::Kept => {}
+        PasswordEffect::Set { .. } => lines.push("Password: set".to_owned()),
+        PasswordEffect::Removed { .. } => lines.push("Password: removed".to_owned()),
     }
     for (member, name) in record.members.iter().zip(&change.members) {
         let name = match name.as_str() {
@@ -244,8 +233,8 @@ fn of_object(
 
 /// Formats the values of an attribute on one line, with times in the visitor's time zone.
 fn of_values(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     row: Option<&SchemaAttribute>,
     values: &[AttributeValue],
 ) -> Result<String, ServiceError> {
@@ -266,7 +255,7 @@ fn of_values(
     })
 }
 
-fn named(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
+fn attribute_name(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
     let row = schema.by_number(number);
     row.map_or_else(|| schema.name(number).to_string(), fields::label)
 }
@@ -274,7 +263,7 @@ fn named(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
 fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
     match change {
         DirectoryWideChange::Settings(records) => {
-            let line = |it: &quorid_directory::SettingValueBeforeAndAfter| {
+            let line = |it: &quorid_directory::SettingDiff| {
                 let [after, before] = [it.after, it.before].map(|value| {
                     match it.setting.unit() == SettingValueUnit::Categories {
                         true => VisibleAttributes(value).to_string(),

@@ -12,17 +12,15 @@ use quorid_frontend::{
 use quorid_service::ServiceError;
 
 use super::{
-    WebConsoleResponse, chart, nothing,
-    page::{HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
-    visit::LoggedInConsoleRequest,
+    Reply, chart, not_found_page,
+    page::{HtmlTable, HtmlTableCell, Page, PageSection, time},
+    visit::Visit,
 };
 
-pub(super) async fn show(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let frontend = &visit.frontend;
     let all = frontend.all_servers().await?;
-    let mut page = WebConsolePage::new("Cluster").done(done(visit.query.get("done")));
+    let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
     page = page.link("Elections", "/console/elections");
     if visit.has(Role::Operator) {
         page = page.link("Invite a server", "/console/invite");
@@ -53,13 +51,13 @@ pub(super) async fn show(
             .fact("Feature level", status.level);
         page = page.section(directory);
     }
-    Ok(WebConsoleResponse::Page(WebConsolePage {
+    Ok(Reply::Page(Page {
         is_live: true,
         ..page
     }))
 }
 
-fn done(what: &str) -> &'static str {
+fn success_message(what: &str) -> &'static str {
     match what {
         "leads" => "Another server leads now.",
         "removed" => "The server was removed from the cluster.",
@@ -115,7 +113,7 @@ fn servers(all: &ClusterStatusReport) -> PageSection {
             name,
             HtmlTableCell::lines(role),
             HtmlTableCell::text(behind.to_string()),
-            HtmlTableCell::lines(room(status)),
+            HtmlTableCell::lines(free_space_lines(status)),
             HtmlTableCell::lines(ends),
             HtmlTableCell::text(status.version.clone()),
         ]
@@ -165,7 +163,7 @@ fn first_end(status: &ServerStatus) -> Time {
     })
 }
 
-fn room(status: &ServerStatus) -> Vec<String> {
+fn free_space_lines(status: &ServerStatus) -> Vec<String> {
     let low = status
         .disk_is_low
         .then(|| "too little: free some space".to_owned());
@@ -256,16 +254,13 @@ fn backups(all: &ClusterStatusReport) -> PageSection {
 }
 
 /// Web console page with the status of one server.
-pub(super) async fn server(
-    visit: &LoggedInConsoleRequest,
-    name: &str,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
     let all = visit.frontend.all_servers().await?;
     let Some(it) = all.named(name) else {
-        return Ok(WebConsoleResponse::Page(nothing()));
+        return Ok(Reply::Page(not_found_page()));
     };
     let server = &it.member.server;
-    let mut page = WebConsolePage::new(name).link("All servers", "/console/cluster");
+    let mut page = Page::new(name).link("All servers", "/console/cluster");
     if visit.has(Role::Operator) {
         let here = format!("/console/servers/{name}");
         if it.member.voter && all.cluster.leader != Some(it.member.id) {
@@ -283,7 +278,7 @@ pub(super) async fn server(
         Ok(said) => facts(&all, it, &said.status),
         Err(why) => PageSection::new("It does not answer").lead(super::problem::sentence(why)),
     };
-    Ok(WebConsoleResponse::Page(WebConsolePage {
+    Ok(Reply::Page(Page {
         is_live: true,
         ..page.section(said).section(addresses)
     }))
@@ -309,7 +304,7 @@ fn facts(
         .fact("Revision", status.applied_index)
         .fact("Changes behind", behind)
         .fact("Last checkpoint", status.checkpoint_index)
-        .fact("Free disk space", room(status).join(", "))
+        .fact("Free disk space", free_space_lines(status).join(", "))
         .fact("Log and state", mebibytes(status.disk_bytes))
         .fact("Clock ahead of the other servers by", format!("{ahead} ms"))
         .fact("Clock is wrong", yes(status.clock_is_wrong))
@@ -332,7 +327,7 @@ fn facts(
 }
 
 /// Web console page with the changes of the Raft leader that this server has observed.
-pub(super) fn elections(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
+pub(super) fn elections(visit: &Visit) -> Reply {
     let reigns = visit.frontend.metrics.reigns();
     let before = reigns.iter().skip(1).map(Some).chain([None]);
     let rows = reigns.iter().zip(before).map(|(reign, before)| {
@@ -356,8 +351,8 @@ pub(super) fn elections(visit: &LoggedInConsoleRequest) -> WebConsoleResponse {
         visit.frontend.name
     );
     let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);
-    let page = WebConsolePage::new("Elections").link("All servers", "/console/cluster");
-    WebConsoleResponse::Page(WebConsolePage {
+    let page = Page::new("Elections").link("All servers", "/console/cluster");
+    Reply::Page(Page {
         is_live: true,
         ..page.section(PageSection::default().lead(lead).table(table))
     })

@@ -3,16 +3,14 @@
 use quorid_service::{ReadConsistency, ServiceError};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     lists::PAGE,
     objects::{path, selector},
-    page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage},
-    visit::LoggedInConsoleRequest,
+    page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection},
+    visit::Visit,
 };
 
-pub(super) async fn list(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let after = visit.query.get("after").parse().ok();
     let listed = visit
         .service()
@@ -40,23 +38,21 @@ pub(super) async fn list(
         "There are no deleted accounts or groups that can be restored.",
         rows,
     );
-    let mut page = WebConsolePage::new("Deleted").section(PageSection::default().table(table));
+    let mut page = Page::new("Deleted").section(PageSection::default().table(table));
     if let Some(last) = listed.next {
         page = page.link("Next page", format!("/console/deleted?after={last}"));
     }
-    Ok(WebConsoleResponse::Page(page))
+    Ok(Reply::Page(page))
 }
 
-pub(super) async fn restore(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn restore(visit: &Visit) -> Result<Reply, ServiceError> {
     let object = visit.form.get("object");
     let Some(target) = selector(object.trim_start_matches("/console/")) else {
-        return Ok(WebConsoleResponse::To("/console/deleted".to_owned()));
+        return Ok(Reply::To("/console/deleted".to_owned()));
     };
     let restored = visit.service().restore(&visit.caller, target, None).await?;
     let object = restored.value.object;
-    Ok(WebConsoleResponse::To(format!(
+    Ok(Reply::To(format!(
         "{}?done=restored",
         path(object.kind, object.id)
     )))

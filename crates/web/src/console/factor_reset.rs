@@ -5,10 +5,10 @@ use quorid_frontend::factor_reset::FactorResetMailOutcome;
 use quorid_service::ServiceError;
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     objects::path,
-    page::{PageForm, PageSection, WebConsolePage},
-    visit::LoggedInConsoleRequest,
+    page::{Page, PageForm, PageSection},
+    visit::Visit,
 };
 
 /// Creates the section with the reset button, for the page of an account that has a second factor.
@@ -26,10 +26,7 @@ pub(super) fn section(account: &DirectoryObject) -> PageSection {
         })
 }
 
-pub(super) async fn reset(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reset = visit
         .frontend
         .reset_factors(&visit.caller, named.clone(), None);
@@ -45,9 +42,7 @@ pub(super) async fn reset(
             format!("The second factors were reset. Tell the owner yourself, because {why}.")
         }
     };
-    let page = WebConsolePage::new(reset.login_name).done(&text);
+    let page = Page::new(reset.login_name).with_success(&text);
     let back = path(ObjectKind::Person, reset.account);
-    Ok(WebConsoleResponse::Page(
-        page.link("Back to the account", back),
-    ))
+    Ok(Reply::Page(page.link("Back to the account", back)))
 }

@@ -8,17 +8,17 @@ use quorid_directory::{
 use quorid_factors::QrCodeImage;
 use quorid_service::{
     AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
-    WebConsoleUser,
+    SessionUser,
 };
 
 use super::{
-    WebConsoleResponse, login,
+    Reply, login,
     page::{
-        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageAction, PageForm, PageSection,
-        PasskeyFormAction, WebConsolePage, time,
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
+        PageSection, PasskeyFormAction, time,
     },
     password_reset, problem,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 use crate::Web;
 
@@ -51,15 +51,12 @@ fn with_next(path: &str, next: &str) -> String {
 }
 
 /// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
-fn next(visit: &LoggedInConsoleRequest) -> &str {
+fn next(visit: &Visit) -> &str {
     let next = visit.form.find("next").or(visit.query.find("next"));
     next.filter(|it| !it.is_empty()).map_or("", login::within)
 }
 
-pub(super) async fn answer(
-    visit: &LoggedInConsoleRequest,
-    route: SecondFactorRoute,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let changes_factors = !matches!(
         route,
@@ -78,7 +75,7 @@ pub(super) async fn answer(
             true => with_next(&format!("/console/{}", visit.path), next(visit)),
             false => format!("{OVERVIEW}?done=confirmed"),
         };
-        return Ok(WebConsoleResponse::To(login::path(&back, true)));
+        return Ok(Reply::To(login::path(&back, true)));
     }
     let token = visit.form.get("id").parse::<TokenId>();
     let answered = match (route, token) {
@@ -86,31 +83,31 @@ pub(super) async fn answer(
         (SecondFactorRoute::AddPasskey, _) => add_passkey(visit).await,
         (SecondFactorRoute::RenewRecoveryCodes, _) => {
             let codes = service.renew_recovery_codes(caller, &visit.visitor).await;
-            codes.map(|codes| added(visit, &codes, "Your earlier recovery codes no longer work."))
+            codes.map(|codes| {
+                added_response(visit, &codes, "Your earlier recovery codes no longer work.")
+            })
         }
         (SecondFactorRoute::Remove, Ok(factor)) => {
             service.remove_own_factor(caller, factor).await?;
-            Ok(WebConsoleResponse::To(format!("{OVERVIEW}?done=removed")))
+            Ok(Reply::To(format!("{OVERVIEW}?done=removed")))
         }
         (SecondFactorRoute::ForgetDevice, Ok(device)) => {
             service.end_session(caller, device).await?;
-            Ok(WebConsoleResponse::To(format!("{OVERVIEW}?done=forgotten")))
+            Ok(Reply::To(format!("{OVERVIEW}?done=forgotten")))
         }
-        (SecondFactorRoute::Overview, _) | (_, Err(_)) => {
-            Ok(WebConsoleResponse::Page(overview(visit).await?))
-        }
+        (SecondFactorRoute::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
     };
     match answered {
         Ok(response) => Ok(response),
         Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => Err(error),
         Err(error) => {
             let page = overview(visit).await?;
-            Ok(WebConsoleResponse::Page(login::with_error(page, &error)))
+            Ok(Reply::Page(login::with_error(page, &error)))
         }
     }
 }
 
-async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError> {
+async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
     let listed = visit
         .service()
@@ -137,9 +134,9 @@ async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Serv
         }
     };
     let mut page =
-        WebConsolePage::new("Second factors")
+        Page::new("Second factors")
             .lead(lead)
-            .done(match visit.query.get("done") {
+            .with_success(match visit.query.get("done") {
                 "added" => "The second factor was added.",
                 "removed" => {
                     "The second factor was removed, and your other sessions and devices have ended."
@@ -208,7 +205,7 @@ async fn overview(visit: &LoggedInConsoleRequest) -> Result<WebConsolePage, Serv
 }
 
 /// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
-pub(crate) fn how_to_confirm(frontend: &Web, user: &WebConsoleUser, next: &str) -> PageSection {
+pub(crate) fn how_to_confirm(frontend: &Web, user: &SessionUser, next: &str) -> PageSection {
     let gets_mail =
         frontend.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
     let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
@@ -267,7 +264,7 @@ fn row(token: &AccountToken, button: &'static str, form_path: &str) -> Vec<HtmlT
 }
 
 /// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of its codes.
-async fn add_totp(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, SecondFactorError> {
+async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let (service, user) = (visit.service(), &visit.visitor);
     let (sealed, mut refused) = (visit.form.find("seed"), None);
     if let Some(sealed) = sealed {
@@ -276,7 +273,13 @@ async fn add_totp(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, 
             .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
             .await
         {
-            Ok(codes) => return Ok(added(visit, &codes, "The authenticator app was added.")),
+            Ok(codes) => {
+                return Ok(added_response(
+                    visit,
+                    &codes,
+                    "The authenticator app was added.",
+                ));
+            }
             Err(error @ SecondFactorError::WrongCode) => refused = Some(error),
             Err(error) => return Err(error),
         }
@@ -306,19 +309,17 @@ async fn add_totp(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, 
         submit: "Add the app",
         ..PageForm::default()
     });
-    let page = WebConsolePage::new("Add an authenticator app");
+    let page = Page::new("Add an authenticator app");
     let page = page.link(BACK, path(next(visit)));
     let mut page = page.section(scan).section(confirm);
     if refused.is_some() {
         page.status = StatusCode::FORBIDDEN;
     }
-    Ok(WebConsoleResponse::Page(page))
+    Ok(Reply::Page(page))
 }
 
 /// Shows the form on which the browser makes a passkey, or adds that passkey.
-async fn add_passkey(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, SecondFactorError> {
+async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
     let response = (form.get("challenge"), form.get("passkey"));
     if !response.1.is_empty() {
@@ -327,7 +328,11 @@ async fn add_passkey(
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
         let codes = service.add_passkey(&visit.caller, user, label, response, &visit.receipt);
-        return Ok(added(visit, &codes.await?, "The passkey was added."));
+        return Ok(added_response(
+            visit,
+            &codes.await?,
+            "The passkey was added.",
+        ));
     }
     let (prompt, issuer) = service.begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
@@ -343,14 +348,14 @@ async fn add_passkey(
         passkey: Some((PasskeyFormAction::Register, prompt)),
         ..PageForm::default()
     });
-    let page = WebConsolePage::new("Add a passkey")
+    let page = Page::new("Add a passkey")
         .lead(
             "A passkey is stored on your device, in your password manager or on a security key. If it asks for a PIN, \
              fingerprint or face, it also replaces your password.",
         )
         .link(BACK, path(next(visit)))
         .section(section);
-    Ok(WebConsoleResponse::Page(match visit.is_form() {
+    Ok(Reply::Page(match visit.is_form() {
         true => {
             let text = format!(
                 "Passkeys need JavaScript, a browser that supports them, and the address {issuer}. Without these, add \
@@ -365,13 +370,9 @@ async fn add_passkey(
 }
 
 /// Responds to an added second factor. New recovery codes are shown this one time.
-fn added(
-    visit: &LoggedInConsoleRequest,
-    codes: &RecoveryCodeTexts,
-    done: &str,
-) -> WebConsoleResponse {
+fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply {
     if codes.is_empty() {
-        return WebConsoleResponse::To(match next(visit) {
+        return Reply::To(match next(visit) {
             "" => format!("{OVERVIEW}?done=added"),
             next => path(next),
         });
@@ -387,8 +388,8 @@ fn added(
         "" => OVERVIEW,
         next => next,
     };
-    let page = WebConsolePage::new("Save your recovery codes").done(done);
-    WebConsoleResponse::Page(page.section(section.action(PageAction {
+    let page = Page::new("Save your recovery codes").with_success(done);
+    Reply::Page(page.section(section.action(PageAction {
         name: "I have saved them",
         to: next.to_owned(),
         is_quiet: false,

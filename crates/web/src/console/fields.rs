@@ -4,18 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    DEPARTMENT, DirectoryObject, LoginRequirement, OPENS_APP, ObjectId, ObjectKind, Schema,
-    SchemaAttribute,
+    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, DEPARTMENT, DirectoryObject,
+    EditAction, LoginRequirement, OPENS_APP, ObjectId, ObjectKind, Schema, SchemaAttribute,
 };
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
 use super::{
     local_time::VisitorTimeZone,
     page::{FormInputType, HtmlFormField},
     problem::sentence,
     suggestions::SuggestionKind,
-    visit::{SubmittedFormValues, fingerprint},
+    visit::{FormValues, fingerprint},
 };
 
 /// Name of the hidden form field with the time zone of the form's pickers.
@@ -64,7 +63,7 @@ pub(super) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
 
 /// Rejected form of the web console. The page shows the entered values again.
 pub(super) struct WebFormWithErrors<'a> {
-    pub(super) form: &'a SubmittedFormValues,
+    pub(super) form: &'a FormValues,
     pub(super) wrong: FormFieldErrors,
     /// Whether another client changed the object in the meantime. If so, the page shows the current values next to the
     /// entered ones.
@@ -85,8 +84,8 @@ pub(super) fn label(row: &SchemaAttribute) -> String {
 
 /// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
 /// login names.
-pub(super) fn shown(
-    reading: &AccessCheckedDirectoryReader,
+pub(super) fn format_values(
+    reading: &Reader,
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
@@ -95,9 +94,9 @@ pub(super) fn shown(
     Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
 }
 
-/// Like [`shown`], for one value.
+/// Like [`format_values`], for one value.
 pub(super) fn shown_value(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     row: &SchemaAttribute,
     value: &AttributeValue,
 ) -> Result<String, ServiceError> {
@@ -112,7 +111,7 @@ pub(super) fn shown_value(
 
 /// Creates the form fields for the attributes that the visitor of the web console may change.
 pub(super) fn fields(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     zone: &VisitorTimeZone,
     object: &DirectoryObject,
     may: &BTreeSet<AttributeNumber>,
@@ -131,7 +130,7 @@ pub(super) fn fields(
         }
         let now = in_form(reading, zone, row, object)?;
         field.value.clone_from(&now);
-        field.was = known(&now);
+        field.was = value_fingerprint(&now);
         let sent = given.and_then(|given| Some((given, changed_value(given.form, row)?)));
         if let Some((given, sent)) = sent {
             if given.is_conflict && sent != now {
@@ -152,12 +151,12 @@ pub(super) fn fields(
 
 /// The text of an attribute in its form field.
 fn in_form(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     zone: &VisitorTimeZone,
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
-    let text = shown(reading, row, object)?;
+    let text = format_values(reading, row, object)?;
     Ok(
         match row.syntax == AttributeSyntax::Time && row.values_max == 1 {
             true => zone.to_picker(&text),
@@ -282,26 +281,26 @@ pub(super) fn name(row: &SchemaAttribute) -> String {
 /// Returns the value that the visitor entered for an attribute. `None` if the form field is missing or the visitor did
 /// not change it. In the second case, the stored value must stay, because another client may have changed it since the
 /// page was loaded.
-fn changed_value(form: &SubmittedFormValues, row: &SchemaAttribute) -> Option<String> {
+fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
     let text = form.find(&name)?.replace("\r\n", "\n");
     let was = form.find(&format!("was-{name}"));
-    (was != Some(known(&text).as_str())).then(|| text.trim().to_owned())
+    (was != Some(value_fingerprint(&text).as_str())).then(|| text.trim().to_owned())
 }
 
 /// Fingerprint of a form field's original value, by which the server recognizes an unchanged field.
-fn known(value: &str) -> String {
+fn value_fingerprint(value: &str) -> String {
     fingerprint(b"quorid console field", value.trim())
 }
 
 /// Creates the edits for the form fields that the visitor changed, or error messages for invalid values. `object` is
 /// `None` for an object that the form creates.
 pub(super) fn edits(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     object: Option<&DirectoryObject>,
     kind: ObjectKind,
-    form: &SubmittedFormValues,
-) -> Result<Result<Vec<AttributeValuesEdit>, FormFieldErrors>, ServiceError> {
+    form: &FormValues,
+) -> Result<Result<Vec<AttributeEdit>, FormFieldErrors>, ServiceError> {
     let (mut edits, mut wrong) = (Vec::new(), FormFieldErrors::new());
     let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
     let rows = reading.schema().rows().iter();
@@ -326,14 +325,14 @@ pub(super) fn edits(
             false => row.syntax.parse(line),
         });
         let action = match values.collect::<Result<Vec<_>, _>>() {
-            Ok(values) if values.is_empty() => AttributeEditAction::Clear,
-            Ok(values) => AttributeEditAction::Replace(values),
+            Ok(values) if values.is_empty() => EditAction::Clear,
+            Ok(values) => EditAction::Replace(values),
             Err(why) => {
                 wrong.insert(row.number, sentence(&why.to_string()));
                 continue;
             }
         };
-        edits.push(AttributeValuesEdit {
+        edits.push(AttributeEdit {
             attribute: row.number,
             action,
         });

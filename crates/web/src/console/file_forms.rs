@@ -11,11 +11,11 @@ use quorid_directory::Role;
 use quorid_service::ServiceError;
 
 use super::{
-    WebConsoleResponse, authenticate,
-    page::WebConsolePage,
+    Reply, authenticate,
+    page::Page,
     plain, problem, respond_to, response,
     upload::{boundary, parts},
-    visit::{self, LoggedInConsoleRequest},
+    visit::{self, Visit},
 };
 use crate::Web;
 
@@ -32,7 +32,7 @@ pub(super) struct FileForm {
     /// Message for a file that is larger.
     pub(super) too_large: &'static str,
     /// Creates the form's page. For a visitor without the role, it has the refusal.
-    pub(super) page: fn(&LoggedInConsoleRequest) -> Result<WebConsolePage, ServiceError>,
+    pub(super) page: fn(&Visit) -> Result<Page, ServiceError>,
 }
 
 /// A file that a visitor has sent.
@@ -59,7 +59,7 @@ impl FileForm {
         frontend: &Arc<Web>,
         head: &Parts,
         body: Body,
-    ) -> Result<(LoggedInConsoleRequest, Option<UploadedFile>), Response> {
+    ) -> Result<(Visit, Option<UploadedFile>), Response> {
         if !visit::is_same_origin(&head.headers, &head.uri) {
             return Err(plain(
                 StatusCode::FORBIDDEN,
@@ -68,19 +68,13 @@ impl FileForm {
         }
         let mut visit = match authenticate(frontend, head, self.path, None).await {
             Ok((_, Some(visit))) => visit,
-            Ok((_, None)) => return Err(response(WebConsoleResponse::LoggedOut, None)),
+            Ok((_, None)) => return Err(response(Reply::LoggedOut, None)),
             Err(error) => {
-                return Err(response(
-                    WebConsoleResponse::Page(problem::page(&error)),
-                    None,
-                ));
+                return Err(response(Reply::Page(problem::page(&error)), None));
             }
         };
         if !visit.has(self.role) {
-            return Err(respond_to(
-                &visit,
-                (self.page)(&visit).map(WebConsoleResponse::Page),
-            ));
+            return Err(respond_to(&visit, (self.page)(&visit).map(Reply::Page)));
         }
         let Ok(body) = to_bytes(body, self.bytes_max + REST_BYTES_MAX).await else {
             return Err(self.refuse(&visit, StatusCode::PAYLOAD_TOO_LARGE, self.too_large));
@@ -108,13 +102,8 @@ impl FileForm {
     }
 
     /// Responds with the form's page and an error message.
-    pub(super) fn refuse(
-        &self,
-        visit: &LoggedInConsoleRequest,
-        status: StatusCode,
-        why: &str,
-    ) -> Response {
+    pub(super) fn refuse(&self, visit: &Visit, status: StatusCode, why: &str) -> Response {
         let page = (self.page)(visit).map(|page| page.error(status, why));
-        respond_to(visit, page.map(WebConsoleResponse::Page))
+        respond_to(visit, page.map(Reply::Page))
     }
 }

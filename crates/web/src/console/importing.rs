@@ -28,8 +28,7 @@ use quorid_formats::{
 use quorid_grpc::new_account;
 use quorid_passwords::PasswordHashingError;
 use quorid_service::{
-    AccountImportDryRunOutcome, AccountImportOutcome, Fault, ObjectCreationRequest,
-    RequestingClient, ServiceError,
+    AccountImportDryRunOutcome, AccountImportOutcome, Caller, CreateRequest, Fault, ServiceError,
 };
 use tokio::time::{Instant, sleep};
 
@@ -40,11 +39,11 @@ use self::{
     rejections::{RejectedImportLine, RejectedImportLines},
 };
 use super::{
-    WebConsoleResponse,
+    Reply,
     file_forms::{FileForm, UploadedFile},
-    page::WebConsolePage,
+    page::Page,
     problem, respond_to,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 use crate::Web;
 
@@ -71,7 +70,7 @@ const BUSY: Duration = Duration::from_millis(200);
 
 /// Imports that were uploaded to this server's web console, by the account that uploaded the file.
 #[derive(Default)]
-pub(crate) struct WebConsoleImportsByAccount(Mutex<BTreeMap<ObjectId, Arc<WebConsoleImportJob>>>);
+pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<WebConsoleImportJob>>>);
 
 /// Import of one file that was uploaded to the web console.
 struct WebConsoleImportJob {
@@ -99,7 +98,7 @@ struct WebConsoleImportProgress {
 /// Line of an uploaded file that is not imported yet.
 struct PendingImportLine {
     line: u64,
-    account: ObjectCreationRequest,
+    account: CreateRequest,
     /// Whether the account exists already, so that at most its links are missing.
     exists: bool,
     links: Vec<ImportedAccountLink>,
@@ -117,7 +116,7 @@ enum WebConsoleImportPhase {
     Stopped(String),
 }
 
-impl WebConsoleImportsByAccount {
+impl Imports {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<WebConsoleImportJob>>> {
         let mut all = self.0.lock();
         all.retain(|_, it| it.state.lock().is_kept());
@@ -188,7 +187,7 @@ impl WebConsoleImportJob {
     }
 
     /// Creates the accounts of an import while the visitor's session is valid, and then their links.
-    async fn run(&self, frontend: &Web, caller: &RequestingClient) {
+    async fn run(&self, frontend: &Web, caller: &Caller) {
         let phase = match self.create_all(frontend, caller).await {
             Ok(()) => WebConsoleImportPhase::Done,
             Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
@@ -196,11 +195,7 @@ impl WebConsoleImportJob {
         self.state.lock().enter(phase);
     }
 
-    async fn create_all(
-        &self,
-        frontend: &Web,
-        caller: &RequestingClient,
-    ) -> Result<(), ServiceError> {
+    async fn create_all(&self, frontend: &Web, caller: &Caller) -> Result<(), ServiceError> {
         let left = std::mem::take(&mut self.state.lock().left);
         let imports = stream::iter(left).map(|pending| async move {
             if pending.exists {
@@ -265,7 +260,7 @@ impl WebConsoleImportJob {
 }
 
 impl RejectedImportLine {
-    fn of(line: u64, account: &ObjectCreationRequest, error: &ServiceError) -> Self {
+    fn of(line: u64, account: &CreateRequest, error: &ServiceError) -> Self {
         Self {
             line,
             name: name_of(account),
@@ -282,7 +277,7 @@ fn is_of_line(error: &ServiceError) -> bool {
     )
 }
 
-fn name_of(account: &ObjectCreationRequest) -> String {
+fn name_of(account: &CreateRequest) -> String {
     account.login_name().unwrap_or_default()
 }
 
@@ -312,11 +307,8 @@ pub(super) async fn upload(frontend: &Arc<Web>, head: &Parts, body: Body) -> Res
 }
 
 /// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
-async fn preview(
-    visit: &LoggedInConsoleRequest,
-    upload: UploadedImportFile,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let refuse = |status, why: &str| Ok(WebConsoleResponse::Page(page(visit).error(status, why)));
+async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
+    let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let (schema, name, content) = (
         visit.service().schema(),
         upload.name.clone(),
@@ -351,8 +343,8 @@ async fn preview(
         return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
     }
     Ok(match is_planned {
-        true => WebConsoleResponse::To("/console/import".to_owned()),
-        false => WebConsoleResponse::Page(WebConsolePage {
+        true => Reply::To("/console/import".to_owned()),
+        false => Reply::Page(Page {
             status: StatusCode::UNPROCESSABLE_ENTITY,
             ..page(visit)
         }),
@@ -473,7 +465,7 @@ fn request(line: ParsedAccount) -> CreateAccountRequest {
 /// Checks all accounts of an import in a dry run. Afterwards, `left` has only the accounts that the import would
 /// create, and existing ones with links.
 async fn plan(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     mut state: WebConsoleImportProgress,
 ) -> Result<WebConsoleImportProgress, ServiceError> {
     let accounts = state.left.iter().map(|it| it.account.clone());
@@ -527,13 +519,11 @@ async fn plan(
     Ok(state)
 }
 
-pub(super) async fn route(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let imports = &visit.frontend.imports;
     let visitor = &visit.visitor.account.id;
     if !visit.is_form() || !visit.has(Role::UserManager) {
-        return Ok(WebConsoleResponse::Page(page(visit)));
+        return Ok(Reply::Page(page(visit)));
     }
     match (visit.form.get("do"), imports.of(visitor)) {
         ("bring", Some(import)) => {
@@ -584,7 +574,7 @@ pub(super) async fn route(
         }
         _ => {}
     }
-    Ok(WebConsoleResponse::To("/console/import".to_owned()))
+    Ok(Reply::To("/console/import".to_owned()))
 }
 
 #[cfg(test)]
@@ -603,10 +593,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn finished_import_is_kept_for_half_an_hour() {
-        let (imports, visitor) = (
-            WebConsoleImportsByAccount::default(),
-            ObjectId::from_bytes([1; 16]),
-        );
+        let (imports, visitor) = (Imports::default(), ObjectId::from_bytes([1; 16]));
         let import = WebConsoleImportJob {
             file: String::new(),
             state: Mutex::new(WebConsoleImportProgress::new()),

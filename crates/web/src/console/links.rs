@@ -8,26 +8,26 @@ use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
 use quorid_directory::{
-    AttributeValuesEdit, ClearTextPassword, DirectoryObject, LoginName, MAIL, ObjectSelector,
+    AttributeEdit, ClearTextPassword, DirectoryObject, LoginName, MAIL, ObjectSelector,
     PresentedToken, REAL_NAME, RealName, TokenPurpose,
 };
 use quorid_frontend::links::{NEW_PASSWORD, WELCOME};
 use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
-    DirectoryService, LoginCredentials, NewTokenWithSecret, ObjectChangeRequest,
-    PasswordResetLinkAccount, PasswordResetLinkMail, RequestedPasswordChange, RequestingClient,
-    SecondFactorError, ServiceError, TokenCreationRequest,
+    Caller, ChangeRequest, DirectoryService, LoginCredentials, NewTokenWithSecret, PasswordChange,
+    PasswordResetLinkAccount, PasswordResetLinkMail, SecondFactorError, ServiceError,
+    TokenCreationRequest,
 };
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     login::LoginForms,
     new_password,
     objects::path,
     own,
-    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
     password_reset, problem,
-    visit::{self, LoggedInConsoleRequest, SubmittedFormValues},
+    visit::{self, FormValues, Visit},
 };
 use crate::Web;
 
@@ -35,7 +35,7 @@ use crate::Web;
 const BY_MAIL: &str = "mail";
 
 /// Creates the section on an account's page in which a visitor can create a password link.
-pub(super) fn section(visit: &LoggedInConsoleRequest, account: &DirectoryObject) -> PageSection {
+pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
     let lead = "With this link, the owner can set a new password. It works once, within a day. Older links of the \
                 account become invalid.";
     let address = account.text(MAIL);
@@ -56,10 +56,7 @@ pub(super) fn section(visit: &LoggedInConsoleRequest, account: &DirectoryObject)
 }
 
 /// Creates a password link for an account, and shows the link once or sends it by mail.
-pub(super) async fn create(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
     let created = visit.service().create_token(&visit.caller, new).await?;
     let shown = &created.value.shown;
@@ -68,7 +65,7 @@ pub(super) async fn create(
         && visit.form.get("way") == BY_MAIL
     {
         match send(visit, mail, named, &created.value).await? {
-            Ok(page) => return Ok(WebConsoleResponse::Page(page)),
+            Ok(page) => return Ok(Reply::Page(page)),
             Err(why) => unsent = Some(why),
         }
     }
@@ -82,13 +79,13 @@ pub(super) async fn create(
          once.",
         shown.login_name
     );
-    let page = WebConsolePage {
+    let page = Page {
         lead,
-        ..WebConsolePage::new("Link for a new password")
+        ..Page::new("Link for a new password")
     };
     let to = path(named.kind(), shown.token.account);
     let page = page.section(section).link("Back to the account", to);
-    Ok(WebConsoleResponse::Page(match unsent {
+    Ok(Reply::Page(match unsent {
         None => page,
         Some(why) => {
             let text =
@@ -100,11 +97,11 @@ pub(super) async fn create(
 
 /// Sends a password link to the mail address of the account. Returns the page that confirms the sending.
 async fn send(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     mail: &MailClient,
     named: &ObjectSelector,
     created: &NewTokenWithSecret,
-) -> Result<Result<WebConsolePage, MailError>, ServiceError> {
+) -> Result<Result<Page, MailError>, ServiceError> {
     let token = &created.shown.token;
     let account = visit.reading().await?.find(named)?;
     let address = account.map_or_else(String::new, |account| account.text(MAIL).to_owned());
@@ -118,7 +115,7 @@ async fn send(
     Ok(sent.map(|()| {
         let text = format!("The link is on its way to {}.", link.address);
         let to = path(named.kind(), token.account);
-        let page = WebConsolePage::new("Link for a new password").done(&text);
+        let page = Page::new("Link for a new password").with_success(&text);
         page.link("Back to the account", to)
     }))
 }
@@ -127,11 +124,11 @@ async fn send(
 /// that form.
 pub(super) async fn follow(
     frontend: &Arc<Web>,
-    caller: RequestingClient,
+    caller: Caller,
     headers: &HeaderMap,
     path: &str,
-    form: Option<SubmittedFormValues>,
-) -> Result<WebConsoleResponse, ServiceError> {
+    form: Option<FormValues>,
+) -> Result<Reply, ServiceError> {
     let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
     let with_names = kind == WELCOME;
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
@@ -143,15 +140,15 @@ pub(super) async fn follow(
         None => None,
     };
     let Some(form) = &form else {
-        return Ok(WebConsoleResponse::Page(match holder {
+        return Ok(Reply::Page(match holder {
             Some((_, holder)) => form_page(
                 &frontend.service,
                 &holder,
                 code,
                 with_names,
-                &SubmittedFormValues::default(),
+                &FormValues::default(),
             )?,
-            None => ended(),
+            None => invalid_link_page(),
         }));
     };
     let Some((given, holder)) = holder else {
@@ -159,18 +156,18 @@ pub(super) async fn follow(
     };
     let again = |status, text: String| {
         let page = form_page(&frontend.service, &holder, code, with_names, form)?;
-        Ok(WebConsoleResponse::Page(page.error(status, text)))
+        Ok(Reply::Page(page.error(status, text)))
     };
     let password = new_password::parse(&frontend.service, Some(&holder.account), form)?;
     let (password, edits) = match filled_in(&holder, with_names, form, password) {
         Ok(filled_in) => filled_in,
         Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
     };
-    let change = ObjectChangeRequest {
-        password: RequestedPasswordChange::Set(password),
-        ..ObjectChangeRequest::new(ObjectSelector::AccountId(holder.account.id), edits)
+    let change = ChangeRequest {
+        password: PasswordChange::Set(password),
+        ..ChangeRequest::new(ObjectSelector::AccountId(holder.account.id), edits)
     };
-    let by_link = RequestingClient {
+    let by_link = Caller {
         login: Some(LoginCredentials::Token {
             login_name: None,
             token: given,
@@ -200,9 +197,9 @@ pub(super) async fn follow(
 fn filled_in(
     holder: &PasswordResetLinkAccount,
     with_names: bool,
-    form: &SubmittedFormValues,
+    form: &FormValues,
     password: Result<ClearTextPassword, String>,
-) -> Result<(ClearTextPassword, Vec<AttributeValuesEdit>), String> {
+) -> Result<(ClearTextPassword, Vec<AttributeEdit>), String> {
     if form.get("new-password") != form.get("again") {
         return Err("Nothing was changed: the two passwords are not the same.".to_owned());
     }
@@ -211,12 +208,12 @@ fn filled_in(
     if with_names && holder.renames_itself {
         let name = LoginName::parse(form.get("login_name"));
         let name = name.map_err(|why| format!("This is not a valid login name: {why}."))?;
-        edits.push(AttributeValuesEdit::login_name(&name));
+        edits.push(AttributeEdit::login_name(&name));
     }
     if with_names {
         let name = RealName::parse(form.get("real_name"));
         let name = name.map_err(|why| format!("This is not a valid real name: {why}."))?;
-        edits.push(AttributeValuesEdit::real_name(&name));
+        edits.push(AttributeEdit::real_name(&name));
     }
     Ok((password, edits))
 }
@@ -226,11 +223,11 @@ fn filled_in(
 /// was already used or has expired.
 async fn log_in_after_link(
     frontend: &Arc<Web>,
-    caller: RequestingClient,
+    caller: Caller,
     headers: &HeaderMap,
-    form: &SubmittedFormValues,
+    form: &FormValues,
     is_set: bool,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
     let back = visit::return_path(headers);
     let forms = LoginForms::of_console(frontend, back.unwrap_or(own::PASSWORD_CHANGED));
@@ -241,12 +238,12 @@ async fn log_in_after_link(
             .with_cookies(back.map(|_| visit::return_cookie(None))),
         Err(_) if is_set => {
             let page = forms.first_page(name);
-            WebConsoleResponse::Page(page.done("The password is set. Log in with it."))
+            Reply::Page(page.with_success("The password is set. Log in with it."))
         }
         Err(SecondFactorError::Failed(error)) if !matches!(error, ServiceError::Denied(_)) => {
             return Err(error);
         }
-        Err(_) => WebConsoleResponse::Page(ended()),
+        Err(_) => Reply::Page(invalid_link_page()),
     })
 }
 
@@ -255,8 +252,8 @@ fn form_page(
     holder: &PasswordResetLinkAccount,
     code: &str,
     with_names: bool,
-    form: &SubmittedFormValues,
-) -> Result<WebConsolePage, ServiceError> {
+    form: &FormValues,
+) -> Result<Page, ServiceError> {
     let account = &holder.account;
     let named = |name: &str, label: &str, now: &str, autocomplete| HtmlFormField {
         autocomplete,
@@ -294,7 +291,7 @@ fn form_page(
         section = section.fact("Login name", account.login_name());
         section = section.fact("Real name", account.text(REAL_NAME));
     }
-    Ok(WebConsolePage::new(title).section(section.form(PageForm {
+    Ok(Page::new(title).section(section.form(PageForm {
         to: format!("/console/{path}"),
         hidden: vec![
             ("code", code.to_owned()),
@@ -307,10 +304,10 @@ fn form_page(
     })))
 }
 
-fn ended() -> WebConsolePage {
+fn invalid_link_page() -> Page {
     let text = "This link is no longer valid: it was used, it has expired, or there is a newer one. If you have used \
                 it, log in with the password that you set. Otherwise ask for another link.";
-    WebConsolePage::new("Invalid link")
+    Page::new("Invalid link")
         .error(StatusCode::GONE, text)
         .link("Log in", "/console/login")
 }

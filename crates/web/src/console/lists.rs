@@ -6,7 +6,7 @@ pub(super) mod scan;
 pub(super) mod selection;
 
 use quorid_directory::{DirectoryObject, Role};
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
 use self::{
     columns::{AccountState, ListColumn},
@@ -14,23 +14,20 @@ use self::{
     scan::{FoundPage, ListPosition},
 };
 use super::{
-    WebConsoleResponse,
+    Reply,
     objects::path,
     page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-        UnfinishedSearchNotice, WebConsolePage,
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+        PageSection, UnfinishedSearchNotice,
     },
     suggestions::SuggestionKind,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.
 pub(super) const PAGE: usize = 40;
 
-pub(super) async fn search(
-    visit: &LoggedInConsoleRequest,
-    is_group: bool,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
     let query = ListQuery::parse(&visit.query, is_group);
     let reading = visit.reading().await?;
     let columns = ListColumn::visible(visit, &reading, is_group)?;
@@ -50,9 +47,9 @@ pub(super) async fn search(
         }
         None => HtmlTable::new(&[], "There is no group of that name.", [].into_iter()),
     };
-    let mut page = WebConsolePage::new(if is_group { "Groups" } else { "Accounts" });
+    let mut page = Page::new(if is_group { "Groups" } else { "Accounts" });
     if visit.query.get("done") == "deleted" {
-        page = page.done("Deleted. You can restore it for a while.");
+        page = page.with_success("Deleted. You can restore it for a while.");
     }
     if visit.has(Role::UserManager) {
         let new = if is_group { "New group" } else { "New account" };
@@ -67,7 +64,7 @@ pub(super) async fn search(
     let section = PageSection::default()
         .form(form(&query, &columns))
         .table(table);
-    Ok(WebConsoleResponse::Page(page.section(section)))
+    Ok(Reply::Page(page.section(section)))
 }
 
 /// Creates the search form, with a filter for each column that the visitor sees.
@@ -125,8 +122,8 @@ fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
 }
 
 fn table(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     query: &ListQuery,
     columns: &[ListColumn],
     objects: &[DirectoryObject],

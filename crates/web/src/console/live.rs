@@ -15,14 +15,14 @@ use futures_util::stream;
 use http::{HeaderMap, Method, StatusCode, header, request::Parts};
 use parking_lot::Mutex;
 use quorid_directory::{ObjectId, Revision};
-use quorid_net::ports::{RemotePartyInfoAndLimits, ShutdownPhase};
-use quorid_service::{LeaderAndMembersReceiver, LoginCredentials};
+use quorid_net::ports::{Remote, ShutdownPhase};
+use quorid_service::{ClusterWatch, LoginCredentials};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
 };
 
-use super::{WebConsoleResponse, page, plain, problem, response, visit::LoggedInConsoleRequest};
+use super::{Reply, page, plain, problem, response, visit::Visit};
 
 const KIND: &str = "text/event-stream";
 /// Interval at which the server checks whether a live page has changed. A change of the Raft leader triggers this at once.
@@ -38,16 +38,16 @@ const OF_ALL: usize = 256;
 
 /// Number of open live pages of the web console for each account.
 #[derive(Clone, Default)]
-pub(crate) struct OpenLivePageCountsByAccount(Arc<Mutex<BTreeMap<ObjectId, usize>>>);
+pub(crate) struct LivePages(Arc<Mutex<BTreeMap<ObjectId, usize>>>);
 
 /// Guard that counts an open web console page with live updates towards the limits, until it is
 /// dropped.
 struct OpenLivePageCountGuard {
-    all: OpenLivePageCountsByAccount,
+    all: LivePages,
     by: ObjectId,
 }
 
-impl OpenLivePageCountsByAccount {
+impl LivePages {
     /// Total number of open live pages at this server.
     pub(crate) fn pages(&self) -> usize {
         self.0.lock().values().sum()
@@ -78,9 +78,9 @@ impl Drop for OpenLivePageCountGuard {
 
 /// State of the event stream that updates a live page of the web console.
 struct LivePageEventStream {
-    visit: LoggedInConsoleRequest,
+    visit: Visit,
     headers: HeaderMap,
-    cluster: LeaderAndMembersReceiver,
+    cluster: ClusterWatch,
     phase: watch::Receiver<ShutdownPhase>,
     until: Instant,
     /// HTML of the live page that was sent last.
@@ -98,19 +98,16 @@ pub(super) fn is_asked(parts: &Parts) -> bool {
 }
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
-pub(super) async fn follow(mut visit: LoggedInConsoleRequest, parts: Parts) -> Response {
+pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let page = match page(&visit, &parts.headers).await {
-        Ok(WebConsoleResponse::Page(page)) if page.is_live => page,
+        Ok(Reply::Page(page)) if page.is_live => page,
         Ok(answer) => return response(answer, Some(&visit)),
         Err(error) => {
-            return response(
-                WebConsoleResponse::Page(problem::page(&error)),
-                Some(&visit),
-            );
+            return response(Reply::Page(problem::page(&error)), Some(&visit));
         }
     };
-    let Some(remote) = parts.extensions.get::<RemotePartyInfoAndLimits>() else {
-        return response(WebConsoleResponse::Page(page), Some(&visit));
+    let Some(remote) = parts.extensions.get::<Remote>() else {
+        return response(Reply::Page(page), Some(&visit));
     };
     let Some(followed) = visit.frontend.live_pages.begin(visit.visitor.account.id) else {
         let text = "Too many pages with live updates are open. Close some, or reload this page to see changes.";
@@ -171,7 +168,7 @@ impl LivePageEventStream {
 
     /// Computes the HTML of the page. `None` if the visitor may not see the page any more.
     async fn compute(&mut self) -> Option<String> {
-        let Ok(WebConsoleResponse::Page(page)) = page(&self.visit, &self.headers).await else {
+        let Ok(Reply::Page(page)) = page(&self.visit, &self.headers).await else {
             return None;
         };
         self.revision = page.revision;
@@ -226,7 +223,7 @@ mod tests {
 
     #[test]
     fn live_pages_are_limited_for_each_account() {
-        let followers = OpenLivePageCountsByAccount::default();
+        let followers = LivePages::default();
         let [ana, ben] = [1, 2].map(|it| ObjectId::from_bytes([it; 16]));
         let all = |by| -> Vec<_> { (0..OF_ALL).map_while(|_| followers.begin(by)).collect() };
         let mut pages = all(ana);

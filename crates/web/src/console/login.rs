@@ -5,18 +5,18 @@ use quorid_directory::{ClearTextPassword, Rejection, TokenLabel};
 use quorid_factors::is_totp_code;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
-    BrowserStateAtLogin, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
-    RequestingClient, SecondFactorAnswer, SecondFactorError, ServiceError,
+    BrowserStateAtLogin, Caller, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
+    SecondFactorAnswer, SecondFactorError, ServiceError,
 };
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     page::{
-        FormInputType, HtmlFormField, PageForm, PageSection, PasskeyFormAction, WebConsolePage,
-        duration, time,
+        FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction, duration,
+        time,
     },
     password_reset, problem,
-    visit::{self, SubmittedFormValues},
+    visit::{self, FormValues},
 };
 use crate::Web;
 
@@ -43,7 +43,7 @@ pub(crate) struct LoginForms<'a> {
 /// Result of a login form that a browser has sent.
 pub(crate) enum LoginFormOutcome {
     /// The login goes on at this page: it has an error message, or asks for the second factor.
-    Page(Box<WebConsolePage>),
+    Page(Box<Page>),
     LoggedIn(NewBrowserSession),
 }
 
@@ -61,7 +61,7 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Creates the login of the web console that a query or a form describes.
-    pub(crate) fn of_parameters(frontend: &'a Web, parameters: &SubmittedFormValues) -> Self {
+    pub(crate) fn of_parameters(frontend: &'a Web, parameters: &FormValues) -> Self {
         let mut forms = Self::of_console(frontend, parameters.get("next"));
         if parameters.find(AGAIN).is_some() {
             forms.hidden.push((AGAIN, String::new()));
@@ -72,11 +72,11 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Creates the page that asks for login name and password, and offers passkeys.
-    pub(crate) fn first_page(&self, name: &str) -> WebConsolePage {
+    pub(crate) fn first_page(&self, name: &str) -> Page {
         self.password_page(name, false)
     }
 
-    fn password_page(&self, name: &str, stays: bool) -> WebConsolePage {
+    fn password_page(&self, name: &str, stays: bool) -> Page {
         let passkey = self.frontend.service.passkey_login_prompt();
         let mut form = PageForm {
             fields: vec![
@@ -107,7 +107,7 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new(STAY, "Stay logged in", "yes")
             });
         }
-        let page = WebConsolePage::new("Log in").lead(&self.lead);
+        let page = Page::new("Log in").lead(&self.lead);
         let page = page.section(PageSection::default().form(form));
         if self.frontend.mail.is_some() && self.frontend.console {
             return page.link("Forgot your password?", password_reset::path(&self.next));
@@ -120,7 +120,7 @@ impl<'a> LoginForms<'a> {
         &self,
         verified: &str,
         browser: &BrowserStateAtLogin,
-    ) -> Result<WebConsolePage, SecondFactorError> {
+    ) -> Result<Page, SecondFactorError> {
         let prompt = self.frontend.service.second_factor_prompt(verified)?;
         let (label, help) = match prompt.has_totp {
             true => (
@@ -159,7 +159,7 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new("remember", &label, "yes")
             });
         }
-        let page = WebConsolePage::new("Confirm that it is you").lead(&self.lead);
+        let page = Page::new("Confirm that it is you").lead(&self.lead);
         let mut query = form_urlencoded::Serializer::new(String::new());
         let first_page = format!("{}?{}", self.to, query.extend_pairs(&self.hidden).finish());
         let page = page.link("Log in with another account", first_page);
@@ -178,9 +178,9 @@ impl<'a> LoginForms<'a> {
     /// cannot choose it.
     pub(crate) async fn submit(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         headers: &HeaderMap,
-        form: &SubmittedFormValues,
+        form: &FormValues,
     ) -> LoginFormOutcome {
         let (name, verified) = (form.get("name"), form.get("verified"));
         let browser = BrowserStateAtLogin {
@@ -227,7 +227,7 @@ impl<'a> LoginForms<'a> {
     /// Logs a person in with the password that they have just set.
     pub(super) async fn with_password(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         headers: &HeaderMap,
         name: &str,
         password: &str,
@@ -239,7 +239,7 @@ impl<'a> LoginForms<'a> {
     /// Checks a login name or mail address and a password. Begins a session, or returns the page for the second factor.
     async fn check_password(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         browser: &BrowserStateAtLogin,
         name: &str,
         password: &str,
@@ -251,7 +251,7 @@ impl<'a> LoginForms<'a> {
         let parsed = parsed.zip(ClearTextPassword::parse(password).ok());
         let (login_name, password) =
             parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
-        let by_password = RequestingClient {
+        let by_password = Caller {
             login: Some(LoginCredentials::new(login_name, password)),
             principal: None,
             ..caller.clone()
@@ -270,9 +270,9 @@ impl<'a> LoginForms<'a> {
     /// Begins a session by a passkey alone, or by the second factor after a correct password.
     async fn with_factor(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         browser: &BrowserStateAtLogin,
-        form: &SubmittedFormValues,
+        form: &FormValues,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         let service = &self.frontend.service;
         let (challenge, response) = (form.get("challenge"), form.get("passkey"));
@@ -303,7 +303,7 @@ impl<'a> LoginForms<'a> {
     /// recovery code may have been used up.
     async fn logged_in(
         &self,
-        caller: &RequestingClient,
+        caller: &Caller,
         browser: &BrowserStateAtLogin,
         session: NewBrowserSession,
     ) -> LoginFormOutcome {
@@ -319,16 +319,16 @@ impl<'a> LoginForms<'a> {
 
 impl LoginFormOutcome {
     /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
-    pub(super) fn console_response(self, next: &str) -> WebConsoleResponse {
+    pub(super) fn console_response(self, next: &str) -> Reply {
         match self {
-            Self::Page(page) => WebConsoleResponse::LoginPage(*page),
+            Self::Page(page) => Reply::LoginPage(*page),
             Self::LoggedIn(session) => {
                 let next = within(next).to_owned();
                 // After a form, the directive `form-action` would block redirects that end at an app.
                 let response = if next.starts_with("/console") {
-                    WebConsoleResponse::To(next)
+                    Reply::To(next)
                 } else {
-                    WebConsoleResponse::LoginPage(moving(next))
+                    Reply::LoginPage(moving(next))
                 };
                 response.with_cookies(visit::login_cookies(&session))
             }
@@ -337,16 +337,16 @@ impl LoginFormOutcome {
 }
 
 /// Creates a page that forwards the browser to `address` automatically.
-pub(crate) fn moving(address: String) -> WebConsolePage {
-    WebConsolePage {
+pub(crate) fn moving(address: String) -> Page {
+    Page {
         next: address.clone(),
-        ..WebConsolePage::new("One moment").link("Continue", address)
+        ..Page::new("One moment").link("Continue", address)
     }
 }
 
 /// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does not tell whether the
 /// account exists.
-pub(super) fn with_error(page: WebConsolePage, error: &SecondFactorError) -> WebConsolePage {
+pub(super) fn with_error(page: Page, error: &SecondFactorError) -> Page {
     let SecondFactorError::Failed(error) = error else {
         let status = match matches!(error, SecondFactorError::SecretMissing) {
             true => StatusCode::SERVICE_UNAVAILABLE,

@@ -8,15 +8,13 @@ use quorid_directory::Role;
 use quorid_frontend::servers::view;
 use quorid_net::named_server::check_name;
 use quorid_runtime::seams::BoxFuture;
-use quorid_service::{
-    ClusterMember, DirectoryService, ObservedLeaderAndMembers, RequestingClient, ServiceError,
-};
+use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
 
 use super::{
-    WebConsoleResponse, cluster, for_operators_only, nothing,
-    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage},
+    Reply, cluster, for_operators_only, not_found_page,
+    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
     problem,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// Web console page about the Raft cluster.
@@ -45,9 +43,9 @@ impl WebConsoleClusterAction {
     fn make<'a>(
         self,
         service: &'a DirectoryService,
-        caller: &'a RequestingClient,
+        caller: &'a Caller,
         name: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<ObservedLeaderAndMembers>, ServiceError>> {
+    ) -> BoxFuture<'a, Result<Arc<ObservedCluster>, ServiceError>> {
         match self {
             Self::Lead => Box::pin(service.transfer_leadership(caller, Some(name))),
             Self::Remove => Box::pin(service.remove_server(caller, name)),
@@ -58,10 +56,10 @@ impl WebConsoleClusterAction {
 /// Responds to requests for all web console pages about the cluster. The future is boxed because membership changes
 /// make it large, and requests for other pages would need that memory too.
 pub(super) fn route<'a>(
-    visit: &'a LoggedInConsoleRequest,
+    visit: &'a Visit,
     page: WebConsoleClusterPage,
     server: &'a str,
-) -> BoxFuture<'a, Result<WebConsoleResponse, ServiceError>> {
+) -> BoxFuture<'a, Result<Reply, ServiceError>> {
     Box::pin(async move {
         match page {
             WebConsoleClusterPage::Overview => cluster::show(visit).await,
@@ -75,17 +73,17 @@ pub(super) fn route<'a>(
 
 /// Shows the form to confirm a change of a cluster member, or makes the change.
 async fn change(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     name: &str,
     change: WebConsoleClusterAction,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let cluster = visit.service().cluster().borrow().clone();
     let Some(member) = cluster.named(name) else {
-        return Ok(WebConsoleResponse::Page(nothing()));
+        return Ok(Reply::Page(not_found_page()));
     };
     let page = question(visit, &cluster, member, change);
     if !visit.is_form() {
-        return Ok(WebConsoleResponse::Page(page));
+        return Ok(Reply::Page(page));
     }
     let done = match visit.by_password() {
         Ok(caller) => change.make(visit.service(), &caller, name).await,
@@ -94,8 +92,8 @@ async fn change(
     match done {
         Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
             let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
-            let removed = WebConsolePage::new("Removed")
-                .done("The server that shows this page was removed from the cluster, and stops. Continue at one of the \
+            let removed = Page::new("Removed")
+                .with_success("The server that shows this page was removed from the cluster, and stops. Continue at one of the \
                        others.");
             let removed = others.fold(removed, |page, other| {
                 let server = &other.server;
@@ -104,30 +102,28 @@ async fn change(
                     format!("https://{}/console", server.client_address),
                 )
             });
-            Ok(WebConsoleResponse::Page(removed))
+            Ok(Reply::Page(removed))
         }
         Ok(_) => {
             let what = match change {
                 WebConsoleClusterAction::Lead => "leads",
                 WebConsoleClusterAction::Remove => "removed",
             };
-            Ok(WebConsoleResponse::To(format!(
-                "/console/cluster?done={what}"
-            )))
+            Ok(Reply::To(format!("/console/cluster?done={what}")))
         }
         Err(error) => {
             let (status, text) = (problem::status(&error), problem::text(&error));
-            Ok(WebConsoleResponse::Page(page.error(status, text)))
+            Ok(Reply::Page(page.error(status, text)))
         }
     }
 }
 
 fn question(
-    visit: &LoggedInConsoleRequest,
-    cluster: &ObservedLeaderAndMembers,
+    visit: &Visit,
+    cluster: &ObservedCluster,
     member: &ClusterMember,
     change: WebConsoleClusterAction,
-) -> WebConsolePage {
+) -> Page {
     let name = &member.server.name;
     let (title, path, submit, lead) = match change {
         WebConsoleClusterAction::Lead => {
@@ -149,7 +145,7 @@ fn question(
         }
     };
     let here = format!("/console/servers/{name}");
-    let page = WebConsolePage::new(title).link("Cancel", &here);
+    let page = Page::new(title).link("Cancel", &here);
     if !visit.has(Role::Operator) {
         return for_operators_only(page);
     }
@@ -189,7 +185,7 @@ fn question(
 
 /// Creates the page that shows the command to invite a new server. The invitation needs the key of the certificate
 /// authority, which no server has, so the web console cannot invite servers itself.
-fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceError> {
+fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_form = visit.is_form();
     let text = |name| match is_form {
         true => visit.form.get(name).trim(),
@@ -207,9 +203,9 @@ fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceE
                 .to_owned(),
         ..HtmlFormField::new("replace", "Replaces the server", lost)
     };
-    let page = WebConsolePage::new("Invite a server").link("All servers", "/console/cluster");
+    let page = Page::new("Invite a server").link("All servers", "/console/cluster");
     if !visit.has(Role::Operator) {
-        return Ok(WebConsoleResponse::Page(for_operators_only(page)));
+        return Ok(Reply::Page(for_operators_only(page)));
     }
     if is_form {
         let cluster = visit.service().cluster().borrow().clone();
@@ -228,9 +224,7 @@ fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceE
                 ("", _) => {}
                 (lost, _) => command += &format!(" --replace {lost}"),
             }
-            return Ok(WebConsoleResponse::Page(
-                page.section(how_to_invite(name, command)),
-            ));
+            return Ok(Reply::Page(page.section(how_to_invite(name, command))));
         }
     }
     let form = PageForm {
@@ -253,7 +247,7 @@ fn invite(visit: &LoggedInConsoleRequest) -> Result<WebConsoleResponse, ServiceE
         ..PageForm::default()
     };
     let page = page.section(PageSection::default().form(form));
-    Ok(WebConsoleResponse::Page(page))
+    Ok(Reply::Page(page))
 }
 
 fn how_to_invite(name: &str, command: String) -> PageSection {

@@ -2,15 +2,13 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, GroupMembership, LoginName, ObjectKind, ObjectSelector,
-    REAL_NAME, ROLE, Role, ValidatedGroupName,
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectKind,
+    ObjectSelector, REAL_NAME, ROLE, Role,
 };
-use quorid_service::{
-    AccessCheckedDirectoryReader, AllowedObjectActions, ObjectChangeRequest, ServiceError,
-};
+use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     lists::{PAGE, scan::by_text},
     objects::{page, path, path_of, selector},
     page::{
@@ -18,7 +16,7 @@ use super::{
         UnfinishedSearchNotice,
     },
     suggestions::SuggestionKind,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// Maximum number of groups that the page of their member lists.
@@ -26,8 +24,8 @@ const GROUPS_MAX: usize = 100;
 
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(super) fn groups(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let to = format!("{}/groups", path(object.kind, object.id));
@@ -112,8 +110,8 @@ fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageFo
 /// Creates the page sections with the members of a group. With a search text, they list the accounts and groups that
 /// match, whether they are members or not.
 pub(super) async fn members(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<Vec<PageSection>, ServiceError> {
@@ -146,8 +144,8 @@ pub(super) async fn members(
 }
 
 async fn all_members(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<HtmlTable, ServiceError> {
@@ -186,7 +184,7 @@ async fn all_members(
 }
 
 async fn matches(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     text: &str,
@@ -266,9 +264,9 @@ fn row(
 
 /// Adds a member to a group, or removes one, by a form on the group's page.
 pub(super) async fn change_members(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     group: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let mut members = GroupMemberEdits::default();
     members.remove.extend(named_by(visit, "remove"));
     members.add.extend(named_by(visit, "add-object"));
@@ -283,9 +281,9 @@ pub(super) async fn change_members(
 
 /// Adds an account to a group, or removes it from one, by a form on the account's page.
 pub(super) async fn change_groups(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     account: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let mut members = GroupMemberEdits::default();
     if let Some(group) = named_by(visit, "remove").filter(|it| it.kind() == ObjectKind::Group) {
         members.remove.push(account.clone());
@@ -301,49 +299,46 @@ pub(super) async fn change_groups(
 }
 
 /// The object whose page's path a field of the form has.
-fn named_by(visit: &LoggedInConsoleRequest, field: &str) -> Option<ObjectSelector> {
+fn named_by(visit: &Visit, field: &str) -> Option<ObjectSelector> {
     selector(visit.form.find(field)?.trim_start_matches("/console/"))
 }
 
 /// Changes the members of a group, and returns to the page of the object `shown`.
 async fn save(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     shown: &ObjectSelector,
     group: ObjectSelector,
     members: GroupMemberEdits,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let change = ObjectChangeRequest {
+) -> Result<Reply, ServiceError> {
+    let change = ChangeRequest {
         members: Some(members),
-        ..ObjectChangeRequest::new(group, Vec::new())
+        ..ChangeRequest::new(group, Vec::new())
     };
     visit.service().modify(&visit.caller, change).await?;
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
         .finish();
-    Ok(WebConsoleResponse::To(format!(
-        "{}?{query}",
-        path_of(shown)
-    )))
+    Ok(Reply::To(format!("{}?{query}", path_of(shown))))
 }
 
 async fn refuse(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     shown: &ObjectSelector,
     (status, why): (StatusCode, String),
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let page = page(visit, shown, None).await?;
-    Ok(WebConsoleResponse::Page(
+    Ok(Reply::Page(
         page.error(status, format!("{why} Nobody was added.")),
     ))
 }
 
 /// Finds the group with a name that a visitor typed.
 pub(super) fn find_group(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     typed: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    match ValidatedGroupName::parse(typed.trim()) {
+    match GroupName::parse(typed.trim()) {
         Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
         Err(_) => Ok(None),
     }
@@ -351,8 +346,8 @@ pub(super) fn find_group(
 
 /// Finds a group whose members the visitor may change. Returns a message for the visitor if there is none.
 pub(super) async fn find_changeable_group(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     typed: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
     let typed = typed.trim();
@@ -363,7 +358,7 @@ pub(super) async fn find_changeable_group(
     Ok(match find_group(reading, typed)? {
         Some(group) => match visit
             .service()
-            .allowed(&visit.caller, &group)
+            .allowed_actions(&visit.caller, &group)
             .await?
             .members
         {
@@ -383,7 +378,7 @@ pub(super) async fn find_changeable_group(
 ///
 /// An account and a group can have the same name. Guessing could add the wrong one, so the visitor has to choose.
 pub(super) fn find_member(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     typed: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
     let typed = typed.trim();
@@ -392,9 +387,7 @@ pub(super) fn find_member(
         Some(_) | None => ("", typed),
     };
     let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
-    let group = ValidatedGroupName::parse(name)
-        .ok()
-        .map(ObjectSelector::GroupName);
+    let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
     let account = account.filter(|_| kind != "group");
     let group = group.filter(|_| kind != "account");
     let mut found = Vec::new();

@@ -7,7 +7,7 @@ use quorid_service::{DirectoryService, ServiceError};
 use super::{
     page::{FormInputType, HtmlFormField},
     problem::sentence,
-    visit::SubmittedFormValues,
+    visit::FormValues,
 };
 
 const NAME: &str = "new-password";
@@ -47,7 +47,7 @@ pub(super) fn field(
 pub(super) fn parse(
     service: &DirectoryService,
     account: Option<&DirectoryObject>,
-    form: &SubmittedFormValues,
+    form: &FormValues,
 ) -> Result<Result<ClearTextPassword, String>, ServiceError> {
     let operator = match account {
         Some(account) if service.is_operator(&account.id)? => Some(account.login_name()),
@@ -60,7 +60,7 @@ pub(super) fn parse(
 pub(super) fn parse_for(
     service: &DirectoryService,
     operator: Option<&str>,
-    form: &SubmittedFormValues,
+    form: &FormValues,
 ) -> Result<ClearTextPassword, String> {
     let password =
         ClearTextPassword::parse(form.get(NAME)).map_err(|why| sentence(&why.to_string()))?;

@@ -6,20 +6,20 @@ use quorid_directory::{
     Role, has_second_factor, is_app,
 };
 use quorid_service::{
-    AccessCheckedDirectoryReader, AllowedObjectActions, ObjectChangeRequest, ObjectCreationRequest,
-    ObjectDeletionRequest, RequestedPasswordChange, ServiceError,
+    AllowedObjectActions, ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, Reader,
+    ServiceError,
 };
 
 use super::{
-    WebConsoleResponse, apps, factor_reset,
+    Reply, apps, factor_reset,
     fields::{self, FormFieldErrors, WebFormWithErrors},
     links,
     lists::columns::AccountState,
     memberships, new_password,
-    page::{FormInputType, HtmlFormField, PageForm, PageSection, WebConsolePage, day},
+    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, day},
     problem,
     suggestions::SuggestionKind,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// URL path of the web console page for an account or group.
@@ -40,7 +40,7 @@ pub(super) fn path_of(named: &ObjectSelector) -> String {
 
 /// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
 /// and that of its service account.
-pub(super) fn path_here(visit: &LoggedInConsoleRequest, named: &ObjectSelector) -> String {
+pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> String {
     if let ObjectSelector::AccountId(id) = named
         && is_app_page(visit)
     {
@@ -49,23 +49,20 @@ pub(super) fn path_here(visit: &LoggedInConsoleRequest, named: &ObjectSelector) 
     path_of(named)
 }
 
-fn is_app_page(visit: &LoggedInConsoleRequest) -> bool {
+fn is_app_page(visit: &Visit) -> bool {
     visit.path.starts_with("apps/")
 }
 
-pub(super) async fn show(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let page = page(visit, named, None).await?;
-    Ok(WebConsoleResponse::Page(
-        page.done(done(visit.query.get("done"))),
+    Ok(Reply::Page(
+        page.with_success(success_message(visit.query.get("done"))),
     ))
 }
 
 /// Message of the web console after a successful action. The URL contains only a keyword, so that a link cannot make
 /// the page show other text.
-fn done(what: &str) -> &'static str {
+fn success_message(what: &str) -> &'static str {
     match what {
         "saved" => "Saved.",
         "created" => "Created.",
@@ -76,28 +73,28 @@ fn done(what: &str) -> &'static str {
     }
 }
 
-pub(super) fn missing(
-    reading: &AccessCheckedDirectoryReader,
-    named: &ObjectSelector,
-) -> ServiceError {
+pub(super) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
     let object = named.clone();
     ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
 }
 
 pub(super) async fn page(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
     given: Option<WebFormWithErrors<'_>>,
-) -> Result<WebConsolePage, ServiceError> {
+) -> Result<Page, ServiceError> {
     if is_app_page(visit) {
         return apps::page(visit, named, given).await;
     }
     let reading = visit.reading().await?;
     let found = reading.find(named)?;
     let object = found.ok_or_else(|| missing(&reading, named))?;
-    let allowed = visit.service().allowed(&visit.caller, &object).await?;
+    let allowed = visit
+        .service()
+        .allowed_actions(&visit.caller, &object)
+        .await?;
     let is_self = object.id == visit.visitor.account.id;
-    let mut page = WebConsolePage::new(object.name());
+    let mut page = Page::new(object.name());
     if is_self {
         page = page
             .link("Change password", "/console/password")
@@ -190,14 +187,14 @@ pub(super) fn delete_section(at: &str, object: &DirectoryObject) -> PageSection 
 
 /// Creates the page section with the attributes that the visitor can read but not change.
 fn facts(
-    visit: &LoggedInConsoleRequest,
-    reading: &AccessCheckedDirectoryReader,
+    visit: &Visit,
+    reading: &Reader,
     object: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<PageSection, ServiceError> {
     let mut section = PageSection::new("About");
     for row in reading.schema().rows() {
-        let mut value = fields::shown(reading, row, object)?;
+        let mut value = fields::format_values(reading, row, object)?;
         if row.syntax == AttributeSyntax::Time {
             value = visit.zone.format_value(&value);
         }
@@ -218,16 +215,13 @@ fn facts(
 }
 
 /// Version of the object from which the web console form was created.
-fn version(visit: &LoggedInConsoleRequest) -> Option<Revision> {
+fn version(visit: &Visit) -> Option<Revision> {
     let digits = visit.form.get("version");
     u64::from_str_radix(digits, 16).ok().map(Revision)
 }
 
 /// Changes attributes of an object, unless another client has changed it since the web console form was created.
-pub(super) async fn change(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let found = reading.find(named)?;
     let object = found.ok_or_else(|| missing(&reading, named))?;
@@ -242,25 +236,22 @@ pub(super) async fn change(
         Err(wrong) => {
             let page = page(visit, named, Some(again(wrong, false))).await?;
             let text = "Nothing was saved: see the fields that are marked.";
-            return Ok(WebConsoleResponse::Page(
+            return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
         }
         Ok(edits) if edits.is_empty() => {
-            return Ok(WebConsoleResponse::To(path_here(visit, named)));
+            return Ok(Reply::To(path_here(visit, named)));
         }
         Ok(edits) => {
             let service = visit.service();
-            let change = ObjectChangeRequest {
+            let change = ChangeRequest {
                 expected_version: expected,
-                ..ObjectChangeRequest::new(named.clone(), edits)
+                ..ChangeRequest::new(named.clone(), edits)
             };
             match service.modify(&visit.caller, change).await {
                 Ok(_) => {
-                    return Ok(WebConsoleResponse::To(format!(
-                        "{}?done=saved",
-                        path_here(visit, named)
-                    )));
+                    return Ok(Reply::To(format!("{}?done=saved", path_here(visit, named))));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) if problem::is_conflict(&error) => None,
@@ -274,7 +265,7 @@ pub(super) async fn change(
         Some(again(FormFieldErrors::new(), refused.is_none())),
     )
     .await?;
-    Ok(WebConsoleResponse::Page(match refused {
+    Ok(Reply::Page(match refused {
         Some(error) => page.error(problem::status(&error), problem::text(&error)),
         None => page.error(
             StatusCode::CONFLICT,
@@ -297,9 +288,9 @@ pub(super) fn selector(path: &str) -> Option<ObjectSelector> {
 
 /// Sets the password of an account other than the visitor's own.
 pub(super) async fn set_password(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     // Only operators can set an operator's password. Others must not learn from the rules who is one.
     let account = visit
         .reading()
@@ -309,16 +300,13 @@ pub(super) async fn set_password(
     let refused = match new_password::parse(visit.service(), account.as_ref(), &visit.form)? {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
-            let change = ObjectChangeRequest {
-                password: RequestedPasswordChange::Set(password),
-                ..ObjectChangeRequest::new(named.clone(), Vec::new())
+            let change = ChangeRequest {
+                password: PasswordChange::Set(password),
+                ..ChangeRequest::new(named.clone(), Vec::new())
             };
             match visit.service().modify(&visit.caller, change).await {
                 Ok(_) => {
-                    return Ok(WebConsoleResponse::To(format!(
-                        "{}?done=password",
-                        path_of(named)
-                    )));
+                    return Ok(Reply::To(format!("{}?done=password", path_of(named))));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (problem::status(&error), problem::text(&error)),
@@ -326,14 +314,11 @@ pub(super) async fn set_password(
         }
     };
     let page = page(visit, named, None).await?;
-    Ok(WebConsoleResponse::Page(page.error(refused.0, refused.1)))
+    Ok(Reply::Page(page.error(refused.0, refused.1)))
 }
 
-pub(super) async fn delete(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
-    let removal = ObjectDeletionRequest {
+pub(super) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let removal = DeleteRequest {
         target: named.clone(),
         expected_version: version(visit),
         current_password: None,
@@ -345,27 +330,22 @@ pub(super) async fn delete(
         ObjectKind::Group => "groups",
         ObjectKind::Person | ObjectKind::Service => "accounts",
     };
-    Ok(WebConsoleResponse::To(format!(
-        "/console/{list}?done=deleted"
-    )))
+    Ok(Reply::To(format!("/console/{list}?done=deleted")))
 }
 
 /// Creates the web console form for a new account or group with its most important attributes. The other attributes can
 /// be set later on the page of the new object.
-pub(super) async fn new(
-    visit: &LoggedInConsoleRequest,
-    is_group: bool,
-) -> Result<WebConsoleResponse, ServiceError> {
-    Ok(WebConsoleResponse::Page(
+pub(super) async fn new(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
+    Ok(Reply::Page(
         new_page(visit, is_group, FormFieldErrors::new()).await?,
     ))
 }
 
 async fn new_page(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     is_group: bool,
     wrong: FormFieldErrors,
-) -> Result<WebConsolePage, ServiceError> {
+) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let names: &[&str] = match is_group {
         true => &["group_name", "description"],
@@ -426,13 +406,10 @@ async fn new_page(
         submit: "Create",
         ..PageForm::default()
     };
-    Ok(WebConsolePage::new(title).section(PageSection::default().form(form)))
+    Ok(Page::new(title).section(PageSection::default().form(form)))
 }
 
-pub(super) async fn create(
-    visit: &LoggedInConsoleRequest,
-    is_group: bool,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
     let kind = match visit.form.get("kind") {
         _ if is_group => ObjectKind::Group,
         "service" => ObjectKind::Service,
@@ -444,7 +421,7 @@ pub(super) async fn create(
         Err(wrong) => {
             let page = new_page(visit, is_group, wrong).await?;
             let text = "Nothing was created: see the fields that are marked.";
-            return Ok(WebConsoleResponse::Page(
+            return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
         }
@@ -457,7 +434,7 @@ pub(super) async fn create(
             Err((status, why)) => {
                 let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
                 let text = format!("{why} Nothing was created.");
-                return Ok(WebConsoleResponse::Page(page.error(status, text)));
+                return Ok(Reply::Page(page.error(status, text)));
             }
         }
     }
@@ -472,7 +449,7 @@ pub(super) async fn create(
             Ok(group) => groups.push(group),
             Err((status, why)) => {
                 let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-                return Ok(WebConsoleResponse::Page(
+                return Ok(Reply::Page(
                     page.error(status, format!("{why} Nothing was created.")),
                 ));
             }
@@ -495,34 +472,27 @@ pub(super) async fn create(
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
             let service = visit.service();
-            let new = ObjectCreationRequest {
+            let new = CreateRequest {
                 members,
                 password,
-                ..ObjectCreationRequest::new(kind, edits)
+                ..CreateRequest::new(kind, edits)
             };
             match service.create(&visit.caller, new).await {
                 Ok(created) => {
                     let id = created.value.object.id;
                     for group in groups {
-                        let join = ObjectChangeRequest::adding_member(
-                            group,
-                            ObjectSelector::AccountId(id),
-                        );
+                        let join =
+                            ChangeRequest::adding_member(group, ObjectSelector::AccountId(id));
                         if let Err(error) = service.modify(&visit.caller, join).await {
                             let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
                             let text = format!(
                                 "The account was created, but is not in all its groups. {}",
                                 problem::text(&error)
                             );
-                            return Ok(WebConsoleResponse::Page(
-                                page.error(problem::status(&error), text),
-                            ));
+                            return Ok(Reply::Page(page.error(problem::status(&error), text)));
                         }
                     }
-                    return Ok(WebConsoleResponse::To(format!(
-                        "{}?done=created",
-                        path(kind, id)
-                    )));
+                    return Ok(Reply::To(format!("{}?done=created", path(kind, id))));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (problem::status(&error), problem::text(&error)),
@@ -530,5 +500,5 @@ pub(super) async fn create(
         }
     };
     let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-    Ok(WebConsoleResponse::Page(page.error(refused.0, refused.1)))
+    Ok(Reply::Page(page.error(refused.0, refused.1)))
 }

@@ -3,37 +3,31 @@
 use http::{HeaderMap, StatusCode};
 use quorid_directory::{ClearTextPassword, ObjectSelector, TokenId, TokenSelector};
 use quorid_runtime::access::AccessDenied;
-use quorid_service::{
-    LoginCredentials, ObjectChangeRequest, RequestedPasswordChange, ServiceError,
-};
+use quorid_service::{ChangeRequest, LoginCredentials, PasswordChange, ServiceError};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     login::LoginForms,
     new_password,
     page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage, duration,
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+        PageSection, duration,
     },
     problem,
-    visit::{LoggedInConsoleRequest, session},
+    visit::{Visit, session},
 };
 
 /// URL path at which the browser continues after its visitor has set a new password.
 pub(super) const PASSWORD_CHANGED: &str = "/console?done=password";
 
-pub(super) async fn log_out(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(LoginCredentials::Token { token, .. }) = &visit.caller.login {
         visit.service().end_session(&visit.caller, token.id).await?;
     }
-    Ok(WebConsoleResponse::LoggedOut)
+    Ok(Reply::LoggedOut)
 }
 
-pub(super) fn password_page(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsolePage, ServiceError> {
+pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     let form = PageForm {
         to: "/console/password".to_owned(),
         username: visit.visitor.account.login_name().to_owned(),
@@ -50,24 +44,21 @@ pub(super) fn password_page(
         ..PageForm::default()
     };
     let lead = "This ends all your other sessions.";
-    Ok(
-        WebConsolePage::new("Change password")
-            .section(PageSection::default().lead(lead).form(form)),
-    )
+    Ok(Page::new("Change password").section(PageSection::default().lead(lead).form(form)))
 }
 
 /// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
 /// the account at an unattended browser.
 pub(super) async fn change_password(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     headers: &HeaderMap,
-) -> Result<WebConsoleResponse, ServiceError> {
+) -> Result<Reply, ServiceError> {
     let form = &visit.form;
     let new = match new_password::parse(visit.service(), Some(&visit.visitor.account), form)? {
         Ok(new) => new,
         Err(text) => {
             let page = password_page(visit)?;
-            return Ok(WebConsoleResponse::Page(
+            return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
         }
@@ -75,10 +66,10 @@ pub(super) async fn change_password(
     let account = &visit.visitor.account;
     let changed = match ClearTextPassword::parse(form.get("password")) {
         Ok(current) => {
-            let change = ObjectChangeRequest {
-                password: RequestedPasswordChange::Set(new.clone()),
+            let change = ChangeRequest {
+                password: PasswordChange::Set(new.clone()),
                 current_password: Some(current),
-                ..ObjectChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
+                ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
             };
             visit.service().modify(&visit.with(None), change).await
         }
@@ -86,7 +77,7 @@ pub(super) async fn change_password(
     };
     if let Err(error) = changed {
         let page = password_page(visit)?;
-        return Ok(WebConsoleResponse::Page(
+        return Ok(Reply::Page(
             page.error(problem::status(&error), problem::text(&error)),
         ));
     }
@@ -95,14 +86,11 @@ pub(super) async fn change_password(
     Ok(match begun.await {
         Ok(outcome) => outcome.console_response(PASSWORD_CHANGED),
         // The password was changed, but no new session could be started, so the visitor has to log in.
-        Err(_) => WebConsoleResponse::LoggedOut,
+        Err(_) => Reply::LoggedOut,
     })
 }
 
-pub(super) async fn sessions(
-    visit: &LoggedInConsoleRequest,
-    headers: &HeaderMap,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let sessions = visit.service().sessions(&visit.caller).await?;
     let own = session(headers).map(|(token, _)| token.id);
     let rows = sessions.into_iter().map(|session| {
@@ -141,17 +129,14 @@ pub(super) async fn sessions(
         is_danger: true,
         ..PageForm::default()
     };
-    let page =
-        WebConsolePage::new("Sessions").section(PageSection::default().lead(lead).table(table));
-    Ok(WebConsoleResponse::Page(
+    let page = Page::new("Sessions").section(PageSection::default().lead(lead).table(table));
+    Ok(Reply::Page(
         page.section(PageSection::new("End all sessions").form(all)),
     ))
 }
 
 /// Ends one web console session of the visitor, or all of them.
-pub(super) async fn end_sessions(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn end_sessions(visit: &Visit) -> Result<Reply, ServiceError> {
     match visit.form.get("session").parse::<TokenId>() {
         Ok(id) => {
             let which = TokenSelector::Id(id);
@@ -159,11 +144,11 @@ pub(super) async fn end_sessions(
                 .service()
                 .revoke_tokens(&visit.caller, which, None)
                 .await?;
-            Ok(WebConsoleResponse::To("/console/sessions".to_owned()))
+            Ok(Reply::To("/console/sessions".to_owned()))
         }
         Err(_) => {
             visit.service().end_sessions(&visit.caller).await?;
-            Ok(WebConsoleResponse::LoggedOut)
+            Ok(Reply::LoggedOut)
         }
     }
 }

@@ -2,28 +2,26 @@
 
 use quorid_directory::{ObjectId, Role, TokenSelector};
 use quorid_oidc::OauthScopeSet;
-use quorid_service::{ActiveOauthGrant, ServiceError, SsoApp};
+use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use super::{
-    WebConsoleResponse,
-    page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, PageSection, WebConsolePage, time},
-    visit::LoggedInConsoleRequest,
+    Reply,
+    page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, time},
+    visit::Visit,
 };
 use crate::sso::described_scope;
 
 /// Maximum number of apps on pages of the web console.
 pub(super) const APPS_MAX: usize = 500;
 
-pub(super) async fn show(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let own = visit.visitor.account.id;
     let may_open = service.apps_to_open(caller, &own, APPS_MAX).await?;
     let connected = service.connected_apps(caller).await?;
-    let mut page = WebConsolePage::new("Apps");
+    let mut page = Page::new("Apps");
     if visit.query.get("done") == "ended" {
-        page = page.done("The app has no access any more.");
+        page = page.with_success("The app has no access any more.");
     }
     if visit.has(Role::Operator) {
         page = page
@@ -45,12 +43,10 @@ pub(super) async fn show(
     let rows = connected.iter().map(|(app, grants)| row(app, grants));
     let table = HtmlTable::new(head, "No app has access to your data.", rows);
     let connected = PageSection::new("Connected apps").lead(lead).table(table);
-    Ok(WebConsoleResponse::Page(
-        page.section(apps).section(connected),
-    ))
+    Ok(Reply::Page(page.section(apps).section(connected)))
 }
 
-fn row(app: &SsoApp, grants: &[ActiveOauthGrant]) -> Vec<HtmlTableCell> {
+fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
     let name = &app.registration.name;
     let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
@@ -76,9 +72,7 @@ fn row(app: &SsoApp, grants: &[ActiveOauthGrant]) -> Vec<HtmlTableCell> {
 }
 
 /// Ends the access of an app to the visitor's data.
-pub(super) async fn end_access(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let app = visit.form.get("app").parse::<ObjectId>().ok();
     let connected = service.connected_apps(caller).await?.into_iter();
@@ -88,7 +82,5 @@ pub(super) async fn end_access(
             service.revoke_tokens(caller, which, None).await?;
         }
     }
-    Ok(WebConsoleResponse::To(
-        "/console/apps?done=ended".to_owned(),
-    ))
+    Ok(Reply::To("/console/apps?done=ended".to_owned()))
 }

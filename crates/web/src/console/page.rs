@@ -16,7 +16,7 @@ use crate::Web;
 
 /// Content of a web console page, without the navigation bar.
 #[derive(Debug, Default)]
-pub(crate) struct WebConsolePage {
+pub(crate) struct Page {
     pub(crate) title: String,
     /// Sentence below the title of a web console page.
     pub(crate) lead: String,
@@ -477,7 +477,7 @@ impl PageLink {
     }
 }
 
-impl WebConsolePage {
+impl Page {
     pub(crate) fn new(title: impl Into<String>) -> Self {
         Self {
             title: title.into(),
@@ -492,7 +492,7 @@ impl WebConsolePage {
 
     /// Adds the organisation's name, logo and colour to the page, if they are configured for single
     /// sign-on.
-    pub(crate) fn branded(mut self, frontend: &Web) -> Self {
+    pub(crate) fn with_branding(mut self, frontend: &Web) -> Self {
         if let Ok(SsoAvailability::Ready(sso)) = frontend.service.sso() {
             self.brand = WebPageBranding {
                 name: sso.appearance.name.clone(),
@@ -524,7 +524,7 @@ impl WebConsolePage {
         self
     }
 
-    pub(crate) fn done(mut self, text: &str) -> Self {
+    pub(crate) fn with_success(mut self, text: &str) -> Self {
         if !text.is_empty() {
             self.notice = Some(WebPageNotice {
                 text: text.to_owned(),
@@ -588,7 +588,7 @@ pub(crate) struct NavigationBar {
 #[derive(Template)]
 #[template(path = "console.html")]
 struct WebConsolePageTemplate<'a> {
-    page: &'a WebConsolePage,
+    page: &'a Page,
     frame: Option<NavigationBar>,
 }
 
@@ -664,9 +664,7 @@ mod tests {
                 ],
                 ..PageForm::default()
             });
-        let page = WebConsolePage::new(hostile)
-            .section(section)
-            .link(hostile, hostile);
+        let page = Page::new(hostile).section(section).link(hostile, hostile);
         let page = page.error(StatusCode::NOT_FOUND, hostile);
         let html = page.html(None).expect("a page");
         assert!(html.contains("alert(1)"));

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 
 use quorid_outbound::mail::{MailClient, MailError, PAUSES};
-use quorid_service::{PasswordResetLinkMail, RequestingClient};
+use quorid_service::{Caller, PasswordResetLinkMail};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     login::{self, LoginForms},
-    page::{HtmlFormField, PageForm, PageSection, WebConsolePage, time},
-    visit::{self, SubmittedFormValues},
+    page::{HtmlFormField, Page, PageForm, PageSection, time},
+    visit::{self, FormValues},
 };
 use crate::Web;
 
@@ -24,10 +24,10 @@ pub(super) fn path(next: &str) -> String {
 /// Creates the page for forgotten passwords with its form, or the response to the sent form.
 pub(super) fn answer(
     frontend: &Arc<Web>,
-    caller: RequestingClient,
-    query: &SubmittedFormValues,
-    form: Option<&SubmittedFormValues>,
-) -> WebConsoleResponse {
+    caller: Caller,
+    query: &FormValues,
+    form: Option<&FormValues>,
+) -> Reply {
     let next = login::within(form.unwrap_or(query).get("next"));
     let Some(form) = form else {
         let lead = "You will get a mail with a link to set a new password.";
@@ -42,25 +42,23 @@ pub(super) fn answer(
             submit: "Send the link",
             ..PageForm::default()
         });
-        return WebConsoleResponse::Page(
-            WebConsolePage::new("Forgot your password?").section(section),
-        );
+        return Reply::Page(Page::new("Forgot your password?").section(section));
     };
     let named = form.get("name").trim().to_owned();
     let login = LoginForms::of_console(frontend, next).first_page("");
     let frontend = Arc::clone(frontend);
     tokio::spawn(async move { send(&frontend, &caller, &named).await });
-    let page = login.done(
+    let page = login.with_success(
         "If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get \
          none, ask your administrator.",
     );
     // The way back is not in the link: an app accepts a login only in the browser that began it.
-    WebConsoleResponse::Page(page).with_cookies([visit::return_cookie(
+    Reply::Page(page).with_cookies([visit::return_cookie(
         Some(next).filter(|it| *it != "/console"),
     )])
 }
 
-async fn send(frontend: &Web, caller: &RequestingClient, named: &str) {
+async fn send(frontend: &Web, caller: &Caller, named: &str) {
     let Some(mail) = &frontend.mail else {
         return;
     };
@@ -72,7 +70,7 @@ async fn send(frontend: &Web, caller: &RequestingClient, named: &str) {
         );
         return;
     };
-    let link = match frontend.service.forgotten(caller, named).await {
+    let link = match frontend.service.create_reset_mail(caller, named).await {
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {

@@ -6,7 +6,7 @@ use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 
-use super::page::WebConsolePage;
+use super::page::Page;
 
 /// Whether the error means that the web console session has ended, so that the visitor must log in again.
 pub(super) fn is_session_ended(error: &ServiceError) -> bool {
@@ -22,7 +22,7 @@ pub(super) fn is_conflict(error: &ServiceError) -> bool {
 }
 
 /// Creates the web console page for an error.
-pub(super) fn page(error: &ServiceError) -> WebConsolePage {
+pub(super) fn page(error: &ServiceError) -> Page {
     let status = status(error);
     let title = match status {
         StatusCode::FORBIDDEN => "Not allowed",
@@ -32,7 +32,7 @@ pub(super) fn page(error: &ServiceError) -> WebConsolePage {
         }
         _ => "The request failed",
     };
-    WebConsolePage::new(title)
+    Page::new(title)
         .error(status, text(error))
         .link("Back to my account", "/console")
 }

@@ -9,7 +9,7 @@ use super::{
 
 /// Page or form that answers requests to a URL path of the web console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WebConsoleRoute {
+pub(super) enum Route {
     Style,
     Script,
     LogIn,
@@ -45,12 +45,12 @@ pub(super) enum WebConsoleRoute {
     Revert,
     Cluster(WebConsoleClusterPage),
     /// Page or form of the account or group that the URL path names.
-    Object(WebConsoleObjectRoute),
+    Object(ObjectRoute),
 }
 
 /// Pages and forms that the web console has for one account or group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WebConsoleObjectRoute {
+pub(super) enum ObjectRoute {
     Show,
     Change,
     ChangeMembers,
@@ -69,24 +69,15 @@ pub(super) enum WebConsoleObjectRoute {
 }
 
 /// Routes of the web console. Browsers read pages by `GET`, and send forms by `POST`.
-pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
-    ("", &[("GET", WebConsoleRoute::OwnAccount)]),
-    ("style.css", &[("GET", WebConsoleRoute::Style)]),
-    ("script.js", &[("GET", WebConsoleRoute::Script)]),
-    (
-        "login",
-        &[
-            ("GET", WebConsoleRoute::LogIn),
-            ("POST", WebConsoleRoute::LogIn),
-        ],
-    ),
-    ("logout", &[("POST", WebConsoleRoute::LogOut)]),
+pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
+    ("", &[("GET", Route::OwnAccount)]),
+    ("style.css", &[("GET", Route::Style)]),
+    ("script.js", &[("GET", Route::Script)]),
+    ("login", &[("GET", Route::LogIn), ("POST", Route::LogIn)]),
+    ("logout", &[("POST", Route::LogOut)]),
     (
         "forgotten",
-        &[
-            ("GET", WebConsoleRoute::Forgotten),
-            ("POST", WebConsoleRoute::Forgotten),
-        ],
+        &[("GET", Route::Forgotten), ("POST", Route::Forgotten)],
     ),
     ("new-password", PASSWORD_LINK),
     ("new-password/{code}", PASSWORD_LINK),
@@ -95,27 +86,21 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
     (
         "password",
         &[
-            ("GET", WebConsoleRoute::OwnPassword),
-            ("POST", WebConsoleRoute::ChangeOwnPassword),
+            ("GET", Route::OwnPassword),
+            ("POST", Route::ChangeOwnPassword),
         ],
     ),
     (
         "sessions",
-        &[
-            ("GET", WebConsoleRoute::Sessions),
-            ("POST", WebConsoleRoute::EndSessions),
-        ],
+        &[("GET", Route::Sessions), ("POST", Route::EndSessions)],
     ),
     (
         "apps",
-        &[
-            ("GET", WebConsoleRoute::OwnApps),
-            ("POST", WebConsoleRoute::EndAppAccess),
-        ],
+        &[("GET", Route::OwnApps), ("POST", Route::EndAppAccess)],
     ),
     (
         "factors",
-        &[("GET", WebConsoleRoute::Factors(SecondFactorRoute::Overview))],
+        &[("GET", Route::Factors(SecondFactorRoute::Overview))],
     ),
     ("factors/totp", &[("GET", ADD_TOTP), ("POST", ADD_TOTP)]),
     (
@@ -124,182 +109,115 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
     ),
     (
         "factors/remove",
-        &[("POST", WebConsoleRoute::Factors(SecondFactorRoute::Remove))],
+        &[("POST", Route::Factors(SecondFactorRoute::Remove))],
     ),
     (
         "factors/recovery-codes",
         &[(
             "POST",
-            WebConsoleRoute::Factors(SecondFactorRoute::RenewRecoveryCodes),
+            Route::Factors(SecondFactorRoute::RenewRecoveryCodes),
         )],
     ),
     (
         "factors/forget-device",
-        &[(
-            "POST",
-            WebConsoleRoute::Factors(SecondFactorRoute::ForgetDevice),
-        )],
+        &[("POST", Route::Factors(SecondFactorRoute::ForgetDevice))],
     ),
-    ("apps/all", &[("GET", WebConsoleRoute::AllApps)]),
+    ("apps/all", &[("GET", Route::AllApps)]),
     (
         "apps/new",
-        &[
-            ("GET", WebConsoleRoute::NewApp),
-            ("POST", WebConsoleRoute::CreateApp),
-        ],
+        &[("GET", Route::NewApp), ("POST", Route::CreateApp)],
     ),
     ("apps/{id}", OBJECT),
     (
         "apps/{id}/secrets",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeClientSecrets),
-        )],
+        &[("POST", Route::Object(ObjectRoute::ChangeClientSecrets))],
     ),
     (
         "apps/{id}/groups",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeAppGroups),
-        )],
+        &[("POST", Route::Object(ObjectRoute::ChangeAppGroups))],
     ),
     (
         "apps/{id}/redirect-uris",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::AllowRedirectUri),
-        )],
+        &[("POST", Route::Object(ObjectRoute::AllowRedirectUri))],
     ),
     ("apps/{id}/delete", DELETE),
-    ("accounts", &[("GET", WebConsoleRoute::Search)]),
+    ("accounts", &[("GET", Route::Search)]),
     ("accounts/new", NEW),
-    (
-        "accounts/selection",
-        &[("POST", WebConsoleRoute::Selection)],
-    ),
+    ("accounts/selection", &[("POST", Route::Selection)]),
     (
         "accounts/{id}/groups",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeGroups),
-        )],
+        &[("POST", Route::Object(ObjectRoute::ChangeGroups))],
     ),
     ("accounts/{id}", OBJECT),
     (
         "accounts/{id}/password",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::SetPassword),
-        )],
+        &[("POST", Route::Object(ObjectRoute::SetPassword))],
     ),
     (
         "accounts/{id}/password-link",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::CreatePasswordLink),
-        )],
+        &[("POST", Route::Object(ObjectRoute::CreatePasswordLink))],
     ),
     (
         "accounts/{id}/tokens",
         &[
-            (
-                "GET",
-                WebConsoleRoute::Object(WebConsoleObjectRoute::Tokens),
-            ),
-            (
-                "POST",
-                WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeTokens),
-            ),
+            ("GET", Route::Object(ObjectRoute::Tokens)),
+            ("POST", Route::Object(ObjectRoute::ChangeTokens)),
         ],
     ),
     (
         "accounts/{id}/factors",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::ResetFactors),
-        )],
+        &[("POST", Route::Object(ObjectRoute::ResetFactors))],
     ),
     ("accounts/{id}/delete", DELETE),
     ("accounts/{id}/history", HISTORY),
-    ("groups", &[("GET", WebConsoleRoute::Search)]),
+    ("groups", &[("GET", Route::Search)]),
     ("groups/new", NEW),
     ("groups/{id}", OBJECT),
     (
         "groups/{id}/members",
-        &[(
-            "POST",
-            WebConsoleRoute::Object(WebConsoleObjectRoute::ChangeMembers),
-        )],
+        &[("POST", Route::Object(ObjectRoute::ChangeMembers))],
     ),
     ("groups/{id}/delete", DELETE),
     ("groups/{id}/history", HISTORY),
-    (
-        "import",
-        &[
-            ("GET", WebConsoleRoute::Import),
-            ("POST", WebConsoleRoute::Import),
-        ],
-    ),
-    ("suggestions", &[("GET", WebConsoleRoute::Suggestions)]),
+    ("import", &[("GET", Route::Import), ("POST", Route::Import)]),
+    ("suggestions", &[("GET", Route::Suggestions)]),
     (
         "appearance",
-        &[
-            ("GET", WebConsoleRoute::Appearance),
-            ("POST", WebConsoleRoute::Appearance),
-        ],
+        &[("GET", Route::Appearance), ("POST", Route::Appearance)],
     ),
-    ("deleted", &[("GET", WebConsoleRoute::Deleted)]),
-    ("restore", &[("POST", WebConsoleRoute::Restore)]),
-    ("changes", &[("GET", WebConsoleRoute::Changes)]),
-    ("revert", &[("POST", WebConsoleRoute::Revert)]),
+    ("deleted", &[("GET", Route::Deleted)]),
+    ("restore", &[("POST", Route::Restore)]),
+    ("changes", &[("GET", Route::Changes)]),
+    ("revert", &[("POST", Route::Revert)]),
     (
         "cluster",
-        &[(
-            "GET",
-            WebConsoleRoute::Cluster(WebConsoleClusterPage::Overview),
-        )],
+        &[("GET", Route::Cluster(WebConsoleClusterPage::Overview))],
     ),
     (
         "elections",
-        &[(
-            "GET",
-            WebConsoleRoute::Cluster(WebConsoleClusterPage::Elections),
-        )],
+        &[("GET", Route::Cluster(WebConsoleClusterPage::Elections))],
     ),
     (
         "invite",
         &[
-            (
-                "GET",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Invite),
-            ),
-            (
-                "POST",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Invite),
-            ),
+            ("GET", Route::Cluster(WebConsoleClusterPage::Invite)),
+            ("POST", Route::Cluster(WebConsoleClusterPage::Invite)),
         ],
     ),
     (
         "servers/{name}",
-        &[(
-            "GET",
-            WebConsoleRoute::Cluster(WebConsoleClusterPage::Server),
-        )],
+        &[("GET", Route::Cluster(WebConsoleClusterPage::Server))],
     ),
     (
         "servers/{name}/lead",
         &[
             (
                 "GET",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Change(
-                    WebConsoleClusterAction::Lead,
-                )),
+                Route::Cluster(WebConsoleClusterPage::Change(WebConsoleClusterAction::Lead)),
             ),
             (
                 "POST",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Change(
-                    WebConsoleClusterAction::Lead,
-                )),
+                Route::Cluster(WebConsoleClusterPage::Change(WebConsoleClusterAction::Lead)),
             ),
         ],
     ),
@@ -308,13 +226,13 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
         &[
             (
                 "GET",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Change(
+                Route::Cluster(WebConsoleClusterPage::Change(
                     WebConsoleClusterAction::Remove,
                 )),
             ),
             (
                 "POST",
-                WebConsoleRoute::Cluster(WebConsoleClusterPage::Change(
+                Route::Cluster(WebConsoleClusterPage::Change(
                     WebConsoleClusterAction::Remove,
                 )),
             ),
@@ -322,35 +240,21 @@ pub(super) const ROUTES: HttpRouteTable<WebConsoleRoute> = HttpRouteTable(&[
     ),
 ]);
 
-const PASSWORD_LINK: HttpHandlersByMethod<WebConsoleRoute> = &[
-    ("GET", WebConsoleRoute::PasswordLink),
-    ("POST", WebConsoleRoute::PasswordLink),
+const PASSWORD_LINK: HttpHandlersByMethod<Route> =
+    &[("GET", Route::PasswordLink), ("POST", Route::PasswordLink)];
+const NEW: HttpHandlersByMethod<Route> = &[("GET", Route::New), ("POST", Route::Create)];
+const OBJECT: HttpHandlersByMethod<Route> = &[
+    ("GET", Route::Object(ObjectRoute::Show)),
+    ("POST", Route::Object(ObjectRoute::Change)),
 ];
-const NEW: HttpHandlersByMethod<WebConsoleRoute> = &[
-    ("GET", WebConsoleRoute::New),
-    ("POST", WebConsoleRoute::Create),
-];
-const OBJECT: HttpHandlersByMethod<WebConsoleRoute> = &[
-    ("GET", WebConsoleRoute::Object(WebConsoleObjectRoute::Show)),
-    (
-        "POST",
-        WebConsoleRoute::Object(WebConsoleObjectRoute::Change),
-    ),
-];
-const ADD_TOTP: WebConsoleRoute = WebConsoleRoute::Factors(SecondFactorRoute::AddTotp);
-const ADD_PASSKEY: WebConsoleRoute = WebConsoleRoute::Factors(SecondFactorRoute::AddPasskey);
-const DELETE: HttpHandlersByMethod<WebConsoleRoute> = &[(
-    "POST",
-    WebConsoleRoute::Object(WebConsoleObjectRoute::Delete),
-)];
-const HISTORY: HttpHandlersByMethod<WebConsoleRoute> = &[(
-    "GET",
-    WebConsoleRoute::Object(WebConsoleObjectRoute::History),
-)];
+const ADD_TOTP: Route = Route::Factors(SecondFactorRoute::AddTotp);
+const ADD_PASSKEY: Route = Route::Factors(SecondFactorRoute::AddPasskey);
+const DELETE: HttpHandlersByMethod<Route> = &[("POST", Route::Object(ObjectRoute::Delete))];
+const HISTORY: HttpHandlersByMethod<Route> = &[("GET", Route::Object(ObjectRoute::History))];
 
 /// Finds the route of a URL path, given without `/console/`. Also returns the id, name or code that
 /// the path contains.
-pub(super) fn find(is_form: bool, path: &str) -> Option<(WebConsoleRoute, &str)> {
+pub(super) fn find(is_form: bool, path: &str) -> Option<(Route, &str)> {
     let method = if is_form { "POST" } else { "GET" };
     let steps: Vec<_> = path.split('/').collect();
     ROUTES.find(method, &steps).ok()
@@ -374,11 +278,7 @@ mod tests {
             ("", false),
         ] {
             let route = find(false, path).map(|(route, _)| route);
-            assert_eq!(
-                route == Some(WebConsoleRoute::PasswordLink),
-                expected,
-                "{path}"
-            );
+            assert_eq!(route == Some(Route::PasswordLink), expected, "{path}");
         }
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{DEPARTMENT, ObjectKind, REAL_NAME, SearchFilter};
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
-use super::{WebConsoleResponse, lists::scan::by_text, visit::LoggedInConsoleRequest};
+use super::{Reply, lists::scan::by_text, visit::Visit};
 
 const SUGGESTIONS_MAX: usize = 10;
 /// Number of persons whose departments are compared. Many of them have the same one.
@@ -37,9 +37,7 @@ impl SuggestionKind {
 }
 
 /// Responds with one suggestion on each line: the value, a tab, and a description.
-pub(super) async fn list(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let (reading, typed) = (visit.reading().await?, visit.query.get("q").trim());
     let is = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
     let mut lines = Vec::new();
@@ -60,13 +58,10 @@ pub(super) async fn list(
             }));
         }
     }
-    Ok(WebConsoleResponse::Text(lines.join("\n")))
+    Ok(Reply::Text(lines.join("\n")))
 }
 
-async fn departments(
-    reading: &AccessCheckedDirectoryReader,
-    typed: &str,
-) -> Result<Vec<String>, ServiceError> {
+async fn departments(reading: &Reader, typed: &str) -> Result<Vec<String>, ServiceError> {
     let search = reading
         .search(SearchFilter::Kinds(ObjectKind::PERSONS), None)
         .await?;

@@ -7,14 +7,14 @@ use quorid_directory::{
 use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
 
 use super::{
-    WebConsoleResponse,
+    Reply,
     objects::path,
     page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage, day, time,
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+        PageSection, day, time,
     },
     problem,
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -26,29 +26,28 @@ const LIFETIMES: [(&str, &str, Option<u64>); 4] = [
     ("never", "until it is revoked", None),
 ];
 
-pub(super) async fn show(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
-    Ok(WebConsoleResponse::Page(page(visit, named).await?))
+pub(super) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    Ok(Reply::Page(page(visit, named).await?))
 }
 
-async fn page(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsolePage, ServiceError> {
+async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceError> {
     let to = to(named);
     let table = table(visit, named, TokenPurpose::Program, &to).await?;
     let service = visit.service();
     let reading = visit.reading().await?;
     let account = reading.find(named)?;
     let may = match &account {
-        Some(account) => service.allowed(&visit.caller, account).await?.tokens,
+        Some(account) => {
+            service
+                .allowed_actions(&visit.caller, account)
+                .await?
+                .tokens
+        }
         None => false,
     };
     let lead = "Programs log in with a token instead of a password.";
     let title = account.as_ref().map_or("", |account| account.login_name());
-    let mut page = WebConsolePage::new(format!("Tokens of {title}"))
+    let mut page = Page::new(format!("Tokens of {title}"))
         .link("The account", to.trim_end_matches("/tokens"))
         .section(PageSection::default().lead(lead).table(table));
     if may {
@@ -60,7 +59,7 @@ async fn page(
 /// Creates the table of an account's tokens with the given `purpose`. The buttons that revoke a
 /// token post to the URL path `to`.
 pub(super) async fn table(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
     purpose: TokenPurpose,
     to: &str,
@@ -125,7 +124,7 @@ fn to(named: &ObjectSelector) -> String {
     }
 }
 
-fn form(visit: &LoggedInConsoleRequest, to: &str) -> PageForm {
+fn form(visit: &Visit, to: &str) -> PageForm {
     let scopes = vec![("read", "read"), ("write", "read and change")];
     let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
     let given = |name| visit.form.get(name).to_owned();
@@ -164,7 +163,7 @@ pub(super) fn own_password() -> HtmlFormField {
 
 /// Revokes the token whose id is in the form field `revoke`. Returns false if the field has no
 /// valid id.
-pub(super) async fn revoke(visit: &LoggedInConsoleRequest) -> Result<bool, ServiceError> {
+pub(super) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
     let Ok(id) = visit.form.get("revoke").parse::<TokenId>() else {
         return Ok(false);
     };
@@ -177,12 +176,9 @@ pub(super) async fn revoke(visit: &LoggedInConsoleRequest) -> Result<bool, Servi
 }
 
 /// Revokes an access token, or creates one and shows it once, for a web console form.
-pub(super) async fn change(
-    visit: &LoggedInConsoleRequest,
-    named: &ObjectSelector,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     if revoke(visit).await? {
-        return Ok(WebConsoleResponse::To(to(named)));
+        return Ok(Reply::To(to(named)));
     }
     match create(visit, named, TokenPurpose::Program).await {
         Ok(created) => {
@@ -194,28 +190,28 @@ pub(super) async fn change(
                     "Expires",
                     token.expires.map_or("when it is revoked".to_owned(), time),
                 );
-            let page = WebConsolePage {
+            let page = Page {
                 lead: "Copy it now: it is shown only once, and no server stores it.".to_owned(),
-                ..WebConsolePage::new("New token")
+                ..Page::new("New token")
             };
             let page = page.section(section).link("Back to the tokens", to(named));
-            Ok(WebConsoleResponse::Page(page))
+            Ok(Reply::Page(page))
         }
         Err(error) => {
             let page = page(visit, named).await?;
             let (status, text) = error.shown();
-            Ok(WebConsoleResponse::Page(page.error(status, text)))
+            Ok(Reply::Page(page.error(status, text)))
         }
     }
 }
 
 /// Reason why an access token could not be created in the web console.
-pub(super) enum WebConsoleTokenCreationError {
+pub(super) enum CreateError {
     Service(ServiceError),
-    Label(quorid_directory::InvalidAttributeValue),
+    Label(quorid_directory::ValueError),
 }
 
-impl WebConsoleTokenCreationError {
+impl CreateError {
     /// HTTP status and message with which the web console shows this error.
     pub(super) fn shown(&self) -> (StatusCode, String) {
         match self {
@@ -228,7 +224,7 @@ impl WebConsoleTokenCreationError {
     }
 }
 
-impl<E: Into<ServiceError>> From<E> for WebConsoleTokenCreationError {
+impl<E: Into<ServiceError>> From<E> for CreateError {
     fn from(error: E) -> Self {
         Self::Service(error.into())
     }
@@ -239,13 +235,12 @@ impl<E: Into<ServiceError>> From<E> for WebConsoleTokenCreationError {
 ///
 /// Client secrets do not expire, because an expired one would break all logins to the app.
 pub(super) async fn create(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     named: &ObjectSelector,
     purpose: TokenPurpose,
-) -> Result<NewTokenWithSecret, WebConsoleTokenCreationError> {
+) -> Result<NewTokenWithSecret, CreateError> {
     let form = &visit.form;
-    let label =
-        TokenLabel::parse(form.get("label").trim()).map_err(WebConsoleTokenCreationError::Label)?;
+    let label = TokenLabel::parse(form.get("label").trim()).map_err(CreateError::Label)?;
     let mut lifetimes = LIFETIMES.iter();
     let lifetime = lifetimes.find(|(value, ..)| *value == form.get("lifetime"));
     let (.., lifetime_ms) = lifetime.unwrap_or(&LIFETIMES[0]);

@@ -7,8 +7,8 @@ use http::{HeaderMap, HeaderValue, Uri, header};
 use quorid_directory::{ClearTextPassword, LoginName, PresentedToken, Role, Time, ZONE};
 use quorid_runtime::{access::AccessDenied, hex};
 use quorid_service::{
-    AccessCheckedDirectoryReader, DirectoryService, LoginCredentials, NewBrowserSession,
-    ReadConsistency, RequestingClient, ServiceError, SsoAvailability, WebConsoleUser,
+    Caller, DirectoryService, LoginCredentials, NewBrowserSession, ReadConsistency, Reader,
+    ServiceError, SessionUser, SsoAvailability,
 };
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 use super::{
     local_time::VisitorTimeZone,
     page::{NavigationBar, PageLink},
-    routes::WebConsoleRoute,
+    routes::Route,
 };
 use crate::{Web, cookies};
 
@@ -39,18 +39,18 @@ const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
 const RETURN_BYTES_MAX: usize = 3_000;
 
 /// Request of a visitor who is logged in to the web console.
-pub(super) struct LoggedInConsoleRequest {
+pub(super) struct Visit {
     pub(super) frontend: Arc<Web>,
-    pub(super) caller: RequestingClient,
-    pub(super) visitor: WebConsoleUser,
+    pub(super) caller: Caller,
+    pub(super) visitor: SessionUser,
     /// URL path of the web console request, without `/console/`.
     pub(super) path: String,
     /// Route of the URL path, with the id, name or code that the path contains. `None` if there is no such page.
-    pub(super) route: Option<(WebConsoleRoute, String)>,
+    pub(super) route: Option<(Route, String)>,
     /// Query parameters in the URL of the web console request.
-    pub(super) query: SubmittedFormValues,
+    pub(super) query: FormValues,
     /// Fields of the form that the visitor sent.
-    pub(super) form: SubmittedFormValues,
+    pub(super) form: FormValues,
     /// Time zone of the visitor's account, or else that of the browser.
     pub(super) zone: VisitorTimeZone,
     /// Proof that the browser has used a password link; empty if it has none.
@@ -63,9 +63,9 @@ pub(super) struct LoggedInConsoleRequest {
 /// Form fields or query parameters of a web console request. Their values are wiped from memory after use, because some
 /// are passwords.
 #[derive(Default)]
-pub(crate) struct SubmittedFormValues(Vec<(String, Zeroizing<String>)>);
+pub(crate) struct FormValues(Vec<(String, Zeroizing<String>)>);
 
-impl SubmittedFormValues {
+impl FormValues {
     pub(crate) fn parse(encoded: &[u8]) -> Self {
         let pairs = form_urlencoded::parse(encoded);
         let pairs =
@@ -196,15 +196,15 @@ pub(crate) fn is_same_origin(headers: &HeaderMap, uri: &Uri) -> bool {
     from.is_some() && from == host
 }
 
-impl LoggedInConsoleRequest {
+impl Visit {
     pub(super) fn new(
         frontend: &Arc<Web>,
-        caller: RequestingClient,
-        visitor: WebConsoleUser,
+        caller: Caller,
+        visitor: SessionUser,
         session: &str,
         headers: &HeaderMap,
         path: &str,
-        route: Option<(WebConsoleRoute, &str)>,
+        route: Option<(Route, &str)>,
     ) -> Self {
         let of_browser = cookies::get(headers, ZONE_COOKIE);
         Self {
@@ -216,8 +216,8 @@ impl LoggedInConsoleRequest {
             visitor,
             path: path.to_owned(),
             route: route.map(|(route, name)| (route, name.to_owned())),
-            query: SubmittedFormValues::default(),
-            form: SubmittedFormValues::default(),
+            query: FormValues::default(),
+            form: FormValues::default(),
             seal: form_token(session),
             receipt: receipt(headers).to_owned(),
         }
@@ -246,7 +246,7 @@ impl LoggedInConsoleRequest {
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because
     /// the session check has already waited for all changes acknowledged before the request.
-    pub(super) async fn reading(&self) -> Result<AccessCheckedDirectoryReader, ServiceError> {
+    pub(super) async fn reading(&self) -> Result<Reader, ServiceError> {
         let reading = self.service().reading(&self.caller, ReadConsistency::Stale);
         reading.await
     }
@@ -258,8 +258,8 @@ impl LoggedInConsoleRequest {
 
     /// Returns the client of this web console request with another login of the same visitor, such as a password that
     /// was entered again.
-    pub(super) fn with(&self, login: Option<LoginCredentials>) -> RequestingClient {
-        RequestingClient {
+    pub(super) fn with(&self, login: Option<LoginCredentials>) -> Caller {
+        Caller {
             login,
             principal: None,
             ..self.caller.clone()
@@ -268,7 +268,7 @@ impl LoggedInConsoleRequest {
 
     /// Returns the client of the request, authenticated by the visitor's password in the form instead of the session, so
     /// that nobody else can make the change at an unattended browser.
-    pub(super) fn by_password(&self) -> Result<RequestingClient, ServiceError> {
+    pub(super) fn by_password(&self) -> Result<Caller, ServiceError> {
         let login_name = LoginName::parse(self.visitor.account.login_name()).ok();
         let password = ClearTextPassword::parse(self.form.get("password")).ok();
         let login = login_name.zip(password);

@@ -5,13 +5,13 @@ use quorid_directory::{
     TokenSecret, is_planted,
 };
 use quorid_oidc::{
-    ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, IdTokenClaims, IntrospectOrRevokeTokenRequest,
-    OauthAccessTokenClaims, OauthAuthorizationCodeContent, OauthClientCredentials, OauthError,
-    OauthErrorCode, OauthGrantToRedeem, OauthScope, OauthScopeSet, OauthTokenRequest,
-    OauthTokenResponse, SecretFromOauthClient, bearer_token,
+    ACCESS_TOKEN_TYPE, AuthorizationCode, ID_TOKEN_TYPE, IdTokenClaims, OauthAccessTokenClaims,
+    OauthClientCredentials, OauthError, OauthErrorCode, OauthGrantToRedeem, OauthScope,
+    OauthScopeSet, OauthTokenRequest, OauthTokenResponse, SecretFromOauthClient, TokenSubmission,
+    bearer_token,
 };
 use quorid_runtime::hex;
-use quorid_service::{ActiveOauthGrant, AuthorizationCodeRedemption, ServiceError, SsoApp};
+use quorid_service::{ActiveGrant, AuthorizationCodeRedemption, ServiceError, SsoApp};
 use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
@@ -24,7 +24,7 @@ const ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
 /// Token endpoint: redeems a code, or renews an access token.
 pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
     let asked = OauthTokenRequest::parse(request.authorization(), request.parameters())?;
-    let app = authenticated(request, &asked.client).await?;
+    let app = authenticate_app(request, &asked.client).await?;
     match asked.grant {
         OauthGrantToRedeem::AuthorizationCode {
             code,
@@ -44,7 +44,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
 }
 
 /// Authenticates an app by its client id and secret, and returns the app.
-pub(super) async fn authenticated(
+pub(super) async fn authenticate_app(
     request: &SsoHttpRequest,
     client: &OauthClientCredentials,
 ) -> Result<SsoApp, OauthEndpointError> {
@@ -89,7 +89,7 @@ async fn authenticated_by_own_state(
 async fn redeem(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    code: &OauthAuthorizationCodeContent,
+    code: &AuthorizationCode,
 ) -> Result<Json, OauthEndpointError> {
     let (active, refresh_token) = grant(request, app, code).await?;
     let nonce = code.nonce.as_deref();
@@ -110,8 +110,8 @@ async fn redeem(
 pub(super) async fn grant(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    code: &OauthAuthorizationCodeContent,
-) -> Result<(ActiveOauthGrant, SecretFromOauthClient), OauthEndpointError> {
+    code: &AuthorizationCode,
+) -> Result<(ActiveGrant, SecretFromOauthClient), OauthEndpointError> {
     let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidGrant, text);
     let parsed = || {
         let account: ObjectId = code.account_id.parse().ok()?;
@@ -200,7 +200,7 @@ async fn refresh(
 pub(super) fn tokens(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    active: &ActiveOauthGrant,
+    active: &ActiveGrant,
     scopes: OauthScopeSet,
     nonce: Option<&str>,
     refresh_token: Option<SecretFromOauthClient>,
@@ -252,7 +252,7 @@ pub(super) fn tokens(
 fn authentication_methods(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    active: &ActiveOauthGrant,
+    active: &ActiveGrant,
 ) -> Vec<&'static str> {
     let login = active.token.login;
     let mut methods = match login {
@@ -304,7 +304,7 @@ async fn wait_for_state(request: &SsoHttpRequest) -> Result<(), ServiceError> {
 fn active(
     request: &SsoHttpRequest,
     token: &OauthAccessTokenClaims,
-) -> Result<Option<ActiveOauthGrant>, OauthEndpointError> {
+) -> Result<Option<ActiveGrant>, OauthEndpointError> {
     let service = request.service();
     Ok(match token.grant_id.parse() {
         Ok(id) => service.grant(&id)?,
@@ -314,8 +314,7 @@ fn active(
 
 /// Introspection endpoint: tells an app whether a token that it got is still valid.
 pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
-    let asked =
-        IntrospectOrRevokeTokenRequest::parse(request.authorization(), request.parameters())?;
+    let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
     wait_for_state(request).await?;
     let app = authenticated_by_own_state(request, &asked.client).await?;
     let inactive = json!({ "active": false });
@@ -353,9 +352,8 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEn
 /// Revocation endpoint: ends the OAuth grant to which a token belongs. Revoking an unknown token
 /// also succeeds (RFC 7009).
 pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
-    let asked =
-        IntrospectOrRevokeTokenRequest::parse(request.authorization(), request.parameters())?;
-    let app = authenticated(request, &asked.client).await?;
+    let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
+    let app = authenticate_app(request, &asked.client).await?;
     let text = asked.token.expose();
     let service = request.service();
     let refresh = PresentedToken::parse(text);
@@ -370,7 +368,7 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpoi
     };
     // The previous refresh token is accepted too, because the app may have lost the response that
     // replaced it.
-    let is_own = |it: &ActiveOauthGrant| {
+    let is_own = |it: &ActiveGrant| {
         let digests = [Some(it.token.digest), it.grant.previous];
         it.grant.app == app.id && refresh.is_none_or(|token| digests.contains(&Some(token.digest)))
     };

@@ -3,25 +3,25 @@
 use http::StatusCode;
 use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
-    IdTokenHintClaims, NonRedirectableOauthError, OauthAuthorizationCodeContent,
-    OauthAuthorizationError, OauthAuthorizationRequest, OauthAuthorizationResponse, OauthError,
-    OauthErrorCode, OauthRequestAwaitingLogin, OauthScope, OauthScopeSet, OidcPromptParameter,
+    AuthorizationCode, AuthorizationResponse, IdTokenHintClaims, NonRedirectableError,
+    OauthAuthorizationError, OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScope,
+    OauthScopeSet, OidcPromptParameter, PendingAuthorization,
 };
 use quorid_service::{ServiceError, SsoApp};
 
 use super::{
     SsoHttpRequest,
     login::{self, LoggedInBrowserUser},
-    pages::SsoBrowserResponse,
+    pages::BrowserReply,
 };
 use crate::console::{
     factors,
-    page::{PageForm, PageSection, WebConsolePage},
+    page::{Page, PageForm, PageSection},
     problem, visit,
 };
 
 /// Handles a new authorization request, with which an app sends the user's browser to log in.
-pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let parsed = match OauthAuthorizationRequest::parse(request.parameters()) {
         Ok(parsed) => parsed,
         Err(fault) => return Ok(refused(&fault)),
@@ -30,9 +30,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse
     request.service().read_barrier(&request.caller).await?;
     let Some(app) = request.service().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
-        return Ok(refused(&NonRedirectableOauthError::UnknownClient {
-            client_id,
-        }));
+        return Ok(refused(&NonRedirectableError::UnknownClient { client_id }));
     };
     let valid = match parsed.check(&app.registration) {
         Ok(valid) => valid,
@@ -40,29 +38,29 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<SsoBrowserResponse
             return refused_with_advice(request, &app, &fault).await;
         }
         Err(OauthAuthorizationError::Redirect { target, error }) => {
-            return Ok(SsoBrowserResponse::response(
+            return Ok(BrowserReply::response(
                 target.failure(&request.sso.issuer, &error),
             ));
         }
     };
-    let pending = OauthRequestAwaitingLogin {
+    let pending = PendingAuthorization {
         request: valid,
         received_at_ms: request.now_ms(),
     };
     match request.is_post {
         // Browsers send no session cookie with a cross-site POST, so the authorization request
         // continues by GET.
-        true => Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
+        true => Ok(BrowserReply::Next(resume_path(request, &pending))),
         false => proceed(request, &pending, &app).await,
     }
 }
 
 /// Resumes an app's authorization request after the user has logged in.
-pub(super) async fn resume(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     match pending(request)? {
         // The app would refuse the answer to a request that it has forgotten. Its start page makes a new one.
         Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
-            Ok(SsoBrowserResponse::To(app.address))
+            Ok(BrowserReply::To(app.address))
         }
         Ok((pending, app)) => proceed(request, &pending, &app).await,
         Err(page) => Ok(page),
@@ -70,14 +68,14 @@ pub(super) async fn resume(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
 }
 
 /// Handles the form with which a person allows an app to read their data, or refuses it.
-pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let (pending, app) = match pending(request)? {
         Ok(known) => known,
         Err(page) => return Ok(page),
     };
     let visitor = match accepted_visitor(request, &pending, &app).await? {
         Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
-        Ok(_) | Err(_) => return Ok(SsoBrowserResponse::Next(resume_path(request, &pending))),
+        Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let response = match request.parameter("answer").as_str() {
         "allow" => grant(request, &pending, &app, &visitor)?,
@@ -86,12 +84,12 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<SsoBrowserRespon
             pending.request.target.failure(&request.sso.issuer, &error)
         }
     };
-    Ok(SsoBrowserResponse::after_form(response))
+    Ok(BrowserReply::after_form(response))
 }
 
 /// Returns the URL path that resumes an authorization request, with the encrypted request as its
 /// query.
-pub(super) fn resume_path(request: &SsoHttpRequest, pending: &OauthRequestAwaitingLogin) -> String {
+pub(super) fn resume_path(request: &SsoHttpRequest, pending: &PendingAuthorization) -> String {
     let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
     format!("/oauth2/resume?request={sealed}")
 }
@@ -100,44 +98,43 @@ pub(super) fn resume_path(request: &SsoHttpRequest, pending: &OauthRequestAwaiti
 /// inner `Err` is the error page for an invalid request.
 pub(super) fn pending(
     request: &SsoHttpRequest,
-) -> Result<Result<(OauthRequestAwaitingLogin, SsoApp), SsoBrowserResponse>, ServiceError> {
+) -> Result<Result<(PendingAuthorization, SsoApp), BrowserReply>, ServiceError> {
     let sealed = request.parameter("request");
-    let opened = OauthRequestAwaitingLogin::open(&request.sso.secret, &sealed, request.now_ms());
+    let opened = PendingAuthorization::open(&request.sso.secret, &sealed, request.now_ms());
     let Ok(pending) = opened else {
         let text = "This login can no longer be continued. Open the application again.";
-        let mut page =
-            WebConsolePage::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
+        let mut page = Page::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
         if request.frontend.console {
             page = page.link("Show my applications", "/console/apps");
         }
-        return Ok(Err(SsoBrowserResponse::Page(page)));
+        return Ok(Err(BrowserReply::Page(page)));
     };
     let app = request.service().app(&pending.request.client_id)?;
     let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let text = "The application was removed, disabled or changed.";
-        let page = WebConsolePage::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
-        SsoBrowserResponse::Page(page)
+        let page = Page::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
+        BrowserReply::Page(page)
     }))
 }
 
 fn failure(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     code: OauthErrorCode,
     text: &str,
-) -> SsoBrowserResponse {
+) -> BrowserReply {
     let error = OauthError::new(code, text);
-    SsoBrowserResponse::response(pending.request.target.failure(&request.sso.issuer, &error))
+    BrowserReply::response(pending.request.target.failure(&request.sso.issuer, &error))
 }
 
 /// Returns the logged-in user, if the login is recent enough for the app and is that of the user
 /// whom the app expects. Otherwise the inner `Err` is the response for the browser.
 pub(super) async fn accepted_visitor(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
-) -> Result<Result<LoggedInBrowserUser, SsoBrowserResponse>, ServiceError> {
+) -> Result<Result<LoggedInBrowserUser, BrowserReply>, ServiceError> {
     let fails = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
     let accepts = |visitor: &LoggedInBrowserUser| {
         pending.accepts_login(visitor.logged_in_ms(), request.now_ms())
@@ -162,14 +159,14 @@ pub(super) async fn accepted_visitor(
             Err(fails(text))
         }
         Some(_) | None if is_silent => Err(fails("The person must log in.")),
-        Some(_) | None => Err(SsoBrowserResponse::To(login::path(request, pending, false))),
+        Some(_) | None => Err(BrowserReply::To(login::path(request, pending, false))),
     })
 }
 
 /// Returns a requirement that the person's login does not meet: of the app, of the person, or of this request.
 fn unmet_requirement(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> Result<Option<LoginRequirement>, ServiceError> {
@@ -191,10 +188,10 @@ fn unmet_requirement(
 /// one that counts.
 fn second_factor_needed(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> Result<SsoBrowserResponse, ServiceError> {
+) -> Result<BrowserReply, ServiceError> {
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
     let may_enrol = visitor.user.must_add_factor
@@ -208,7 +205,7 @@ fn second_factor_needed(
         "{} needs a confirmed second factor, and your account has none.",
         app.registration.name
     );
-    let page = WebConsolePage::new("Second factor needed")
+    let page = Page::new("Second factor needed")
         .error(StatusCode::FORBIDDEN, text)
         .section(factors::how_to_confirm(
             &request.frontend,
@@ -226,7 +223,7 @@ fn second_factor_needed(
 /// verified, for example after a key rotation, is ignored unless the request has `prompt=none`.
 fn is_expected(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     visitor: &LoggedInBrowserUser,
 ) -> bool {
     let Some(text) = &pending.request.id_token_hint else {
@@ -240,9 +237,9 @@ fn is_expected(
 
 async fn proceed(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
-) -> Result<SsoBrowserResponse, ServiceError> {
+) -> Result<BrowserReply, ServiceError> {
     let service = request.service();
     let asked = &pending.request;
     let is_silent = asked.prompt.contains(&OidcPromptParameter::None);
@@ -273,7 +270,7 @@ async fn proceed(
             false => consent_page(request, pending, app, &visitor),
         });
     }
-    Ok(SsoBrowserResponse::response(grant(
+    Ok(BrowserReply::response(grant(
         request, pending, app, &visitor,
     )?))
 }
@@ -281,10 +278,10 @@ async fn proceed(
 /// Creates the authorization response with a code, which the app redeems for tokens.
 fn grant(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> Result<OauthAuthorizationResponse, ServiceError> {
+) -> Result<AuthorizationResponse, ServiceError> {
     let service = request.service();
     let asked = &pending.request;
     if !service.may_open(app, &visitor.user.account.id)? {
@@ -294,7 +291,7 @@ fn grant(
         );
         return Ok(asked.target.failure(&request.sso.issuer, &error));
     }
-    let code = OauthAuthorizationCodeContent::new(
+    let code = AuthorizationCode::new(
         asked,
         *service.request_id_of_code().as_bytes(),
         visitor.user.account.id.to_string(),
@@ -308,10 +305,10 @@ fn grant(
 
 fn consent_page(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> SsoBrowserResponse {
+) -> BrowserReply {
     let name = &app.registration.name;
     let login_name = visitor.user.account.login_name();
     let mut section = PageSection::default().lead(format!("{name} will get:"));
@@ -332,11 +329,11 @@ fn consent_page(
         is_quiet,
         ..PageForm::default()
     };
-    let page = WebConsolePage::new(format!("Allow {name}?"))
+    let page = Page::new(format!("Allow {name}?"))
         .lead(format!("You are logged in as {login_name}."))
         .section(section.form(form("allow", "Allow", false)))
         .section(PageSection::default().form(form("deny", "Cancel", true)));
-    SsoBrowserResponse::Page(page)
+    BrowserReply::Page(page)
 }
 
 /// Describes the data that an app gets by a scope.
@@ -356,10 +353,10 @@ pub(crate) fn described(scope: OauthScope) -> &'static str {
 /// Page for a person who is logged in but has no access to the app.
 fn not_open(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> SsoBrowserResponse {
+) -> BrowserReply {
     let name = &app.registration.name;
     let reason = if visitor.user.account.is_vouched == Some(false) {
         ", because it was created or got its password without a login"
@@ -374,38 +371,38 @@ fn not_open(
         OauthErrorCode::AccessDenied,
         "The person may not open this app.",
     );
-    let page = WebConsolePage::new("No access").error(StatusCode::FORBIDDEN, text);
+    let page = Page::new("No access").error(StatusCode::FORBIDDEN, text);
     with_exits(page, request, pending, app, &error)
 }
 
 /// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
 fn with_exits(
-    page: WebConsolePage,
+    page: Page,
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     app: &SsoApp,
     error: &OauthError,
-) -> SsoBrowserResponse {
+) -> BrowserReply {
     let mut page = page.link(
         "Log in with another account",
         login::path(request, pending, true),
     );
     let back = pending.request.target.failure(&request.sso.issuer, error);
-    if let OauthAuthorizationResponse::Redirect { location } = back {
+    if let AuthorizationResponse::Redirect { location } = back {
         page = page.link(&format!("Back to {}", app.registration.name), location);
     }
-    SsoBrowserResponse::Page(page)
+    BrowserReply::Page(page)
 }
 
 /// Error page for an authorization request whose redirect URI cannot be trusted.
-fn refused(fault: &NonRedirectableOauthError) -> SsoBrowserResponse {
+fn refused(fault: &NonRedirectableError) -> BrowserReply {
     let advice = "Go back to the application and try again. If that does not help, tell its administrator what this page \
                   says.";
-    SsoBrowserResponse::Page(refusal(fault).section(PageSection::default().lead(advice)))
+    BrowserReply::Page(refusal(fault).section(PageSection::default().lead(advice)))
 }
 
-fn refusal(fault: &NonRedirectableOauthError) -> WebConsolePage {
-    WebConsolePage::new("The application sent an invalid request").error(
+fn refusal(fault: &NonRedirectableError) -> Page {
+    Page::new("The application sent an invalid request").error(
         StatusCode::BAD_REQUEST,
         problem::sentence(&fault.to_string()),
     )
@@ -416,8 +413,8 @@ fn refusal(fault: &NonRedirectableOauthError) -> WebConsolePage {
 async fn refused_with_advice(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    fault: &NonRedirectableOauthError,
-) -> Result<SsoBrowserResponse, ServiceError> {
+    fault: &NonRedirectableError,
+) -> Result<BrowserReply, ServiceError> {
     let mut page = refusal(fault);
     let visitor = login::visitor(request).await?;
     let is_operator = visitor
@@ -430,7 +427,7 @@ async fn refused_with_advice(
         for uri in &app.registration.redirect_uris {
             section = section.fact("Registered", uri);
         }
-        if let NonRedirectableOauthError::UnregisteredRedirectUri { sent, .. } = fault {
+        if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = fault {
             section = section.fact("Sent", sent);
             if let Some(difference) = fault.difference() {
                 section = section.fact("Difference", difference);
@@ -452,7 +449,7 @@ async fn refused_with_advice(
                     registered for it.";
         page = page.section(PageSection::default().lead(text));
     }
-    Ok(SsoBrowserResponse::Page(page))
+    Ok(BrowserReply::Page(page))
 }
 
 /// Whether a URL has the same host as one of the app's registered redirect URIs. Only such a URL

@@ -10,10 +10,8 @@ use quorid_service::{DeviceLoginPollStatus, DirectoryService, ServiceError, SsoA
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{
-    OauthEndpointError, SsoHttpRequest, apps, authorize, login, pages::SsoBrowserResponse,
-};
-use crate::console::page::{HtmlFormField, PageForm, PageSection, WebConsolePage, time};
+use super::{OauthEndpointError, SsoHttpRequest, apps, authorize, login, pages::BrowserReply};
+use crate::console::page::{HtmlFormField, Page, PageForm, PageSection, time};
 
 /// Label for deriving the key that encrypts OAuth device codes.
 const DEVICE_CODE: &str = "device code";
@@ -31,7 +29,7 @@ struct OauthDeviceCodeContent {
 /// device code with which it polls for tokens.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
     let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters())?;
-    let app = apps::authenticated(request, &asked.client).await?;
+    let app = apps::authenticate_app(request, &asked.client).await?;
     let service = request.service();
     let code = DeviceLoginUserCode::from_random(service.random_bytes());
     let scopes = asked.scopes.to_string();
@@ -104,19 +102,19 @@ pub(super) async fn redeem(
 }
 
 /// Page on which a person enters the code of a device, and allows or refuses its login.
-pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let typed = request.parameter("user_code");
     let code: String = form_urlencoded::byte_serialize(typed.as_bytes()).collect();
     let here = format!("{DEVICE_PAGE_PATH}?user_code={code}");
     let Some(visitor) = login::visitor(request).await? else {
-        return Ok(SsoBrowserResponse::To(login::path_for_device(&here, false)));
+        return Ok(BrowserReply::To(login::path_for_device(&here, false)));
     };
     if typed.is_empty() {
-        return Ok(SsoBrowserResponse::Page(question("")));
+        return Ok(BrowserReply::Page(question("")));
     }
     let Ok(code) = DeviceLoginUserCode::parse(&typed) else {
         let text = "A code has eight letters and no vowels, such as BCDF-GHJK.";
-        return Ok(SsoBrowserResponse::Page(
+        return Ok(BrowserReply::Page(
             question(&typed).error(StatusCode::UNPROCESSABLE_ENTITY, text),
         ));
     };
@@ -126,13 +124,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
         .await?
     else {
         let text = "No device is waiting for this code. It may have expired: ask the device for another one.";
-        return Ok(SsoBrowserResponse::Page(
+        return Ok(BrowserReply::Page(
             question(&typed).error(StatusCode::NOT_FOUND, text),
         ));
     };
     match service.unmet_login_requirement(&device.app, &visitor.user)? {
         Some(LoginRequirement::FreshLogin) => {
-            return Ok(SsoBrowserResponse::To(login::path_for_device(&here, true)));
+            return Ok(BrowserReply::To(login::path_for_device(&here, true)));
         }
         Some(LoginRequirement::SecondFactor) => {
             return Ok(login::add_second_factor(request, &here));
@@ -147,10 +145,10 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
         service
             .decide_device_login(&visitor.caller, &request.sso, &visitor.user, decided, allow)
             .await?;
-        return Ok(SsoBrowserResponse::Page(match allow {
-            true => WebConsolePage::new("The device is logged in")
+        return Ok(BrowserReply::Page(match allow {
+            true => Page::new("The device is logged in")
                 .lead(format!("Continue on {name}. You can close this page.")),
-            false => WebConsolePage::new("Refused").lead("The device was not logged in."),
+            false => Page::new("Refused").lead("The device was not logged in."),
         }));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
@@ -175,13 +173,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<SsoBrowserResponse,
     {
         section = section.item(authorize::described(scope));
     }
-    let page = WebConsolePage::new(format!("Log in to {name} on another device?"))
+    let page = Page::new(format!("Log in to {name} on another device?"))
         .section(section.form(form("allow", "Log in", false)))
         .section(PageSection::default().form(form("refuse", "Refuse", true)));
-    Ok(SsoBrowserResponse::Page(page))
+    Ok(BrowserReply::Page(page))
 }
 
-fn question(typed: &str) -> WebConsolePage {
+fn question(typed: &str) -> Page {
     let form = PageForm {
         to: DEVICE_PAGE_PATH.to_owned(),
         fields: vec![HtmlFormField {
@@ -193,6 +191,5 @@ fn question(typed: &str) -> WebConsolePage {
         ..PageForm::default()
     };
     let lead = "Enter the code that your device shows.";
-    WebConsolePage::new("Log in on another device")
-        .section(PageSection::default().lead(lead).form(form))
+    Page::new("Log in on another device").section(PageSection::default().lead(lead).form(form))
 }

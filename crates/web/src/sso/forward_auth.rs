@@ -12,7 +12,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorid_directory::TokenId;
 use quorid_oidc::AUTHORIZE_PATH;
 use quorid_runtime::hex;
-use quorid_service::{ActiveOauthGrant, ServiceError, SsoApp};
+use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use self::target::Target;
 use super::{OauthEndpointError, SsoHttpRequest, apps};
@@ -63,14 +63,11 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         return Ok(begin(request, &app, callback, &target));
     };
     service.grant_used(&request.caller, &active)?;
-    Ok(person(&active))
+    Ok(admit_response(&active))
 }
 
 /// Finds the app's active grant that a cookie of the browser refers to.
-fn logged_in(
-    request: &SsoHttpRequest,
-    app: &SsoApp,
-) -> Result<Option<ActiveOauthGrant>, ServiceError> {
+fn logged_in(request: &SsoHttpRequest, app: &SsoApp) -> Result<Option<ActiveGrant>, ServiceError> {
     for name in [app_cookie(app).as_str(), HOST_COOKIE] {
         if let Some(sealed) = cookies::get(&request.headers, name)
             && let Some(id) = request.sso.secret.open(GRANT, sealed)
@@ -91,7 +88,7 @@ fn app_cookie(app: &SsoApp) -> String {
 
 /// Creates the response that lets the reverse proxy admit a request, with the user's identity in
 /// headers for the application.
-fn person(active: &ActiveOauthGrant) -> Response {
+fn admit_response(active: &ActiveGrant) -> Response {
     let user = &active.user;
     let groups = groups_header(&user.groups);
     let mut response = StatusCode::OK.into_response();

@@ -2,23 +2,23 @@
 
 use http::StatusCode;
 use quorid_directory::Role;
-use quorid_oidc::{DEVICE_PAGE_PATH, OauthRequestAwaitingLogin};
-use quorid_service::{RequestingClient, ServiceError, WebConsoleUser};
+use quorid_oidc::{DEVICE_PAGE_PATH, PendingAuthorization};
+use quorid_service::{Caller, ServiceError, SessionUser};
 use subtle::ConstantTimeEq as _;
 
-use super::{SsoHttpRequest, authorize, pages::SsoBrowserResponse};
+use super::{SsoHttpRequest, authorize, pages::BrowserReply};
 use crate::console::{
     factors,
     login::{AGAIN, LoginFormOutcome, LoginForms, query},
-    page::WebConsolePage,
-    visit::{self, SubmittedFormValues},
+    page::Page,
+    visit::{self, FormValues},
 };
 
 /// Person who is logged in at this browser.
 pub(super) struct LoggedInBrowserUser {
-    pub(super) user: WebConsoleUser,
+    pub(super) user: SessionUser,
     /// Client of the request, authenticated by the browser's session.
-    pub(super) caller: RequestingClient,
+    pub(super) caller: Caller,
     /// CSRF token, which every form of the session contains. Pages of other web sites cannot read
     /// it.
     pub(super) form_token: String,
@@ -61,7 +61,7 @@ pub(super) async fn visitor(
 /// the page too.
 pub(super) fn path(
     request: &SsoHttpRequest,
-    pending: &OauthRequestAwaitingLogin,
+    pending: &PendingAuthorization,
     again: bool,
 ) -> String {
     let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
@@ -74,9 +74,9 @@ pub(super) fn path(
 }
 
 /// Shows the login page, or logs a person in.
-pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let has_console = request.frontend.console;
-    let parameters = SubmittedFormValues::parse(&request.parameters);
+    let parameters = FormValues::parse(&request.parameters);
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
     if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
@@ -85,7 +85,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
             ..LoginForms::of_parameters(&request.frontend, &parameters)
         };
         if may_skip && visitor(request).await?.is_some() {
-            return Ok(SsoBrowserResponse::To(forms.next));
+            return Ok(BrowserReply::To(forms.next));
         }
         return Ok(page_or_login(request, forms, &parameters, "").await);
     }
@@ -93,8 +93,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
         let text =
             "Open the application that you want to use. It leads you here, and you can log in.";
         return Ok(match has_console {
-            true => SsoBrowserResponse::To("/console/login".to_owned()),
-            false => SsoBrowserResponse::Page(WebConsolePage::new("Log in").lead(text)),
+            true => BrowserReply::To("/console/login".to_owned()),
+            false => BrowserReply::Page(Page::new("Log in").lead(text)),
         });
     }
     let (pending, app) = match authorize::pending(request)? {
@@ -107,7 +107,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
             .await?
             .is_ok()
     {
-        return Ok(SsoBrowserResponse::To(next));
+        return Ok(BrowserReply::To(next));
     }
     let mut hidden = vec![("request", request.parameter("request"))];
     hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
@@ -128,20 +128,20 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
 async fn page_or_login(
     request: &SsoHttpRequest,
     forms: LoginForms<'_>,
-    form: &SubmittedFormValues,
+    form: &FormValues,
     login_name: &str,
-) -> SsoBrowserResponse {
+) -> BrowserReply {
     if !request.is_post {
-        return SsoBrowserResponse::Page(forms.first_page(login_name));
+        return BrowserReply::Page(forms.first_page(login_name));
     }
     if !visit::is_same_origin(&request.headers, &request.uri) {
         let text = "The form came from another site. Log in here.";
         let page = forms.first_page("");
-        return SsoBrowserResponse::Page(page.error(StatusCode::FORBIDDEN, text));
+        return BrowserReply::Page(page.error(StatusCode::FORBIDDEN, text));
     }
     match forms.submit(&request.caller, &request.headers, form).await {
-        LoginFormOutcome::Page(page) => SsoBrowserResponse::Page(*page),
-        LoginFormOutcome::LoggedIn(session) => SsoBrowserResponse::LoggedIn {
+        LoginFormOutcome::Page(page) => BrowserReply::Page(*page),
+        LoginFormOutcome::LoggedIn(session) => BrowserReply::LoggedIn {
             session,
             next: forms.next,
         },
@@ -155,13 +155,11 @@ pub(super) fn path_for_device(next: &str, again: bool) -> String {
 }
 
 /// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
-pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> SsoBrowserResponse {
+pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> BrowserReply {
     if request.frontend.console {
-        return SsoBrowserResponse::To(factors::path(next));
+        return BrowserReply::To(factors::path(next));
     }
     let text = "This login needs a second factor, and your account has none. They are added in the web console, which is \
                 switched off at this server. Ask your administrator.";
-    SsoBrowserResponse::Page(
-        WebConsolePage::new("Second factor needed").error(StatusCode::FORBIDDEN, text),
-    )
+    BrowserReply::Page(Page::new("Second factor needed").error(StatusCode::FORBIDDEN, text))
 }

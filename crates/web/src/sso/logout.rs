@@ -4,18 +4,18 @@ use quorid_directory::TokenId;
 use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
 use quorid_service::{ServiceError, SsoApp};
 
-use super::{SsoHttpRequest, login, pages::SsoBrowserResponse};
+use super::{SsoHttpRequest, login, pages::BrowserReply};
 use crate::console::{
-    page::{PageForm, PageSection, WebConsolePage},
+    page::{Page, PageForm, PageSection},
     visit,
 };
 
 /// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A person who is logged in
 /// by another session than that must confirm, because any web site can link to this endpoint.
-pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserResponse, ServiceError> {
+pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let refused = |text: &str| {
-        let page = WebConsolePage::new("The application sent an invalid request");
-        SsoBrowserResponse::Page(page.error(http::StatusCode::BAD_REQUEST, text))
+        let page = Page::new("The application sent an invalid request");
+        BrowserReply::Page(page.error(http::StatusCode::BAD_REQUEST, text))
     };
     let asked = match OidcLogoutRequest::parse(request.parameters()) {
         Ok(asked) => asked,
@@ -43,16 +43,18 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
         // by GET.
         let parameters = String::from_utf8_lossy(&request.parameters);
-        return Ok(SsoBrowserResponse::Next(format!(
-            "{LOGOUT_PATH}?{parameters}"
-        )));
+        return Ok(BrowserReply::Next(format!("{LOGOUT_PATH}?{parameters}")));
     }
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = hint.filter(|_| app.is_some());
     let hinted: Option<TokenId> = hint.and_then(|it| it.session_id?.parse().ok());
     let cookie = visit::session(&request.headers);
     if cookie.is_none() && hinted.is_none() {
-        return Ok(gone("This browser is not logged in", next, app.as_ref()));
+        return Ok(logged_out_response(
+            "This browser is not logged in",
+            next,
+            app.as_ref(),
+        ));
     }
     let (service, caller) = (request.service(), &request.caller);
     service.read_barrier(caller).await?;
@@ -70,9 +72,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
                 }
                 (None, None) => "You may still be logged in to apps.".to_owned(),
             };
-            return Ok(SsoBrowserResponse::Page(question(
-                request, lead, form_token,
-            )));
+            return Ok(BrowserReply::Page(question(request, lead, form_token)));
         }
         service.end_login(caller, &session).await?;
     }
@@ -81,10 +81,14 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<SsoBrowserRespons
     {
         service.end_login(caller, &session).await?;
     }
-    Ok(gone("You are logged out", next, app.as_ref()))
+    Ok(logged_out_response(
+        "You are logged out",
+        next,
+        app.as_ref(),
+    ))
 }
 
-fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> WebConsolePage {
+fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> Page {
     let kept = [
         "id_token_hint",
         "client_id",
@@ -99,16 +103,16 @@ fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> WebCo
         submit: "Log out",
         ..PageForm::default()
     };
-    WebConsolePage::new("Log out?").section(PageSection::default().lead(lead).form(form))
+    Page::new("Log out?").section(PageSection::default().lead(lead).form(form))
 }
 
 /// Creates the response after a logout. It deletes the session cookie, and returns the browser to
 /// the app if `next` has a registered URL.
-fn gone(title: &str, next: Option<String>, app: Option<&SsoApp>) -> SsoBrowserResponse {
-    let page = WebConsolePage::new(title);
+fn logged_out_response(title: &str, next: Option<String>, app: Option<&SsoApp>) -> BrowserReply {
+    let page = Page::new(title);
     let page = match app.filter(|app| !app.address.is_empty()) {
         Some(app) => page.link(&format!("Back to {}", app.registration.name), &app.address),
         None => page.link("Log in again", "/login"),
     };
-    SsoBrowserResponse::LoggedOut { next, page }
+    BrowserReply::LoggedOut { next, page }
 }

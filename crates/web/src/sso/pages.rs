@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use quorid_oidc::OauthAuthorizationResponse;
+use quorid_oidc::AuthorizationResponse;
 use quorid_service::{NewBrowserSession, ServiceError};
 
 use super::SsoHttpRequest;
@@ -12,7 +12,7 @@ use crate::{
     Web,
     console::{
         login::moving,
-        page::{PageForm, PageSection, WebConsolePage},
+        page::{Page, PageForm, PageSection},
         problem, visit,
     },
 };
@@ -21,8 +21,8 @@ use crate::{
 const OWN_FORMS: &str = "form-action 'self'; ";
 
 /// Response of a single sign-on endpoint to a browser.
-pub(super) enum SsoBrowserResponse {
-    Page(WebConsolePage),
+pub(super) enum BrowserReply {
+    Page(Page),
     /// HTTP redirect to a URL. Not usable for sending the browser to an app after a form
     /// submission: the CSP directive `form-action` would block the redirect.
     To(String),
@@ -43,28 +43,24 @@ pub(super) enum SsoBrowserResponse {
     /// shows a page.
     LoggedOut {
         next: Option<String>,
-        page: WebConsolePage,
+        page: Page,
     },
 }
 
-impl SsoBrowserResponse {
+impl BrowserReply {
     /// Delivers an authorization response to the app, in reply to a browser's GET request.
-    pub(super) fn response(response: OauthAuthorizationResponse) -> Self {
+    pub(super) fn response(response: AuthorizationResponse) -> Self {
         match response {
-            OauthAuthorizationResponse::Redirect { location } => Self::To(location),
-            OauthAuthorizationResponse::FormPost { action, fields } => {
-                Self::AppForm { action, fields }
-            }
+            AuthorizationResponse::Redirect { location } => Self::To(location),
+            AuthorizationResponse::FormPost { action, fields } => Self::AppForm { action, fields },
         }
     }
 
     /// Delivers an authorization response to the app, in reply to a form that the user submitted.
-    pub(super) fn after_form(response: OauthAuthorizationResponse) -> Self {
+    pub(super) fn after_form(response: AuthorizationResponse) -> Self {
         match response {
-            OauthAuthorizationResponse::Redirect { location } => Self::Next(location),
-            OauthAuthorizationResponse::FormPost { action, fields } => {
-                Self::AppForm { action, fields }
-            }
+            AuthorizationResponse::Redirect { location } => Self::Next(location),
+            AuthorizationResponse::FormPost { action, fields } => Self::AppForm { action, fields },
         }
     }
 
@@ -84,11 +80,7 @@ impl SsoBrowserResponse {
                 };
                 let section = PageSection::default().form(form);
                 // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
-                shown(
-                    WebConsolePage::new("One moment").section(section),
-                    frontend,
-                    "",
-                )
+                shown(Page::new("One moment").section(section), frontend, "")
             }
             Self::LoggedIn { session, next } => {
                 let response = shown(moving(next), frontend, OWN_FORMS);
@@ -103,8 +95,8 @@ impl SsoBrowserResponse {
 }
 
 /// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
-fn shown(page: WebConsolePage, frontend: &Web, form_policy: &str) -> Response {
-    let page = page.branded(frontend);
+fn shown(page: Page, frontend: &Web, form_policy: &str) -> Response {
+    let page = page.with_branding(frontend);
     let html = match page.html(None) {
         Ok(html) => html,
         Err(error) => {
@@ -147,8 +139,7 @@ pub(super) fn redirect(address: &str) -> Response {
 
 /// Creates the page for a request that the server could not execute.
 pub(super) fn failed(error: &ServiceError, frontend: &Arc<Web>) -> Response {
-    let page = WebConsolePage::new("This did not work")
-        .error(problem::status(error), problem::text(error));
+    let page = Page::new("This did not work").error(problem::status(error), problem::text(error));
     shown(page, frontend, OWN_FORMS)
 }
 

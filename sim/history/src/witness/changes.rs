@@ -12,9 +12,9 @@ use quorid_api::{
     proto::{MemberChange, TokenChange, change},
 };
 use quorid_directory::{
-    AttributeValue, DirectoryObjectReader as _, DirectoryWideChange, DirectoryWideHistoryRecord,
-    HistoryRecord, ObjectChangeKind, ObjectChangeRecord, ObjectId, ObjectKind,
-    PasswordChangeInHistory, Schema, StateChangeEvent,
+    AttributeValue, ChangeRecord, DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord,
+    ObjectChangeKind, ObjectId, ObjectKind, ObjectView as _, PasswordEffect, Schema,
+    StateChangeEvent,
 };
 
 use super::replay::DirectoryModelFromCommittedLog;
@@ -104,9 +104,7 @@ impl DirectoryModelFromCommittedLog {
                 // If the account or group was erased before the subscriber received the change, the server may send the
                 // change record in redacted form.
                 let redacted = self.redacted.get(at).filter(|at| **at <= given.committed);
-                let redacted = redacted
-                    .and(record.object())
-                    .map(ObjectChangeRecord::redacted);
+                let redacted = redacted.and(record.object()).map(ChangeRecord::redacted);
                 let redacted =
                     redacted.map(|it| expected_change(*at, &HistoryRecord::Object(it), schema));
                 if given_as != told && Some(&given_as) != redacted.as_ref() {
@@ -141,7 +139,7 @@ impl DirectoryModelFromCommittedLog {
         &self,
         since: u64,
         revision: u64,
-        record: &ObjectChangeRecord,
+        record: &ChangeRecord,
         versions: &mut BTreeMap<ObjectId, u64>,
     ) -> Result<(), String> {
         let own = iter::once((record.id, record.previous));
@@ -249,7 +247,7 @@ fn told_of_directory(revision: u64, record: &DirectoryWideHistoryRecord) -> Chan
     }
 }
 
-fn told_of_object(revision: u64, record: &ObjectChangeRecord, schema: &Schema) -> Change {
+fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Change {
     let groups: Vec<String> = record
         .groups
         .iter()
@@ -293,9 +291,9 @@ fn told_of_object(revision: u64, record: &ObjectChangeRecord, schema: &Schema) -
             })
             .collect(),
         password: match record.password {
-            PasswordChangeInHistory::Kept => change::Password::Kept,
-            PasswordChangeInHistory::Set { .. } => change::Password::Set,
-            PasswordChangeInHistory::Removed { .. } => change::Password::Removed,
+            PasswordEffect::Kept => change::Password::Kept,
+            PasswordEffect::Set { .. } => change::Password::Set,
+            PasswordEffect::Removed { .. } => change::Password::Removed,
         }
         .into(),
         members: record

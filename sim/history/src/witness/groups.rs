@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorid_api::Reason;
 use quorid_directory::{
-    AttributeValue, DirectoryObject, GROUP_NAME, GroupMembership, LOGIN_NAME, ObjectChangeKind,
-    POSIX_NUMBER, REAL_NAME, Schema, UniqueValueKey, ValidatedGroupName,
+    AttributeValue, DirectoryObject, GROUP_NAME, GroupMembership, GroupName, LOGIN_NAME,
+    ObjectChangeKind, POSIX_NUMBER, REAL_NAME, Schema, UniqueValueKey,
 };
 
 use super::{
@@ -53,7 +53,7 @@ impl DirectoryModelFromCommittedLog {
         timeline.push((index, Some(members)));
     }
 
-    fn group_at(&self, group: &ValidatedGroupName, revision: u64) -> Option<&DirectoryObject> {
+    fn group_at(&self, group: &GroupName, revision: u64) -> Option<&DirectoryObject> {
         let id = as_of(
             self.unique.get(&UniqueValueKey::group_name(group)),
             revision,
@@ -62,7 +62,7 @@ impl DirectoryModelFromCommittedLog {
     }
 
     /// Returns the UUIDs of a group's members at a revision of the directory. `None` if the group did not exist.
-    fn members_at(&self, group: &ValidatedGroupName, revision: u64) -> Option<Vec<String>> {
+    fn members_at(&self, group: &GroupName, revision: u64) -> Option<Vec<String>> {
         let group = self.group_at(group, revision)?;
         let members = as_of(self.members.get(&group.id), revision);
         let ids = members.into_iter().flatten();
@@ -71,7 +71,7 @@ impl DirectoryModelFromCommittedLog {
 
     pub(super) fn explains_members(
         &self,
-        group: &ValidatedGroupName,
+        group: &GroupName,
         freshness: TestClientReadConsistency,
         answer: &TestClientResponse,
         floor: u64,
@@ -157,7 +157,7 @@ impl DirectoryModelFromCommittedLog {
         revision: u64,
     ) -> bool {
         let object = &change.object;
-        let is = |group: &ValidatedGroupName| {
+        let is = |group: &GroupName| {
             let before = self.group_at(group, revision.saturating_sub(1));
             before.map(|before| before.id) == Some(object.id)
         };

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     Command, DirectoryObject, DirectorySetting, FeatureLevel, LOGIN_NAME, ObjectChangeKind,
-    ObjectId, Operation, OutcomeAndHistoryRetention, Schema, StateChangeEvent, Time,
-    UniqueValueKey,
+    ObjectId, Operation, Retention, Schema, StateChangeEvent, Time, UniqueValueKey,
 };
 
 /// Deleted accounts and groups and reserved login names, with the times at which their retention ends.
@@ -33,7 +32,7 @@ impl DeletedObjectRetentionModel {
         // The directory's clock does not go back if a command's time is a little behind it. If the command is far
         // behind, the clock was wrong, and the command sets it back.
         let behind = self.clock.0.saturating_sub(command.time.0);
-        self.clock = match behind > OutcomeAndHistoryRetention::STANDARD.behind_max_ms {
+        self.clock = match behind > Retention::STANDARD.behind_max_ms {
             true => command.time,
             false => self.clock.max(command.time),
         };

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    CommandOutcomeWithObject, DirectoryObject, FeatureLevel, GroupMembership, HistoryRecord,
-    InMemoryDirectoryState, ObjectChangeKind, ObjectChangeSummary, ObjectId,
-    ObjectOrDirectoryChangeSummary, Rejection, RequestId, Revision, StateChangeEvent, TokenId,
-    UniqueValueKey, decide,
+    CommandReply, DirectoryObject, Effect, FeatureLevel, GroupMembership, HistoryRecord,
+    MemoryState, ObjectChangeKind, ObjectChangeSummary, ObjectId, Rejection, RequestId, Revision,
+    StateChangeEvent, TokenId, UniqueValueKey, decide,
 };
 use quorid_state::{decode_command, level_of_membership};
-use quorid_storage::RaftLogEntryPayload;
+use quorid_storage::LogPayload;
 
 use super::{CommittedLogCheckReport, CommittedRaftLog, kept::DeletedObjectRetentionModel, shown};
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
 /// State and history of the directory, computed from the committed log.
 #[derive(Default)]
 pub(super) struct DirectoryModelFromCommittedLog {
-    pub(super) model: InMemoryDirectoryState,
+    pub(super) model: MemoryState,
     /// Outcomes of the commands in the log, by request id. A retried request can have several
     /// outcomes, of which the directory stores only one for later retries.
     pub(super) outcomes: BTreeMap<RequestId, Vec<ModelCommandOutcome>>,
@@ -78,25 +77,18 @@ pub(super) struct ModelObjectChange {
 }
 
 impl ModelCommandOutcome {
-    fn of(reply: CommandOutcomeWithObject) -> Self {
-        let CommandOutcomeWithObject { outcome, object } = reply;
+    fn of(reply: CommandReply) -> Self {
+        let CommandReply { outcome, object } = reply;
         Self {
             revision: outcome.revision,
             result: outcome.result.map(|accepted| match (accepted, object) {
-                (
-                    ObjectOrDirectoryChangeSummary::Object(ObjectChangeSummary {
-                        change_kind, ..
-                    }),
-                    Some(object),
-                ) => Some(ModelObjectChange {
-                    done: change_kind,
-                    object,
-                }),
-                (
-                    ObjectOrDirectoryChangeSummary::Object(_)
-                    | ObjectOrDirectoryChangeSummary::Directory,
-                    _,
-                ) => None,
+                (Effect::Object(ObjectChangeSummary { change_kind, .. }), Some(object)) => {
+                    Some(ModelObjectChange {
+                        done: change_kind,
+                        object,
+                    })
+                }
+                (Effect::Object(_) | Effect::Directory, _) => None,
             }),
         }
     }
@@ -132,14 +124,14 @@ impl DirectoryModelFromCommittedLog {
             }
             replay.last = index;
             let bytes = match payload {
-                RaftLogEntryPayload::Command(bytes) => bytes,
-                RaftLogEntryPayload::Membership(bytes) if index == 0 => {
+                LogPayload::Command(bytes) => bytes,
+                LogPayload::Membership(bytes) if index == 0 => {
                     let level = level_of_membership(bytes).ok()?;
-                    replay.model = InMemoryDirectoryState::at_level(level);
+                    replay.model = MemoryState::at_level(level);
                     replay.levels.push((index, Some(level)));
                     continue;
                 }
-                RaftLogEntryPayload::Blank | RaftLogEntryPayload::Membership(_) => continue,
+                LogPayload::Blank | LogPayload::Membership(_) => continue,
             };
             checked.commands += 1;
             let command = match decode_command(bytes) {

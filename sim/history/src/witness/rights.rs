@@ -2,9 +2,8 @@
 
 use quorid_api::Reason;
 use quorid_directory::{
-    Command, CommandOutcome, DirectoryObject, LoginName, ObjectId, ObjectKind, ObjectSelector,
-    Operation as Asks, PasswordHashChange, Principal, Schema, TokenId, TokenPurpose,
-    UniqueValueKey,
+    Command, CommandOutcome, DirectoryObject, HashChange, LoginName, ObjectId, ObjectKind,
+    ObjectSelector, Operation as Asks, Principal, Schema, TokenId, TokenPurpose, UniqueValueKey,
 };
 
 use super::{
@@ -74,7 +73,7 @@ impl DirectoryModelFromCommittedLog {
                 let object = |id: &ObjectId| as_of(self.objects.get(id), now).cloned();
                 let found = target.find(|key| Ok::<_, ()>(held(key)), |id| Ok(object(id)));
                 let target = found.ok()?.ok()?.id;
-                let resets = edits.is_empty() && matches!(verifier, PasswordHashChange::Set(_));
+                let resets = edits.is_empty() && matches!(verifier, HashChange::Set(_));
                 let role = if resets { HELP_DESK } else { MANAGER };
                 target == *id || (self.has_role(id, role, now) && !self.has_role(&target, ANY, now))
             }

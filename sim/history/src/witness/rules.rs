@@ -1,8 +1,8 @@
 //! Independent checks of the events that a directory command produces: unique values, group memberships and outcomes.
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, DirectoryObjectReader as _, GroupMembership, LOGIN_NAME,
-    OauthAppGrant, ObjectId, Operation, RequestId, SecondFactorKind, StateChangeEvent, TokenId,
+    AccountToken, DirectoryObject, GroupMembership, LOGIN_NAME, OauthAppGrant, ObjectId,
+    ObjectView as _, Operation, RequestId, SecondFactorKind, StateChangeEvent, TokenId,
     UniqueValueKey,
 };
 

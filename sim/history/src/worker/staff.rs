@@ -2,7 +2,7 @@
 //! roles at the same time.
 
 use quorid_api::Client;
-use quorid_directory::{LoginName, ValidatedGroupName};
+use quorid_directory::{GroupName, LoginName};
 
 use super::{TestClient, TestClientEnvironment};
 use crate::operation::{
@@ -49,7 +49,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
             TestRequestAccountSelector::Name(plain(worker.chance.choose::<&str>(&STAFF)))
         };
         let (group, role) = *self.chance.choose(&ROLES);
-        let group = ValidatedGroupName::parse(group).expect("the names are valid");
+        let group = GroupName::parse(group).expect("the names are valid");
         let number = self.any_acting();
         let own = TestRequestAccountSelector::Name(plain(self.acting[number].by.login_name));
         let set_password = |worker: &mut Self, account| TestClientRequest::SetPassword {

@@ -1,10 +1,8 @@
 //! Random operations on Raft log and state, as a server executes them between two power cuts.
 
-use quorid_directory::{CommandOutcomeWithObject, FeatureLevel};
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{
-    AppliedPositionAndMembership, Fault, RaftLogEntryPayload, RaftLogPosition, StoredRaftVote,
-};
+use quorid_directory::{CommandReply, FeatureLevel};
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, LogPayload, RaftLogPosition, StatePosition, StoredRaftVote};
 
 use super::{
     ServerStorageUnderTest, SimPowerCutTiming, SimStorageStopReason, StorageSimulationHarness,
@@ -238,7 +236,7 @@ impl StorageSimulationHarness {
 
     fn is_durable(
         &mut self,
-        durable: &AppliedPositionAndMembership,
+        durable: &StatePosition,
         applied: Option<RaftLogPosition>,
     ) -> Result<(), SimStorageStopReason> {
         if durable.applied != applied {
@@ -361,20 +359,20 @@ impl StorageSimulationHarness {
 
 /// Applies log entries in one batch, which succeeds or fails as a whole, as in a real server.
 fn apply(
-    store: &DirectoryStateStore,
-    entries: &[(RaftLogPosition, RaftLogEntryPayload)],
-) -> Result<Vec<Option<CommandOutcomeWithObject>>, Fault> {
+    store: &DirectoryStore,
+    entries: &[(RaftLogPosition, LogPayload)],
+) -> Result<Vec<Option<CommandReply>>, Fault> {
     if entries.is_empty() {
         return Ok(Vec::new());
     }
     store.write(|state| {
-        let one = |(at, payload): &(RaftLogPosition, RaftLogEntryPayload)| match payload {
-            RaftLogEntryPayload::Blank => {
+        let one = |(at, payload): &(RaftLogPosition, LogPayload)| match payload {
+            LogPayload::Blank => {
                 state.applied(*at);
                 Ok(None)
             }
-            RaftLogEntryPayload::Command(command) => state.command(*at, command).map(Some),
-            RaftLogEntryPayload::Membership(membership) => {
+            LogPayload::Command(command) => state.command(*at, command).map(Some),
+            LogPayload::Membership(membership) => {
                 state.membership(*at, membership, 3, FeatureLevel::SUPPORTED)?;
                 Ok(None)
             }

@@ -2,7 +2,7 @@
 
 use std::{io, sync::mpsc};
 
-use quorid_storage::{RaftLogEntryPayload, RaftLogFlushCallback, RaftLogPosition};
+use quorid_storage::{LogPayload, RaftLogFlushCallback, RaftLogPosition};
 
 use super::{ServerStorageUnderTest, SimStorageStopReason, StorageSimulationHarness};
 use crate::{disk::SimRaftLogWrite, mutant::SimInjectedBug};
@@ -102,7 +102,7 @@ impl StorageSimulationHarness {
     }
 }
 
-fn entries(records: &[SimRaftLogWrite]) -> Vec<(RaftLogPosition, RaftLogEntryPayload)> {
+fn entries(records: &[SimRaftLogWrite]) -> Vec<(RaftLogPosition, LogPayload)> {
     let entry = |record: &SimRaftLogWrite| match record {
         SimRaftLogWrite::Entry(at, payload) => Some((*at, payload.clone())),
         SimRaftLogWrite::Vote(_)

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorid_state::DirectoryStateStore;
-use quorid_storage::{DataDirectory, ServerStorageBackend as _};
+use quorid_state::DirectoryStore;
+use quorid_storage::{DataDirectory, Disk as _};
 
 use super::{ServerStorageUnderTest, SimStorageStopReason, StorageSimulationHarness};
 use crate::{disk::SimRaftLogWrite, trace::note};
@@ -34,7 +34,7 @@ impl StorageSimulationHarness {
         let log = directory.open_log(&self.options);
         let log = log.map_err(|error| format!("the log does not open: {error}"))?;
         let store =
-            DirectoryStateStore::open(Arc::new(self.disk.power_on()), self.state_options.clone());
+            DirectoryStore::open(Arc::new(self.disk.power_on()), self.state_options.clone());
         let store = store.map_err(|fault| format!("the state does not open: {fault}"))?;
         Ok(ServerStorageUnderTest {
             log,
@@ -64,7 +64,7 @@ impl StorageSimulationHarness {
             self.disk.power_off();
             self.report.add("cuts while the log is opened", 1);
         } else {
-            let opened = DirectoryStateStore::open(Arc::new(powered), self.state_options.clone());
+            let opened = DirectoryStore::open(Arc::new(powered), self.state_options.clone());
             if self.disk.is_on() {
                 opened.map_err(|fault| format!("the state does not open: {fault}"))?;
                 self.disk.power_off();

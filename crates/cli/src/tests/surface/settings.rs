@@ -16,7 +16,7 @@ use serde::{
 
 use super::PublicApiSnapshotLines;
 use crate::{
-    options::ClusterConnectionCliOptions,
+    options::ConnectionOptions,
     settings::{ClientConfigFile, ResolvedCliClientSettings},
 };
 
@@ -50,7 +50,7 @@ fn variables_of_clients() -> Vec<String> {
         None
     };
     let settings =
-        ResolvedCliClientSettings::resolve(ClusterConnectionCliOptions::default(), &nothing_is_set);
+        ResolvedCliClientSettings::resolve(ConnectionOptions::default(), &nothing_is_set);
     settings.expect("every setting has a default");
     let mut asked = asked.into_inner();
     asked.retain(|name| name.starts_with("QUORID_"));

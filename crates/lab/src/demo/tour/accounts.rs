@@ -8,7 +8,7 @@ use quorid_api::{Account, AccountName, Read};
 use serde_json::json;
 
 use super::{DemoTourState, ledger::DemoAcknowledgedAccounts};
-use crate::error::{DemoOrLoadTestError, IoErrorContextExt as _, LabResult};
+use crate::error::{IoErrorContextExt as _, LabError, LabResult};
 
 /// Sample accounts, built into the program so that it needs no files.
 const SAMPLES: &str = include_str!("../../../../../samples/accounts.csv");
@@ -75,10 +75,7 @@ async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
         return Ok(account);
     }
     let page = client.list_accounts(1, "", Read::Linearizable).await?;
-    page.accounts
-        .into_iter()
-        .next()
-        .ok_or(DemoOrLoadTestError::NoSample)
+    page.accounts.into_iter().next().ok_or(LabError::NoSample)
 }
 
 async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
@@ -98,7 +95,7 @@ async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> L
     let new_name = format!("{}.renamed", account.login_name);
     let client = tour.cluster.operator()?;
     let id = account.id.parse().map(AccountName::Id).map_err(|_| {
-        DemoOrLoadTestError::fault(format!("a server gave the malformed UUID `{}`", account.id))
+        LabError::fault(format!("a server gave the malformed UUID `{}`", account.id))
     })?;
     tour.show(&["modify", &account.login_name, &new_name])
         .await?;

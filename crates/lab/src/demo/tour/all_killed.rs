@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
 use crate::{demo::narrator::ms, error::LabResult};
 
 const KINDS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
@@ -22,7 +22,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     )?;
     tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("dark", PACE, CREATES).await?;
-    let killed = WallAndMonotonicTime::now();
+    let killed = ClockReading::now();
     tour.cluster.kill9_all().await?;
     tour.cluster.start_all().await?;
     let written = tour.stop_writers(writers, CREATES).await?;

@@ -3,7 +3,7 @@
 use crate::testbed::Testbed;
 use serde_json::json;
 
-use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime};
+use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE};
 use crate::{demo::narrator::DemoTourPrinter, error::LabResult};
 
 const KINDS: [&str; 6] = [
@@ -19,7 +19,7 @@ const KINDS: [&str; 6] = [
 pub(super) async fn start(
     cluster: &mut Testbed,
     narrator: &mut DemoTourPrinter,
-) -> LabResult<WallAndMonotonicTime> {
+) -> LabResult<ClockReading> {
     narrator.chapter("election", "Three servers start, and elect a leader")?;
     narrator.say(&format!(
         "Each server is a {} of its own, with its own certificate, log and disk. Changes need a \
@@ -28,12 +28,12 @@ pub(super) async fn start(
          with every election. The following events are from the servers' logs.",
         cluster.what()
     ))?;
-    let began = WallAndMonotonicTime::now();
+    let began = ClockReading::now();
     cluster.start_all().await?;
     Ok(began)
 }
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>, began: WallAndMonotonicTime) -> LabResult {
+pub(super) async fn tell(tour: &mut DemoTourState<'_>, began: ClockReading) -> LabResult {
     let heard = tour.watcher.leader_since(began.process, None).await?;
     let leader = tour.cluster.wait_ready(PATIENCE).await?;
     let events = tour.logged_events(began, &KINDS)?;

@@ -3,16 +3,16 @@
 use crate::testbed::ParsedServerLogLine;
 use serde_json::json;
 
-use super::{DemoTimeline, DemoTourState, PAUSE_MAX, WallAndMonotonicTime, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, PAUSE_MAX, whole_ms};
 use crate::{
-    demo::{narrator::ms, watcher::TimestampedClusterView, writers::DemoAccountCreationResults},
+    demo::{narrator::ms, watcher::TimestampedClusterView, writers::WriteResults},
     error::LabResult,
 };
 
 /// Data about the replacement of a failed leader by another server.
 pub(super) struct DemoFailoverMeasurement {
     /// Time at which the old leader failed.
-    pub(super) began: WallAndMonotonicTime,
+    pub(super) began: ClockReading,
     /// Type of the leader's failure as a time line event, such as `kill`.
     pub(super) harm: &'static str,
     /// Description of the leader's failure that follows the name of the old leader, such as `is killed with -9`.
@@ -27,11 +27,7 @@ pub(super) struct DemoFailoverMeasurement {
 
 impl DemoFailoverMeasurement {
     /// Prints the events of the change of leader as a time line.
-    pub(super) fn show(
-        &self,
-        tour: &mut DemoTourState<'_>,
-        written: &DemoAccountCreationResults,
-    ) -> LabResult {
+    pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
         let harm = format!("{} {}, the leader", tour.name(self.old), self.harmed);
         timeline.begin_with(self.harm, &harm);
@@ -49,11 +45,7 @@ impl DemoFailoverMeasurement {
 
     /// Checks that the servers elected a new leader, that a client was informed, and that writes
     /// continued.
-    pub(super) fn check(
-        &self,
-        tour: &mut DemoTourState<'_>,
-        written: &DemoAccountCreationResults,
-    ) -> LabResult {
+    pub(super) fn check(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let others = |event: &&ParsedServerLogLine| event.server != self.old;
         let elected = self.events.iter().filter(others);
         let elected = elected.rev().find(|event| event.is("elected"));

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
 use crate::{
     demo::narrator::ms,
-    error::{DemoOrLoadTestError, LabResult},
+    error::{LabError, LabResult},
 };
 
 const KINDS: [&str; 5] = [
@@ -44,7 +44,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let purged = wait_purged(tour, leader, reach).await?;
     let away = killed.elapsed();
 
-    let began = WallAndMonotonicTime::now();
+    let began = ClockReading::now();
     tour.cluster.start(follower).await?;
     let installed = tour
         .wait_event(follower, "snapshot_installed", began)
@@ -105,7 +105,7 @@ async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, reach: u64) -> Lab
             return Ok(purged);
         }
         if Instant::now() >= deadline {
-            return Err(DemoOrLoadTestError::LogNotPurged {
+            return Err(LabError::LogNotPurged {
                 first: purged,
                 waited: PATIENCE,
             });

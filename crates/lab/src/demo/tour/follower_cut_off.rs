@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::testbed::{ParsedServerLogLine, TestbedNetworkPartitionKind};
+use crate::testbed::{ParsedServerLogLine, PartitionKind};
 use serde_json::json;
 
 use super::{
-    DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WallAndMonotonicTime, ledger, whole_ms,
+    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, ledger, whole_ms,
 };
 use crate::{demo::narrator::ms, error::LabResult};
 
@@ -31,14 +31,12 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let name = tour.name(follower);
     let writers = tour.start_writers("unplugged", PACE, CREATES).await?;
 
-    let cut = WallAndMonotonicTime::now();
+    let cut = ClockReading::now();
     let term = tour.cluster.status(leader).await?.term;
-    tour.cluster
-        .cut(follower, TestbedNetworkPartitionKind::All)
-        .await?;
+    tour.cluster.cut(follower, PartitionKind::All).await?;
     tour.wait_event(follower, "leader_lost", cut).await?;
     writers.more(CREATES).await?;
-    let healed = WallAndMonotonicTime::now();
+    let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let goal = tour.cluster.status(leader).await?.applied_index;
     let status = tour.cluster.wait_applied(follower, goal, PATIENCE).await?;

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{DemoTimeline, DemoTourState, PATIENCE, WallAndMonotonicTime, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
 use crate::error::LabResult;
 
 const KINDS: [&str; 5] = [
@@ -25,7 +25,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
     ))?;
     let leader = tour.cluster.leader(PATIENCE).await?;
     let goal = tour.cluster.status(leader).await?.applied_index;
-    let began = WallAndMonotonicTime::now();
+    let began = ClockReading::now();
     tour.cluster.start(old).await?;
     let status = tour.cluster.wait_applied(old, goal, PATIENCE).await?;
     let caught_up_at = Instant::now();

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::testbed::TestbedNetworkPartitionKind;
+use crate::testbed::PartitionKind;
 use serde_json::json;
 
 use super::{
-    DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS, WallAndMonotonicTime,
+    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS,
     failover::DemoFailoverMeasurement, ledger, whole_ms,
 };
 use crate::error::LabResult;
@@ -31,10 +31,8 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let old = tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("cut", PACE, CREATES).await?;
 
-    let cut = WallAndMonotonicTime::now();
-    tour.cluster
-        .cut(old, TestbedNetworkPartitionKind::All)
-        .await?;
+    let cut = ClockReading::now();
+    tour.cluster.cut(old, PartitionKind::All).await?;
     let name = tour.name(old);
     let heard = tour.watcher.leader_since(cut.process, Some(&name)).await?;
     let replaced = cut.wall + (heard.at - cut.process);
@@ -43,7 +41,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     writers.more(CREATES).await?;
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
 
-    let healed = WallAndMonotonicTime::now();
+    let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let stepped_down = tour.wait_event(old, "stepped_down", healed).await?;
     let goal = tour.cluster.status(new).await?.applied_index;

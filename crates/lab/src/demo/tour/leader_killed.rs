@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    DemoTourState, PATIENCE, WRITERS, WallAndMonotonicTime, failover::DemoFailoverMeasurement,
-    ledger,
+    ClockReading, DemoTourState, PATIENCE, WRITERS, failover::DemoFailoverMeasurement, ledger,
 };
 use crate::error::LabResult;
 
@@ -34,7 +33,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     let old = tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("killed", PACE, CREATES).await?;
 
-    let killed = WallAndMonotonicTime::now();
+    let killed = ClockReading::now();
     tour.cluster.kill9(old).await?;
     let old_name = tour.name(old);
     let heard = tour.watcher.leader_since(killed.process, Some(&old_name));

@@ -6,7 +6,7 @@ use quorid_api::Account;
 use serde_json::json;
 
 use super::{DemoTourState, PATIENCE};
-use crate::{demo::writers::DemoAccountCreationResults, error::LabResult};
+use crate::{demo::writers::WriteResults, error::LabResult};
 
 /// Accounts whose creation the cluster has acknowledged, by id.
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl DemoAcknowledgedAccounts {
         }
     }
 
-    pub(super) fn add(&mut self, written: &DemoAccountCreationResults) {
+    pub(super) fn add(&mut self, written: &WriteResults) {
         for created in &written.acknowledged {
             self.login_names
                 .insert(created.id.clone(), created.login_name.clone());
@@ -134,7 +134,7 @@ mod tests {
     fn lost_duplicate_and_renamed_accounts_are_distinguished() {
         let mut ledger =
             DemoAcknowledgedAccounts::begin(vec![account("1", "a"), account("2", "b")]);
-        ledger.add(&DemoAccountCreationResults {
+        ledger.add(&WriteResults {
             acknowledged: Vec::new(),
             failed: vec![("maybe".to_owned(), "no answer".to_owned())],
         });

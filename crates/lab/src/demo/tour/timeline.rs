@@ -5,15 +5,14 @@ use tokio::time::Instant;
 
 use crate::{
     demo::{
-        narrator::DemoTimelineEvent, start_time::WallAndMonotonicTime,
-        watcher::TimestampedClusterView,
+        narrator::DemoTimelineEvent, start_time::ClockReading, watcher::TimestampedClusterView,
     },
     testbed::{ParsedServerLogLine, Testbed},
 };
 
 /// Events of a time line, not yet sorted by time.
 pub(super) struct DemoTimeline {
-    start: WallAndMonotonicTime,
+    start: ClockReading,
     pub(super) events: Vec<DemoTimelineEvent>,
 }
 
@@ -21,7 +20,7 @@ impl DemoTimeline {
     /// Creates a time line that begins at `start`, with events from the servers' logs.
     pub(super) fn new(
         cluster: &Testbed,
-        start: WallAndMonotonicTime,
+        start: ClockReading,
         logged: &[ParsedServerLogLine],
     ) -> Self {
         let event = |line: &ParsedServerLogLine| {

@@ -13,7 +13,7 @@ const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
 
 /// Reason why the client's address cannot be determined from the headers that a reverse proxy sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum MissingForwardedAddressReason {
+pub(super) enum ForwardedError {
     #[error("sends no address of its clients; configure it to add the header X-Forwarded-For")]
     Unnamed,
     /// The headers `X-Forwarded-For` and `Forwarded` name different clients. A proxy usually sets
@@ -30,18 +30,16 @@ pub(super) enum MissingForwardedAddressReason {
 pub(super) fn client_address(
     headers: &HeaderMap,
     proxies: &[IpNetwork],
-) -> Result<SocketAddr, MissingForwardedAddressReason> {
+) -> Result<SocketAddr, ForwardedError> {
     let lists = [x_forwarded_for(headers), forwarded_for(headers)];
     let lists = lists.iter().filter(|list| !list.is_empty());
     let mut clients = lists.map(|list| first_untrusted(list, proxies));
-    let client = clients
-        .next()
-        .ok_or(MissingForwardedAddressReason::Unnamed)?;
+    let client = clients.next().ok_or(ForwardedError::Unnamed)?;
     let ip = |address: Option<SocketAddr>| address.map(|it| it.ip());
     if clients.any(|other| ip(other) != ip(client)) {
-        return Err(MissingForwardedAddressReason::Ambiguous);
+        return Err(ForwardedError::Ambiguous);
     }
-    client.ok_or(MissingForwardedAddressReason::Unnamed)
+    client.ok_or(ForwardedError::Unnamed)
 }
 
 /// Returns true if a proxy reports that the client used `http://`, without TLS.
@@ -187,7 +185,7 @@ fn unquoted(text: &str) -> Option<(String, &str)> {
 pub mod fuzzing {
     use http::{HeaderMap, HeaderName, HeaderValue, header::FORWARDED};
 
-    use super::{MissingForwardedAddressReason, client_address};
+    use super::{ForwardedError, client_address};
 
     /// Fuzz check: whatever forwarding headers a client sends, the server never attributes the
     /// request to an address other than the one that the proxy reports.
@@ -205,7 +203,7 @@ pub mod fuzzing {
             match client_address(&HeaderMap::from_iter([(name, value)]), &[]) {
                 Ok(client) => assert_eq!(client.ip().to_string(), "192.0.2.7"),
                 Err(unknown) => {
-                    assert!(!is_list && unknown == MissingForwardedAddressReason::Unnamed)
+                    assert!(!is_list && unknown == ForwardedError::Unnamed)
                 }
             }
         }
@@ -235,7 +233,7 @@ mod tests {
     }
 
     /// Returns the client of a request that came from a proxy in `10.0.0.0/8` or `2001:db8:1::5`.
-    fn client(lines: &[(&'static str, &[u8])]) -> Result<String, MissingForwardedAddressReason> {
+    fn client(lines: &[(&'static str, &[u8])]) -> Result<String, ForwardedError> {
         let proxies = ["10.0.0.0/8", "2001:db8:1::5"].map(|it| it.parse().expect("a network"));
         client_address(&headers(lines), &proxies).map(|it| it.to_string())
     }
@@ -294,21 +292,18 @@ mod tests {
                 b"secret=\", for=198.51.100.1\", for=192.0.2.7",
                 Ok("192.0.2.7:0"),
             ),
-            (b"for=unknown", Err(MissingForwardedAddressReason::Unnamed)),
-            (
-                b"for=_hidden;proto=https",
-                Err(MissingForwardedAddressReason::Unnamed),
-            ),
-            (b"proto=https", Err(MissingForwardedAddressReason::Unnamed)),
+            (b"for=unknown", Err(ForwardedError::Unnamed)),
+            (b"for=_hidden;proto=https", Err(ForwardedError::Unnamed)),
+            (b"proto=https", Err(ForwardedError::Unnamed)),
             // An open quotation mark in the client's header must not hide the element that the
             // proxy appends.
             (
                 b"for=198.51.100.1;x=\", for=192.0.2.7",
-                Err(MissingForwardedAddressReason::Unnamed),
+                Err(ForwardedError::Unnamed),
             ),
             (
                 b"for=198.51.100.1;x=\"\\\", for=\"[2001:db8::7]:1\"",
-                Err(MissingForwardedAddressReason::Unnamed),
+                Err(ForwardedError::Unnamed),
             ),
         ] {
             let shown = String::from_utf8_lossy(line);
@@ -334,12 +329,9 @@ mod tests {
             (b"192.0.2.7", b"for=\""),
             (b"unknown", b"for=198.51.100.1"),
         ] {
-            assert_eq!(
-                both(list, line),
-                Err(MissingForwardedAddressReason::Ambiguous)
-            );
+            assert_eq!(both(list, line), Err(ForwardedError::Ambiguous));
         }
-        assert_eq!(client(&[]), Err(MissingForwardedAddressReason::Unnamed));
+        assert_eq!(client(&[]), Err(ForwardedError::Unnamed));
     }
 
     #[test]

@@ -19,7 +19,7 @@ use std::{
 };
 
 use quorid_runtime::{
-    source::RateLimitedClientAddress,
+    source::SourceAddress,
     turns::{REQUESTS, turn},
 };
 use tokio::{
@@ -28,9 +28,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{
-    frame_boundaries::FrameBoundaryTracker, unread_responses::QueuedAndWrittenResponseBytes,
-};
+use super::{frame_boundaries::FrameBoundaryTracker, unread_responses::WriteProgress};
 use crate::ports::peeked_connection::ConnectionWithPeekedBytes;
 
 /// Maximum number of HTTP/2 frames without a request that a client may send in `PERIOD`, if the
@@ -46,12 +44,12 @@ const HEADERS: u8 = 1;
 
 /// HTTP/2 connection that fails if the client floods it with frames. If the client sends many
 /// requests, other connections are served in between.
-pub(super) struct FrameRateLimitedHttp2Stream<I> {
+pub(super) struct ThrottledStream<I> {
     io: ConnectionWithPeekedBytes<I>,
-    from: RateLimitedClientAddress,
+    from: SourceAddress,
     read: FrameBoundaryTracker<HEADER_BYTES>,
     written: FrameBoundaryTracker<HEADER_BYTES>,
-    sent: Arc<QueuedAndWrittenResponseBytes>,
+    sent: Arc<WriteProgress>,
     /// Maximum number of requests that are passed to the HTTP library before other connections are
     /// served.
     at_once: usize,
@@ -88,16 +86,16 @@ impl Http2FrameHeader {
     }
 }
 
-impl<I> FrameRateLimitedHttp2Stream<I> {
+impl<I> ThrottledStream<I> {
     /// Limits the HTTP/2 frames that a client sends. `frames_after` is the number of bytes before the first frame.
     /// `at_once` is the maximum number of requests that are passed to the HTTP library before other connections are
     /// served.
     pub(super) fn new(
         io: ConnectionWithPeekedBytes<I>,
-        from: RateLimitedClientAddress,
+        from: SourceAddress,
         frames_after: usize,
         at_once: usize,
-        sent: Arc<QueuedAndWrittenResponseBytes>,
+        sent: Arc<WriteProgress>,
         flooded: Arc<AtomicBool>,
     ) -> Self {
         Self {
@@ -147,7 +145,7 @@ impl<I> FrameRateLimitedHttp2Stream<I> {
     }
 }
 
-impl<I> Drop for FrameRateLimitedHttp2Stream<I> {
+impl<I> Drop for ThrottledStream<I> {
     fn drop(&mut self) {
         if let Some(turn) = &self.turn {
             turn.abort(); // The connection and its held-back requests are dropped, so they need not wait any more.
@@ -155,7 +153,7 @@ impl<I> Drop for FrameRateLimitedHttp2Stream<I> {
     }
 }
 
-impl<I: AsyncRead + Unpin> AsyncRead for FrameRateLimitedHttp2Stream<I> {
+impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -201,7 +199,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for FrameRateLimitedHttp2Stream<I> {
     }
 }
 
-impl<I: AsyncWrite + Unpin> AsyncWrite for FrameRateLimitedHttp2Stream<I> {
+impl<I: AsyncWrite + Unpin> AsyncWrite for ThrottledStream<I> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -266,7 +264,7 @@ mod tests {
     /// Reads everything that a simulated client sends on a connection, and writes `answer` after
     /// each read. Returns the number of bytes read and the error, if any.
     async fn read(sent: Vec<u8>, answer: &[u8]) -> (usize, Option<String>) {
-        let mut io = FrameRateLimitedHttp2Stream::new(
+        let mut io = ThrottledStream::new(
             only(sent),
             here(),
             PREFACE.len(),
@@ -285,8 +283,8 @@ mod tests {
         }
     }
 
-    fn here() -> RateLimitedClientAddress {
-        RateLimitedClientAddress::of(std::net::Ipv4Addr::LOCALHOST.into())
+    fn here() -> SourceAddress {
+        SourceAddress::of(std::net::Ipv4Addr::LOCALHOST.into())
     }
 
     /// Creates a connection that returns these bytes and discards everything that is written.
@@ -315,7 +313,7 @@ mod tests {
         let request = frame(HEADERS, &[6; 100]);
         let sent = [PREFACE, &request.repeat(1_000)].concat();
         for (at_once, turns) in [(8, 1_000 / 8 - 1), (usize::MAX, 0)] {
-            let mut io = FrameRateLimitedHttp2Stream::new(
+            let mut io = ThrottledStream::new(
                 only(sent.clone()),
                 here(),
                 PREFACE.len(),

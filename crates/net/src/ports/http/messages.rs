@@ -17,8 +17,8 @@ use http_body::Frame;
 
 use super::frame_boundaries::FrameBoundaryTracker;
 use crate::{
-    ports::{ClientRequestPermit, RemotePartyInfoAndLimits},
-    tls::TlsCertificateHolderRole,
+    ports::{ClientRequestPermit, Remote},
+    tls::Holder,
 };
 
 /// Size of the header of a gRPC message, in bytes: one byte for compression, four for the length.
@@ -27,33 +27,33 @@ const HEADER_BYTES: usize = 5;
 /// are much shorter.
 const SHORT_BYTES_MAX: usize = 8 * 1024;
 
-impl RemotePartyInfoAndLimits {
+impl Remote {
     /// Wraps the body of a request from a client without a certificate. Reading the body fails with
     /// `refusal` if too many long messages from the same address are incomplete.
     pub fn messages(&self, body: Body, refusal: fn() -> Error) -> Body {
         match self.holder {
-            TlsCertificateHolderRole::Other => Body::new(LongMessageLimitingRequestBody {
+            Holder::Other => Body::new(LimitedBody {
                 body,
                 remote: self.clone(),
                 refusal,
                 walk: FrameBoundaryTracker::after(0),
                 long: None,
             }),
-            TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => body,
+            Holder::Server(_) | Holder::Operator(_) => body,
         }
     }
 }
 
-struct LongMessageLimitingRequestBody {
+struct LimitedBody {
     body: Body,
-    remote: RemotePartyInfoAndLimits,
+    remote: Remote,
     refusal: fn() -> Error,
     walk: FrameBoundaryTracker<HEADER_BYTES>,
     /// Permit for the long gRPC message that this request is still sending, if there is one.
     long: Option<ClientRequestPermit>,
 }
 
-impl LongMessageLimitingRequestBody {
+impl LimitedBody {
     /// Returns true if a long gRPC message is still incomplete after these bytes.
     fn is_in_long(&mut self, bytes: &[u8]) -> bool {
         let mut last = None;
@@ -70,7 +70,7 @@ impl LongMessageLimitingRequestBody {
     }
 }
 
-impl HttpBody for LongMessageLimitingRequestBody {
+impl HttpBody for LimitedBody {
     type Data = Bytes;
     type Error = Error;
 
@@ -105,23 +105,20 @@ mod tests {
 
     use futures_util::{StreamExt as _, stream};
     use http_body_util::BodyExt as _;
-    use quorid_runtime::revoked::CertificateRevocationList;
+    use quorid_runtime::revoked::RevocationList;
 
     use super::*;
-    use crate::ports::load::{ActiveClientAddressCount, InFlightCountsOfClientAddress};
+    use crate::ports::load::{ActiveClientAddressCount, SourceLoad};
 
-    fn stranger() -> RemotePartyInfoAndLimits {
-        RemotePartyInfoAndLimits {
+    fn stranger() -> Remote {
+        Remote {
             port: "client",
             address: "192.0.2.1:5".parse().expect("an address"),
-            holder: TlsCertificateHolderRole::Other,
+            holder: Holder::Other,
             certificate: None,
-            revoked: CertificateRevocationList::default(),
+            revoked: RevocationList::default(),
             untaken: Arc::default(),
-            load: Arc::new(InFlightCountsOfClientAddress::beside(
-                &ActiveClientAddressCount::default(),
-                16,
-            )),
+            load: Arc::new(SourceLoad::new(&ActiveClientAddressCount::default(), 16)),
             flooded: Arc::default(),
         }
     }

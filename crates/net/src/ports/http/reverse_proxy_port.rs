@@ -15,8 +15,8 @@ use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use prometheus::{IntCounter, IntGauge};
 use quorid_runtime::{
-    revoked::CertificateRevocationList,
-    seams::{AcceptedSocketToStreamFn, ConnectionListener, ServerWorkExecutor},
+    revoked::RevocationList,
+    seams::{AcceptedSocket, ConnectionListener, Executor},
     source::IpNetwork,
 };
 use tokio::{
@@ -33,15 +33,15 @@ use super::{
 };
 use crate::{
     ports::{
-        RemotePartyInfoAndLimits, ShutdownPhase,
+        Remote, ShutdownPhase,
         connection_slots::ConnectionSlotPool,
-        line_limit::LogMessageRateLimiter,
+        line_limit::LineLimit,
         tls_port::{
             HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, OpenConnectionCountGuard, answer_plainly,
             log_refusal, next_connection,
         },
     },
-    tls::TlsCertificateHolderRole,
+    tls::Holder,
 };
 
 /// Name of the port for reverse proxies in log messages.
@@ -75,13 +75,13 @@ pub struct ReverseProxyPortSettings {
 pub struct ReverseProxyPortConfig {
     /// Listener that accepts the connections of reverse proxies.
     pub listener: Box<dyn ConnectionListener>,
-    /// Router that answers the requests. They have their client's [`RemotePartyInfoAndLimits`] as an
+    /// Router that answers the requests. They have their client's [`Remote`] as an
     /// extension.
     pub router: Router,
     /// Networks of the reverse proxies. Other clients are refused.
     pub proxies: Vec<IpNetwork>,
     /// Server threads on which the connections are served.
-    pub threads: Arc<dyn ServerWorkExecutor>,
+    pub threads: Arc<dyn Executor>,
     /// Connection slots, of which each running request occupies one. The ports for direct clients
     /// may share them.
     pub places: Arc<ConnectionSlotPool>,
@@ -110,13 +110,13 @@ pub async fn serve_reverse_proxies(
         refused,
     } = config;
     let connections_max = requests_max + SPARE_CONNECTIONS;
-    let port = Arc::new(ReverseProxyPortSharedState {
+    let port = Arc::new(PortState {
         router,
         proxies,
         places,
         connections,
         refused,
-        lines: LogMessageRateLimiter::default(),
+        lines: LineLimit::default(),
         room: Arc::new(Semaphore::new(connections_max)),
         crowded: Notify::new(),
         told: Arc::new(Semaphore::new(TOLD_AT_ONCE)),
@@ -161,13 +161,13 @@ pub async fn serve_reverse_proxies(
 }
 
 /// State that all connections of the port share.
-struct ReverseProxyPortSharedState {
+struct PortState {
     router: Router,
     proxies: Vec<IpNetwork>,
     places: Arc<ConnectionSlotPool>,
     connections: IntGauge,
     refused: IntCounter,
-    lines: LogMessageRateLimiter,
+    lines: LineLimit,
     /// Semaphore that limits the number of open connections of reverse proxies.
     room: Arc<Semaphore>,
     /// Notifies one idle connection that it must close, to make room for a new connection.
@@ -178,14 +178,14 @@ struct ReverseProxyPortSharedState {
 }
 
 /// Connection of a reverse proxy.
-struct ReverseProxyConnectionState {
+struct ProxyConnection {
     proxy: SocketAddr,
     /// Signal that the connection slot of the running request was given to another client.
     lost: Arc<Notify>,
     untaken: Arc<UnreadResponseLimits>,
 }
 
-impl ReverseProxyPortSharedState {
+impl PortState {
     /// Returns a permit for a new connection of a proxy. If no permit is free, closes the
     /// connection that has been idle for longest. Some connection is always idle soon, because more
     /// connections than running requests are allowed.
@@ -197,7 +197,7 @@ impl ReverseProxyPortSharedState {
         Arc::clone(&self.room).acquire_owned().await.ok()
     }
 
-    async fn connection(self: Arc<Self>, accepted: AcceptedSocketToStreamFn, proxy: SocketAddr) {
+    async fn connection(self: Arc<Self>, accepted: AcceptedSocket, proxy: SocketAddr) {
         let io = match accepted() {
             Ok(io) => io,
             Err(error) => {
@@ -205,7 +205,7 @@ impl ReverseProxyPortSharedState {
             }
         };
         let _counted = OpenConnectionCountGuard::one(&self.connections);
-        let connection = Arc::new(ReverseProxyConnectionState {
+        let connection = Arc::new(ProxyConnection {
             proxy,
             lost: Arc::default(),
             untaken: Arc::default(),
@@ -268,7 +268,7 @@ impl ReverseProxyPortSharedState {
     async fn answer(
         self: Arc<Self>,
         mut request: Request<Incoming>,
-        connection: Arc<ReverseProxyConnectionState>,
+        connection: Arc<ProxyConnection>,
         running: InFlightRequestCountGuard,
     ) -> Result<Response, Infallible> {
         let (headers, proxy) = (request.headers(), connection.proxy);
@@ -299,12 +299,12 @@ impl ReverseProxyPortSharedState {
                 return Ok((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
             }
         };
-        request.extensions_mut().insert(RemotePartyInfoAndLimits {
+        request.extensions_mut().insert(Remote {
             port: NAME,
             address,
-            holder: TlsCertificateHolderRole::Other,
+            holder: Holder::Other,
             certificate: None,
-            revoked: CertificateRevocationList::default(),
+            revoked: RevocationList::default(),
             untaken: Arc::clone(&connection.untaken),
             load: Arc::clone(place.load()),
             flooded: Arc::default(),
@@ -340,9 +340,7 @@ mod tests {
     async fn open() -> (SocketAddr, watch::Sender<ShutdownPhase>, JoinHandle<()>) {
         let listener = TcpNetwork.bind("127.0.0.1:0").await.expect("bound");
         let address = listener.local_addr().expect("an address");
-        let client = async |Extension(remote): Extension<RemotePartyInfoAndLimits>| {
-            remote.address.to_string()
-        };
+        let client = async |Extension(remote): Extension<Remote>| remote.address.to_string();
         let phase = watch::Sender::new(ShutdownPhase::Serving);
         let port = ReverseProxyPortConfig {
             listener,

@@ -22,8 +22,8 @@ use axum::{
 use futures_util::{Stream, StreamExt as _, stream};
 use http_body::{Frame, SizeHint};
 use quorid_runtime::{
-    source::RateLimitedClientAddress,
-    turns::{FairSemaphorePermit, PerClientFairSemaphore},
+    source::SourceAddress,
+    turns::{FairSemaphore, FairSemaphorePermit},
 };
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
@@ -31,7 +31,7 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{ports::RemotePartyInfoAndLimits, tls::TlsCertificateHolderRole};
+use crate::{ports::Remote, tls::Holder};
 
 /// Maximum number of long responses that the server sends on one connection at the same time.
 /// Further ones wait.
@@ -60,11 +60,11 @@ const ON_ITS_WAY_BYTES: usize = 32 * 1024;
 /// Limit for the number of long responses to all clients without a certificate. Clones share the
 /// limit.
 #[derive(Clone)]
-pub struct ConcurrentLargeResponseLimit(Arc<PerClientFairSemaphore>);
+pub struct LargeResponseLimit(Arc<FairSemaphore>);
 
-impl Default for ConcurrentLargeResponseLimit {
+impl Default for LargeResponseLimit {
     fn default() -> Self {
-        Self(Arc::new(PerClientFairSemaphore::of(LONG_MAX)))
+        Self(Arc::new(FairSemaphore::of(LONG_MAX)))
     }
 }
 
@@ -104,7 +104,7 @@ pub struct LargeResponsePermits {
     _shared: Option<FairSemaphorePermit>,
 }
 
-impl RemotePartyInfoAndLimits {
+impl Remote {
     /// Reserves a slot for an endless stream of responses. Clients with a certificate need no slot.
     /// The error value is the maximum number of such streams on one connection.
     pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
@@ -113,11 +113,11 @@ impl RemotePartyInfoAndLimits {
             false => (&self.untaken.streams, STREAMS_OF_ONE),
         };
         match self.holder {
-            TlsCertificateHolderRole::Other => {
+            Holder::Other => {
                 let place = Arc::clone(places).try_acquire_owned();
                 place.map(Some).map_err(|_| most)
             }
-            TlsCertificateHolderRole::Server(_) | TlsCertificateHolderRole::Operator(_) => Ok(None),
+            Holder::Server(_) | Holder::Operator(_) => Ok(None),
         }
     }
 
@@ -138,15 +138,13 @@ impl RemotePartyInfoAndLimits {
         Body::new(ReadTrackingResponseBody {
             body,
             parts,
-            _deadline: place
-                .as_ref()
-                .map(|_| UnreadResponseTimeoutGuard(tokio::spawn(watched))),
+            _deadline: place.as_ref().map(|_| ReadDeadline(tokio::spawn(watched))),
             _place: place,
         })
     }
 
     /// Waits until a long response can be sent, and returns the slots that the response occupies.
-    pub async fn room(&self, all: &ConcurrentLargeResponseLimit) -> LargeResponsePermits {
+    pub async fn room(&self, all: &LargeResponseLimit) -> LargeResponsePermits {
         // `acquire_owned` fails only if a semaphore is closed, and the semaphore of a connection is
         // never closed.
         let own = Arc::clone(&self.untaken.long).acquire_owned().await.ok();
@@ -155,13 +153,9 @@ impl RemotePartyInfoAndLimits {
             _of_address: None,
             _shared: None,
         };
-        if self.holder == TlsCertificateHolderRole::Other {
+        if self.holder == Holder::Other {
             room._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
-            room._shared = Some(
-                all.0
-                    .turn(Some(RateLimitedClientAddress::of(self.address.ip())))
-                    .await,
-            );
+            room._shared = Some(all.0.turn(Some(SourceAddress::of(self.address.ip()))).await);
         }
         room
     }
@@ -170,7 +164,7 @@ impl RemotePartyInfoAndLimits {
     /// response in time, its connection is closed.
     pub async fn answer_at_length(
         &self,
-        all: &ConcurrentLargeResponseLimit,
+        all: &LargeResponseLimit,
         answer: impl Future<Output = Response>,
     ) -> Response {
         let room = self.room(all).await;
@@ -186,7 +180,7 @@ impl RemotePartyInfoAndLimits {
         let parts = stream::unfold(begin, async |(remote, mut parts, last)| {
             // The HTTP library asks for the next part when the previous one has been sent, so the
             // deadline of the previous part ends here.
-            drop::<Option<UnreadResponseTimeoutGuard>>(last);
+            drop::<Option<ReadDeadline>>(last);
             let part = parts.next().await?;
             let deadline = Some(remote.deadline());
             Some((Ok::<_, Infallible>(part), (remote, parts, deadline)))
@@ -194,9 +188,9 @@ impl RemotePartyInfoAndLimits {
         Body::from_stream(parts)
     }
 
-    fn deadline(&self) -> UnreadResponseTimeoutGuard {
+    fn deadline(&self) -> ReadDeadline {
         let untaken = Arc::clone(&self.untaken);
-        UnreadResponseTimeoutGuard(tokio::spawn(async move {
+        ReadDeadline(tokio::spawn(async move {
             sleep(TAKEN_WITHIN).await;
             untaken.given_up.notify_one();
         }))
@@ -205,9 +199,9 @@ impl RemotePartyInfoAndLimits {
 
 /// Closes a client's connection after the time [`TAKEN_WITHIN`], unless this deadline is dropped
 /// before.
-struct UnreadResponseTimeoutGuard(JoinHandle<()>);
+struct ReadDeadline(JoinHandle<()>);
 
-impl Drop for UnreadResponseTimeoutGuard {
+impl Drop for ReadDeadline {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -219,7 +213,7 @@ struct ReadTrackingResponseBody {
     /// Twice the number of response parts that the client has read, plus one while it has not read
     /// the latest part.
     parts: Arc<AtomicUsize>,
-    _deadline: Option<UnreadResponseTimeoutGuard>,
+    _deadline: Option<ReadDeadline>,
     _place: Option<OwnedSemaphorePermit>,
 }
 
@@ -278,7 +272,7 @@ impl<K: Unpin> HttpBody for PermitHoldingResponseBody<K> {
 
 /// Counts the response bytes on a connection, to detect whether the client reads them.
 #[derive(Debug, Default)]
-pub(super) struct QueuedAndWrittenResponseBytes {
+pub(super) struct WriteProgress {
     /// Number of response bytes that were passed to the HTTP library.
     given: AtomicUsize,
     written: AtomicUsize,
@@ -287,7 +281,7 @@ pub(super) struct QueuedAndWrittenResponseBytes {
     all_written: AtomicUsize,
 }
 
-impl QueuedAndWrittenResponseBytes {
+impl WriteProgress {
     pub(super) fn wrote(&self, bytes: usize) {
         self.written.fetch_add(bytes, Ordering::Relaxed);
     }
@@ -308,7 +302,7 @@ impl QueuedAndWrittenResponseBytes {
 }
 
 /// Splits the body of a response into small chunks for the HTTP library.
-pub(super) fn in_pieces(body: Body, sent: Arc<QueuedAndWrittenResponseBytes>) -> Body {
+pub(super) fn in_pieces(body: Body, sent: Arc<WriteProgress>) -> Body {
     Body::new(SmallChunksResponseBody {
         body,
         rest: Bytes::new(),
@@ -319,7 +313,7 @@ pub(super) fn in_pieces(body: Body, sent: Arc<QueuedAndWrittenResponseBytes>) ->
 struct SmallChunksResponseBody {
     body: Body,
     rest: Bytes,
-    sent: Arc<QueuedAndWrittenResponseBytes>,
+    sent: Arc<WriteProgress>,
 }
 
 impl HttpBody for SmallChunksResponseBody {

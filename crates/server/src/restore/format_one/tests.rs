@@ -9,11 +9,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorid_directory::{DirectoryObjectReader as _, DirectoryStateReader as _};
-use quorid_state::DirectoryStateStore;
+use quorid_directory::{ObjectView as _, StateView as _};
+use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DataDirectory, DataDirectoryError, RaftLogEntryPayload, RaftLogStorageOptions,
-    ServerStorageBackend as _, StateStoreOptions,
+    DataDirError, DataDirectory, Disk as _, LogOptions, LogPayload, StateStoreOptions,
 };
 use serde_json::Value as Json;
 use tempfile::TempDir;
@@ -60,7 +59,7 @@ impl FormatV1TestDataDirectory {
     }
 
     fn restore_to(&self, directory: &Path) -> Result<BackupRestoreSummary, BackupRestoreError> {
-        let server = ServerNameAndAddresses {
+        let server = NamedServer {
             name: "s1".to_owned(),
             client_address: "127.0.0.1:7400".to_owned(),
             peer_address: "127.0.0.1:7401".to_owned(),
@@ -106,20 +105,18 @@ impl FormatV1TestDataDirectory {
 
     fn append_changes(&self) {
         for change in [&b"one"[..], b"another"] {
-            self.append(RaftLogEntryPayload::Command(Bytes::from_static(change)));
+            self.append(LogPayload::Command(Bytes::from_static(change)));
         }
     }
 
     /// Appends an entry to the log of the stopped server, but not to its state. Log entries of
     /// format version 1 are framed like those of today.
-    fn append(&self, payload: RaftLogEntryPayload) {
+    fn append(&self, payload: LogPayload) {
         let (old, other) = (self.old().join("log"), self.0.path().join("other"));
         let disk = DataDirectory::open(&other).expect("opened");
         fs::remove_dir_all(other.join("log")).expect("removed");
         fs::rename(&old, other.join("log")).expect("moved");
-        let log = disk
-            .open_log(&RaftLogStorageOptions::default())
-            .expect("a log");
+        let log = disk.open_log(&LogOptions::default()).expect("a log");
         let last = log.state().last.expect("an entry");
         let next = RaftLogPosition {
             index: last.index + 1,
@@ -140,9 +137,9 @@ fn parsed(time: &str) -> Time {
     Time(ms.try_into().expect("after 1970"))
 }
 
-fn opened(directory: &Path) -> DirectoryStateStore {
+fn opened(directory: &Path) -> DirectoryStore {
     let disk = DataDirectory::open(directory).expect("a data directory");
-    DirectoryStateStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state")
+    DirectoryStore::open(Arc::new(disk), StateStoreOptions::default()).expect("a state")
 }
 
 #[test]
@@ -305,7 +302,7 @@ fn a_directory_in_use_is_refused() {
     assert!(
         matches!(
             refused,
-            BackupRestoreError::Directory(DataDirectoryError::Locked { .. })
+            BackupRestoreError::Directory(DataDirError::Locked { .. })
         ),
         "{refused}"
     );
@@ -316,7 +313,7 @@ fn a_directory_in_use_is_refused() {
 #[test]
 fn an_entry_that_changes_no_account_may_be_in_the_log_only() {
     let stopped = FormatV1TestDataDirectory::new();
-    stopped.append(RaftLogEntryPayload::Blank);
+    stopped.append(LogPayload::Blank);
     let restored = stopped
         .restore_to(&stopped.new_directory())
         .expect("restored");
@@ -326,7 +323,7 @@ fn an_entry_that_changes_no_account_may_be_in_the_log_only() {
 #[test]
 fn a_changed_byte_is_found_or_was_not_in_use() {
     let stopped = FormatV1TestDataDirectory::new();
-    let rows = || -> Result<Vec<_>, DataDirectoryError> {
+    let rows = || -> Result<Vec<_>, DataDirError> {
         let old = FormatV1DataDirectory::open(&stopped.old(), TABLES)?;
         let mut rows = Vec::new();
         let read = old.rows().scan(&super::ACCOUNTS, None, |key, row| {

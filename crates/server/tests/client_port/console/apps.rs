@@ -4,7 +4,7 @@ use quorid_api::proto::{
     ChangeSettingsRequest, ChangeSsoRequest, SettingChange, cluster_client::ClusterClient,
     groups_client::GroupsClient, sso_client::SsoClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{
@@ -19,7 +19,7 @@ const GITEA: &str = "a-app_name=Gitea&a-login_name=gitea&a-redirect_uri=https://
 /// Starts a server with single sign-on, at which the operator ana is logged in. Returns her session cookie and the CSRF
 /// token of her forms.
 async fn start() -> (TestServer, String, String) {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let operator = server.connect_as_operator().await;
     let mut groups = GroupsClient::new(operator.clone());

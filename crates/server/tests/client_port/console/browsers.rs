@@ -1,6 +1,6 @@
 //! Tests of the web console in text browsers, and below a path of a reverse proxy.
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::{OWN, create_ana, header, log_in, set, status};
 use crate::{
@@ -13,7 +13,7 @@ const LOGIN: &str = "name=ana&password=sesame";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn text_browsers_log_in_unless_the_form_is_of_another_site() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     for (sent, expected) in [
         ("Referer: https://localhost/console/login", "303"),
@@ -32,7 +32,7 @@ async fn text_browsers_log_in_unless_the_form_is_of_another_site() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_address_has_the_path_that_a_proxy_has_removed() {
     const PREFIX: &str = "X-Forwarded-Prefix: /id";
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     set(&server, "title", "a href=\"/b").await;
     assert_eq!(
@@ -56,7 +56,7 @@ async fn a_new_password_cannot_be_undone_and_has_no_button_for_that() {
     use ldap3_proto::proto::LdapModifyType::Replace;
     use quorid_api::proto::groups_client::GroupsClient;
 
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(server.connect_as_operator().await);
     groups

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorid_api::proto::groups_client::GroupsClient;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
 use super::{create_ana, log_in, set};
@@ -15,7 +15,7 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(operator.clone());
@@ -52,7 +52,7 @@ async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_family_name_is_found_on_the_first_page() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     // These accounts also match, and fill the first page of a search that reads all accounts.
     for number in 0..41 {

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     CreatePasswordLinkRequest, GetAccountRequest, ListHistoryRequest,
     changes_client::ChangesClient, groups_client::GroupsClient, tokens_client::TokensClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::{Code, Request};
 
 use super::{OWN, create_ana, header, hidden, log_in, status};
@@ -41,7 +41,7 @@ pub(super) async fn set(server: &TestServer, link: &str, password: &str) -> Stri
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_sets_one_password_even_if_it_is_used_at_all_servers_at_once() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     create_ana(&servers[0]).await;
     let link = link(&servers[0], false).await;
     for server in &servers {
@@ -76,7 +76,7 @@ async fn a_link_sets_one_password_even_if_it_is_used_at_all_servers_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_link_form_can_be_sent_again_after_a_lost_answer() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let link = link(&server, false).await;
     let (path, code) = link.rsplit_once('/').expect("a code");
@@ -100,7 +100,7 @@ async fn a_password_link_form_can_be_sent_again_after_a_lost_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let mut audit = server.audit();
     let older = link(&server, false).await;
@@ -156,7 +156,7 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_operator_chooses_a_login_name_in_the_browser() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let link = link(&server, true).await;
     let ask = async |login_name: &str| {
@@ -194,7 +194,7 @@ async fn a_new_operator_chooses_a_login_name_in_the_browser() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_for_a_role_other_than_operator_does_not_ask_for_a_login_name() {
-    let server = TestServer::start_with(AnonymousAccessMode::Closed, true).await;
+    let server = TestServer::start_with(AccessMode::Closed, true).await;
     create_ana(&server).await;
     let link = link(&server, true).await;
     assert!(server.get(&link).await.contains("login_name"));

@@ -8,7 +8,7 @@ use std::{
 
 use quorid_api::proto::{Account, Attribute, CreateAccountRequest, groups_client::GroupsClient};
 use quorid_outbound::mail::MailTlsMode;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_server::config::TlsConfigSection;
 use rustls::ServerConfig;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
@@ -44,7 +44,7 @@ async fn start(
     let listener = net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
     let files = Mutex::new(TlsConfigSection::default());
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         let password = settings.data_dir.as_ref().expect("a directory");
         let password = password.with_extension("mail");
         std::fs::write(&password, "secret\n").expect("written");

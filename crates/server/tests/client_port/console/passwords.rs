@@ -7,7 +7,7 @@ use ldap3_proto::proto::{
 use quorid_api::proto::{
     Account, CreateAccountRequest, UpdateAccountRequest, groups_client::GroupsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::json;
 use tonic::Status;
 
@@ -49,7 +49,7 @@ async fn ana_as_operator(server: &TestServer) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
     for nist in [false, true] {
-        let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+        let server = TestServer::start_changed(AccessMode::Closed, |settings| {
             settings.password.length_min = None;
             settings.password.nist = Some(nist);
         })
@@ -148,7 +148,7 @@ async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_refuses_a_password_with_the_login_name() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     // Operators have stricter rules, so ana first tries without a role.
     create_ana(&server).await;
     let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];
@@ -164,7 +164,7 @@ async fn every_page_refuses_a_password_with_the_login_name() {
             .await,
     );
 
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let cookie = ana_as_operator(&server).await;
     let olga = create(&server, "olga", "banana bread")
         .await
@@ -194,7 +194,7 @@ async fn every_page_refuses_a_password_with_the_login_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_nist_setting_refuses_short_and_predictable_passwords() {
     for nist in [false, true] {
-        let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+        let server = TestServer::start_changed(AccessMode::Closed, |settings| {
             settings.password.length_min = None;
             settings.password.nist = Some(nist);
         })
@@ -211,7 +211,7 @@ async fn the_nist_setting_refuses_short_and_predictable_passwords() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, |settings| {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
         settings.password.length_min = Some(5);
     })
     .await;

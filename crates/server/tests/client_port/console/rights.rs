@@ -6,7 +6,7 @@ use quorid_api::proto::{
     ListAccountsRequest, ListDeletedRequest, ListGroupsRequest, deleted_client::DeletedClient,
     deleted_object::Object, groups_client::GroupsClient,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
 use super::{OWN, header, hidden, log_in_as, status};
@@ -159,7 +159,7 @@ async fn every_page_and_form_is_allowed_as_in_the_table() {
 
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     fill(&operator).await;
     set_visible_attributes(&operator, visible).await;

@@ -14,7 +14,7 @@ use ldap3_proto::{
         LdapPasswordModifyRequest, LdapResultCode, LdapSearchScope,
     },
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::{
     ANA, STAFF,
@@ -116,7 +116,7 @@ async fn names(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_are_sorted_as_requested() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     for (name, surname) in [("carla", "Abreu"), ("dora", "Lima")] {
         let dn = format!("uid={name},ou=people,dc=example,dc=org");
@@ -164,7 +164,7 @@ async fn entries_are_sorted_as_requested() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let title = |title: &str| {
         LdapOp::ModifyRequest(LdapModifyRequest {
@@ -213,7 +213,7 @@ async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_can_include_attributes_of_referenced_entries() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let specification = sequence(vec![octets("member"), texts(&["uid", "title", "mail"])]);
     let deref = || {
@@ -237,7 +237,7 @@ async fn a_search_can_include_attributes_of_referenced_entries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_password_policy_control_gives_the_reason_of_a_refusal() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     filled(&server).await;
     let mut ana = LdapTestClient::stranger(&server).await;
     let policy = || vec![control(PASSWORD_POLICY, false, None)];
@@ -280,7 +280,7 @@ async fn the_password_policy_control_gives_the_reason_of_a_refusal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn controls_are_listed_and_unusable_critical_ones_are_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let root = search("", LdapSearchScope::Base, "(objectClass=*)", &[]);
     let answer = operator

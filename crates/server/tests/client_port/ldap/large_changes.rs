@@ -8,13 +8,11 @@ use std::{
 use futures_util::FutureExt as _;
 use ldap3_proto::proto::{LdapModifyType, LdapResultCode};
 use quorid_directory::{
-    DirectoryLimit, GroupMemberEdits, LoginName, ObjectSelector, Rejection, Revision,
-    ValidatedGroupName,
+    DirectoryLimit, GroupMemberEdits, GroupName, LoginName, ObjectSelector, Rejection, Revision,
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_service::{
-    DirectoryService, ObjectChangeRequest, ObjectDeletionRequest, ReadConsistency,
-    RequestingClient, ServiceError,
+    Caller, ChangeRequest, DeleteRequest, DirectoryService, ReadConsistency, ServiceError,
 };
 use serde_json::json;
 
@@ -31,7 +29,7 @@ use crate::{
 #[ignore = "slow: make long-tests"]
 async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     const COUNT: usize = 5_001;
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let [server] = &servers;
     let mut operator = filled(server).await;
     add_people(server, COUNT).await;
@@ -84,20 +82,20 @@ const PEOPLE: usize = 1_200;
 /// An operator who calls the service directly, and so can stop a request between two of its commands.
 struct ServiceTestClient<'s> {
     service: &'s DirectoryService,
-    caller: RequestingClient,
+    caller: Caller,
     group: ObjectSelector,
 }
 
 impl<'s> ServiceTestClient<'s> {
     fn new(server: &'s TestServer, dry_run: bool) -> Self {
-        let caller = RequestingClient {
+        let caller = Caller {
             dry_run,
             ..operator_caller()
         };
         Self {
             service: server.server.service(),
             caller,
-            group: ObjectSelector::GroupName(ValidatedGroupName::parse("many").expect("valid")),
+            group: ObjectSelector::GroupName(GroupName::parse("many").expect("valid")),
         }
     }
 
@@ -106,9 +104,9 @@ impl<'s> ServiceTestClient<'s> {
         let name = |number| LoginName::parse(&format!("p{}", number % PEOPLE)).expect("valid");
         let all = (0..5 * PEOPLE).map(name).map(ObjectSelector::LoginName);
         let (add, remove) = all.partition(|_| added);
-        let request = ObjectChangeRequest {
+        let request = ChangeRequest {
             members: Some(GroupMemberEdits { add, remove }),
-            ..ObjectChangeRequest::new(self.group.clone(), Vec::new())
+            ..ChangeRequest::new(self.group.clone(), Vec::new())
         };
         self.service.modify(&self.caller, request).await.map(drop)
     }
@@ -150,14 +148,14 @@ impl<'s> ServiceTestClient<'s> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_with_more_than_5000_groups_as_members_is_refused() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let client = ServiceTestClient::new(&server, false);
-    let request = ObjectChangeRequest {
+    let request = ChangeRequest {
         members: Some(GroupMemberEdits {
             add: vec![client.group.clone(); 5_001],
             remove: Vec::new(),
         }),
-        ..ObjectChangeRequest::new(client.group.clone(), Vec::new())
+        ..ChangeRequest::new(client.group.clone(), Vec::new())
     };
     let refused = client
         .service
@@ -192,7 +190,7 @@ async fn wait_for_leader(is_done: impl AsyncFn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_after_it() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let code = operator.add(MANY, &[("description", "All of them")]).await;
     assert_eq!(code, LdapResultCode::Success);
@@ -240,7 +238,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     );
 
     // A deletion does not wait for the leader: it settles the members itself.
-    let deletion = ObjectDeletionRequest {
+    let deletion = DeleteRequest {
         target: client.group.clone(),
         expected_version: None,
         current_password: None,

@@ -5,7 +5,7 @@ use ldap3_proto::{
     control::LdapControl,
     proto::{LdapCompareRequest, LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope},
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::client::{LdapTestClient, filled, search, values};
 use crate::support::{LDAP_BASE, TestServer};
@@ -32,7 +32,7 @@ pub(super) async fn add_people(server: &TestServer, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_members_of_a_large_group_are_found() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     add_people(&server, MEMBERS).await;
     let ok = LdapResultCode::Success;

@@ -13,7 +13,7 @@ use ldap3_proto::{
         LdapSearchScope,
     },
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::{
     ANA, STAFF,
@@ -45,7 +45,7 @@ pub(super) async fn read(client: &mut LdapTestClient, dn: &str, name: &str) -> S
 }
 
 async fn run(steps: &[Step<'_>]) {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     for (dn, changes, code, (name, expected)) in steps {
         assert_eq!(operator.modify(dn, changes).await, *code, "{changes:?}");
@@ -190,7 +190,7 @@ async fn a_value_is_neither_added_twice_nor_deleted_when_it_is_missing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_permissive_modify_control_allows_both() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let changes = [
         (Add, ("member", ANA)),
@@ -219,7 +219,7 @@ async fn the_permissive_modify_control_allows_both() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_clients_that_replace_the_same_old_value_at_once_exactly_one_succeeds() {
-    let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+    let servers = TestServer::start_three(AccessMode::Closed).await;
     filled(&servers[0]).await;
     let tries = (0..6).map(async |number| {
         let mut client = LdapTestClient::operator(&servers[number % 3]).await;
@@ -403,7 +403,7 @@ async fn a_change_of_classes_is_made_or_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tools_create_unix_users_in_an_existing_group() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let cleo = |group| {
         [
@@ -426,7 +426,7 @@ async fn tools_create_unix_users_in_an_existing_group() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn placeholders_of_keycloak_are_no_values() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let (ops, nobody) = (
         "cn=ops,ou=groups,dc=example,dc=org",
@@ -461,7 +461,7 @@ async fn placeholders_of_keycloak_are_no_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let attributes = [
         ("cn", "Cleo Moss|C. Moss"),
@@ -519,7 +519,7 @@ async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn renamed_entries_keep_their_home_directory_and_may_have_separators_in_their_names() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     for (dn, newrdn) in [(ANA, "uid=ana-lima"), (ALL, r"cn=R/D: Lisbon\, Porto")] {
         let (dn, newrdn) = (dn.to_owned(), newrdn.to_owned());

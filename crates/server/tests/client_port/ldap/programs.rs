@@ -8,7 +8,7 @@ use ldap3_proto::{
         LdapSearchScope, OID_PASSWORD_MODIFY, SaslCredentials,
     },
 };
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::codec::Encoder as _;
 
@@ -20,7 +20,7 @@ use super::{
 use crate::support::{LDAP_BASE, TestServer};
 
 async fn start() -> (TestServer, LdapTestClient) {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = filled(&server).await;
     (server, operator)
 }
@@ -144,7 +144,7 @@ async fn nextcloud_finds_the_members_of_a_large_group() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_that_are_not_utf8_do_not_end_the_connection() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     filled(&server).await;
     let mut client = LdapTestClient::stranger(&server).await;
     let searching =

@@ -1,7 +1,7 @@
 //! Tests of authorization over LDAP, which must follow the same rules as the gRPC API.
 
 use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 
 use super::client::LdapTestClient;
 use crate::{
@@ -61,7 +61,7 @@ async fn every_request_is_allowed_as_in_the_table() {
 
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     fill(&operator).await;
     set_visible_attributes(&operator, visible).await;

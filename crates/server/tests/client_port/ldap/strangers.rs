@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{
@@ -33,7 +33,7 @@ fn has_notice(heard: &[u8]) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_messages_end_the_connection_with_a_notice() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let deep = |depth: usize| {
         // Creates a deeply nested LDAP filter. Each `not` has a tag and a length.
         let mut filter = b"\x87\x01x".to_vec();
@@ -65,7 +65,7 @@ async fn invalid_messages_end_the_connection_with_a_notice() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_would_be_too_long_is_not_waited_for() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     filled(&server).await;
     // Start of an LDAP message of 40,000 bytes. Only clients that have logged in may send such a
     // long message.
@@ -84,7 +84,7 @@ async fn a_message_that_would_be_too_long_is_not_waited_for() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_only_abandons_requests_is_disconnected() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut stream = server.ldap_stream(None).await;
     // A well-behaved program may abandon some LDAP requests, so the server accepts 50 abandon
     // requests.
@@ -104,7 +104,7 @@ async fn a_client_that_only_abandons_requests_is_disconnected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_that_read_no_answers_do_not_block_others() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     filled(&server).await;
     let mut unread = Vec::new();
     for _ in 0..20 {
@@ -135,7 +135,7 @@ async fn clients_that_read_no_answers_do_not_block_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn guessers_are_held_up_and_learn_nothing() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
     let disabled = [(LdapModifyType::Replace, ("disabled", "TRUE"))];
     let ben = "uid=ben,ou=people,dc=example,dc=org";

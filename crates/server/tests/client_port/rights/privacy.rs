@@ -12,7 +12,7 @@ use quorid_api::proto::{
     schema_client::SchemaClient, tokens_client::TokensClient,
 };
 use quorid_directory::{FeatureLevel, VisibleAttributes};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
 use super::{group, join, person};
@@ -347,7 +347,7 @@ impl<'s> AllInterfacesTestClient<'s> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let operator = servers[0].connect_as_operator().await;
     let ids = fill(&operator).await;
     let mut xena = AllInterfacesTestClient::log_in(&servers, XENA).await;
@@ -365,7 +365,7 @@ async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn staff_services_and_the_person_itself_are_not_restricted() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let ids = fill(&servers[0].connect_as_operator().await).await;
     for login in UNRESTRICTED {
         let mut client = AllInterfacesTestClient::log_in(&servers, login).await;
@@ -421,7 +421,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_does_not_tell_a_person_who_has_a_role() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_operator().await).await;
     let mut tokens = TokensClient::new(server.connect_without_certificate().await);
     for name in ["otto", "opal"] {
@@ -440,7 +440,7 @@ async fn a_refusal_does_not_tell_a_person_who_has_a_role() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_operator().await).await;
     let mut groups = GroupsClient::new(server.connect_without_certificate().await);
     let mut answers = Vec::new();
@@ -479,7 +479,7 @@ async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_groups() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     fill(&servers[0].connect_as_operator().await).await;
     let AllInterfacesTestClient {
         mut ldap, mut scim, ..
@@ -540,7 +540,7 @@ async fn search_as_xena(channel: &Channel, kinds: AccountKinds, filter: &str) ->
 async fn a_search_that_needs_a_hidden_attribute_fails_instead_of_finding_nothing() {
     use AccountKinds::{Persons, Services, Unspecified as All};
 
-    let server = TestServer::start(AnonymousAccessMode::Closed).await;
+    let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
     fill(&operator).await;
     set(&operator, "xena", "mail", "xena@example.org").await;

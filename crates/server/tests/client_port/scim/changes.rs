@@ -1,6 +1,6 @@
 //! Tests of changes over SCIM: etags, and the errors of refused requests.
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled};
@@ -10,7 +10,7 @@ const PATCH: &str = "urn:ietf:params:scim:api:messages:2.0:PatchOp";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_with_an_etag_needs_the_newest_one() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let [ana, ..] = filled(&mut client).await;
     let path = format!("/Users/{ana}");
@@ -74,7 +74,7 @@ async fn a_change_with_an_etag_needs_the_newest_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_change_gets_its_scim_error_type_and_changes_nothing() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let [ana, _, staff, all] = filled(&mut client).await;
     let (user, group) = (format!("/Users/{ana}"), format!("/Groups/{staff}"));
@@ -228,7 +228,7 @@ async fn an_invalid_change_gets_its_scim_error_type_and_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_about_one_member_leaves_the_others() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let [ana, ..] = filled(&mut client).await;
     let members = json!([{"value": ana}]);
@@ -254,7 +254,7 @@ async fn a_change_about_one_member_leaves_the_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_that_is_sent_in_pieces_has_all_members_of_all_groups() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let mut ids = Vec::new();
     for number in 0..300 {
@@ -279,7 +279,7 @@ async fn a_list_that_is_sent_in_pieces_has_all_members_of_all_groups() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_are_in_the_metrics_and_changes_in_the_audit_log() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let [ana, ..] = filled(&mut client).await;
     let title = json!({"Operations": [{"op": "add", "path": "title", "value": "Boss"}]});

@@ -1,7 +1,7 @@
 //! Tests of SCIM lists that are read page by page while the directory changes.
 
 use quorid_api::proto::{RestoreRequest, deleted_client::DeletedClient};
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use super::ScimTestClient;
@@ -20,7 +20,7 @@ async fn assert_page(client: &mut ScimTestClient<'_>, start: usize, names: &str,
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_index_counts_the_users_that_exist_now() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let user = |name: &str| json!({"userName": name, "displayName": name});
     let mut paths = Vec::new();

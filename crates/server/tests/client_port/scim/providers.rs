@@ -1,6 +1,6 @@
 //! Tests of unusual and invalid values that identity providers send by SCIM.
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filtered};
@@ -17,7 +17,7 @@ fn replacing(changes: &[(&str, Json)]) -> Json {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_name() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let user = json!({
         "userName": "ana",
@@ -92,7 +92,7 @@ async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_derived_display_name_follows_the_names_and_a_chosen_one_stays() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let name = json!({"givenName": "Rosa", "familyName": "Quint"});
     let id = client
@@ -116,7 +116,7 @@ async fn a_derived_display_name_follows_the_names_and_a_chosen_one_stays() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn guests_of_entra_id_and_groups_with_separators_are_provisioned() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     let guest = "ana_example.com#EXT#@example.onmicrosoft.com";
     let id = client.made("/Users", json!({"userName": guest})).await;
@@ -138,7 +138,7 @@ async fn guests_of_entra_id_and_groups_with_separators_are_provisioned() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn generic_clients_get_what_the_standard_says() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut client = ScimTestClient::operator(&servers);
     client
         .made(

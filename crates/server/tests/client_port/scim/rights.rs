@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled, filtered, with_program};
@@ -60,7 +60,7 @@ async fn every_request_is_allowed_as_in_the_table() {
 
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let channel = servers[0].connect_as_operator().await;
     fill(&channel).await;
     set_visible_attributes(&channel, visible).await;
@@ -125,7 +125,7 @@ async fn walk_table(visible: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let mut operator = ScimTestClient::operator(&servers);
     let [ana, ..] = filled(&mut operator).await;
     with_program(&servers).await;
@@ -160,7 +160,7 @@ async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cursor_does_not_depend_on_a_hidden_value() {
-    let servers = [TestServer::start(AnonymousAccessMode::Closed).await];
+    let servers = [TestServer::start(AccessMode::Closed).await];
     let operator = servers[0].connect_as_operator().await;
     fill(&operator).await;
     crate::changes::set(&operator, "xena", "employee_number", "417").await;

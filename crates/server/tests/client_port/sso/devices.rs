@@ -1,7 +1,7 @@
 //! Logins of devices without a browser (RFC 8628).
 
 use quorid_directory::FeatureLevel;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 use serde_json::Value;
 
@@ -81,7 +81,7 @@ async fn a_device_gets_no_tokens_if_the_person_refuses_or_nobody_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_logs_in_for_a_device_at_a_server_without_the_web_console() {
     let without_console = |settings: &mut ServerSettings| settings.console = Some(false);
-    let server = TestServer::start_changed(AnonymousAccessMode::Closed, without_console).await;
+    let server = TestServer::start_changed(AccessMode::Closed, without_console).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let codes = begin(&testbed).await;
     let path = format!(

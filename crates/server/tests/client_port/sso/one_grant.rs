@@ -9,9 +9,7 @@ use futures_util::{
     stream,
 };
 use quorid_directory::{ClientAddress, PresentedToken, TokenId, TokenSecret};
-use quorid_service::{
-    AuthorizationCodeRedemption, ForwardOrRefusePolicy, RequestingClient, WebConsoleUser,
-};
+use quorid_service::{AuthorizationCodeRedemption, Caller, IfNotLeader, SessionUser};
 use serde_json::{Value, json};
 
 use super::{
@@ -76,20 +74,17 @@ fn grant_id(tokens: &Value, keys: &Value) -> String {
 }
 
 /// The person at a browser, as a client of the first server's service.
-async fn visitor(
-    testbed: &SsoTestbed,
-    browser: &SsoTestBrowser,
-) -> (RequestingClient, WebConsoleUser) {
+async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, SessionUser) {
     let cookie = browser.cookie.as_deref().expect("logged in");
     let (_, session) = cookie.split_once('=').expect("a cookie");
     let session = PresentedToken::parse(session).expect("a session");
-    let stranger = RequestingClient {
+    let stranger = Caller {
         address: ClientAddress::parse("127.0.0.1").expect("an address"),
         operator: None,
         certificate: None,
         login: None,
         principal: None,
-        if_not_leader: ForwardOrRefusePolicy::Forward,
+        if_not_leader: IfNotLeader::Forward,
         state_is_current: false,
         dry_run: false,
         checks_second_factor: false,

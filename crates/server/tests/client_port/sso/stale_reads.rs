@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ struct TestServerWithoutMajority {
 impl TestServerWithoutMajority {
     async fn start(stale_reads: Option<bool>) -> Self {
         let change = |settings: &mut ServerSettings| settings.sso.stale_reads = stale_reads;
-        let servers = TestServer::start_three_changed(AnonymousAccessMode::Closed, change).await;
+        let servers = TestServer::start_three_changed(AccessMode::Closed, change).await;
         let mut testbed = SsoTestbed::with(servers.into()).await;
         let (gitea, http) = (&testbed.gitea, &testbed.http);
         let mut browser = testbed.browser_of_ana().await;

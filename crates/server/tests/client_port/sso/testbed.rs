@@ -14,8 +14,8 @@ use quorid_api::proto::{
     groups_client::GroupsClient, sso_client::SsoClient, tokens_client::TokensClient,
 };
 use quorid_runtime::{
-    access::AnonymousAccessMode,
-    seams::{ServerWorkExecutor, SystemThreadExecutor},
+    access::AccessMode,
+    seams::{Executor, SystemThreadExecutor},
 };
 use quorid_service::SsoAvailability;
 use ring::signature::{
@@ -212,11 +212,11 @@ pub(super) struct SsoTestbed {
 
 impl SsoTestbed {
     pub(super) async fn start() -> Self {
-        Self::with(vec![TestServer::start(AnonymousAccessMode::Closed).await]).await
+        Self::with(vec![TestServer::start(AccessMode::Closed).await]).await
     }
 
     pub(super) async fn start_three() -> Self {
-        let servers = TestServer::start_three(AnonymousAccessMode::Closed).await;
+        let servers = TestServer::start_three(AccessMode::Closed).await;
         Self::with(servers.into()).await
     }
 
@@ -354,7 +354,7 @@ async fn wait_for_keys(server: &TestServer) {
 }
 
 /// Returns a thread pool for generating signing keys.
-pub(super) fn threads() -> Arc<dyn ServerWorkExecutor> {
+pub(super) fn threads() -> Arc<dyn Executor> {
     Arc::new(SystemThreadExecutor::default())
 }
 

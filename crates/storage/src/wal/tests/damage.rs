@@ -15,11 +15,11 @@ fn at(term: u64, index: u64) -> RaftLogPosition {
 }
 
 fn open(folder: &TempDir) -> io::Result<FileBackedRaftLog> {
-    let options = RaftLogStorageOptions {
+    let options = LogOptions {
         file_bytes: 2000,
         // Thousands of syncs would make these tests slow.
         sync_and_evict: |_| Ok(()),
-        ..RaftLogStorageOptions::default()
+        ..LogOptions::default()
     };
     FileBackedRaftLog::open(folder.path(), &options)
 }
@@ -208,7 +208,7 @@ fn only_a_damaged_entry_after_the_checkpoint_shortens_the_tail() {
 fn the_tail_never_joins_replaced_entries_to_those_of_a_later_leader() {
     let folder = log_with(4, |log| {
         log.truncate(3, Box::new(drop)).expect("truncated");
-        let later = [3, 4].map(|index| (at(2, index), RaftLogEntryPayload::Blank));
+        let later = [3, 4].map(|index| (at(2, index), LogPayload::Blank));
         log.append(later.into(), Box::new(drop)).expect("appended");
     });
     let tail = || LogTail::read(folder.path(), Some(at(1, 1))).expect("read");

@@ -4,11 +4,11 @@
 use std::{collections::HashSet, fmt::Display};
 
 use quorid_directory::{
-    AttributeEditAction, AttributeNumber, AttributeSyntax, AttributeValue, AttributeValuesEdit,
-    LoginName, ObjectSelector, Schema, ValidatedGroupName,
+    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, EditAction, GroupName,
+    LoginName, ObjectSelector, Schema,
 };
 use quorid_formats::account::{ParsedAccount, left_out};
-use quorid_service::{AccessCheckedDirectoryReader, ObjectChangeRequest, ServiceError};
+use quorid_service::{ChangeRequest, Reader, ServiceError};
 
 /// Reference of an imported account to another account, or its membership of a group.
 pub(super) struct ImportedAccountLink {
@@ -19,7 +19,7 @@ pub(super) struct ImportedAccountLink {
     /// Attribute and value of a reference. `None` for a membership.
     reference: Option<(AttributeNumber, AttributeValue)>,
     /// Request that creates the link. It changes nothing if the link exists, and replaces no other reference.
-    pub(super) change: ObjectChangeRequest,
+    pub(super) change: ChangeRequest,
 }
 
 impl ImportedAccountLink {
@@ -37,14 +37,14 @@ impl ImportedAccountLink {
             };
             for text in &attribute.values {
                 let link = row.syntax.parse(text).map(|value| {
-                    let action = AttributeEditAction::Add(vec![value.clone()]);
-                    let edit = AttributeValuesEdit {
+                    let action = EditAction::Add(vec![value.clone()]);
+                    let edit = AttributeEdit {
                         attribute: row.number,
                         action,
                     };
                     (
                         Some((row.number, value)),
-                        ObjectChangeRequest::new(account.clone(), vec![edit]),
+                        ChangeRequest::new(account.clone(), vec![edit]),
                     )
                 });
                 parsed.push((attribute.name.clone(), text.clone(), link));
@@ -52,13 +52,9 @@ impl ImportedAccountLink {
             false
         });
         for name in std::mem::take(&mut line.groups) {
-            let group = ValidatedGroupName::parse(&name).map(ObjectSelector::GroupName);
-            let link = group.map(|group| {
-                (
-                    None,
-                    ObjectChangeRequest::adding_member(group, account.clone()),
-                )
-            });
+            let group = GroupName::parse(&name).map(ObjectSelector::GroupName);
+            let link =
+                group.map(|group| (None, ChangeRequest::adding_member(group, account.clone())));
             parsed.push(("groups".to_owned(), name, link));
         }
         let mut links = Vec::new();
@@ -81,7 +77,7 @@ impl ImportedAccountLink {
     /// import's accounts.
     pub(super) fn check(
         &self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         imported: &HashSet<String>,
     ) -> Result<Result<bool, &'static str>, ServiceError> {
         let account = reading.find(&self.account)?;
@@ -93,7 +89,7 @@ impl ImportedAccountLink {
             let mut groups = groups.iter().flatten();
             return Ok(Ok(!groups.any(|it| it.id == group.id && it.is_direct)));
         };
-        Ok(match reading.referenced(value)? {
+        Ok(match reading.resolve_reference(value)? {
             Some(id) => Ok(account.is_none_or(|it| !it.values(*attribute).contains(&id))),
             None if imported.contains(&value.to_string()) => Ok(true),
             None => Err("there is no such account"),

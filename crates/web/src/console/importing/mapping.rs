@@ -2,13 +2,13 @@
 
 use quorid_directory::Schema;
 use quorid_formats::{
-    columns::{ImportColumnAccountField, ImportColumnRules},
+    columns::{AccountField, ImportColumnRules},
     may_limit_logins,
 };
 
 use crate::console::{
     page::{FormInputType, HtmlFormField, PageForm, shortened},
-    visit::SubmittedFormValues,
+    visit::FormValues,
 };
 
 /// Maximum number of columns in the form, whose page must stay small.
@@ -126,8 +126,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
-        let names =
-            ImportColumnAccountField::all(schema).filter(|it| *it != ImportColumnAccountField::Id);
+        let names = AccountField::all(schema).filter(|it| *it != AccountField::Id);
         let names = names.map(|it| (it.name(), it.name()));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
@@ -159,10 +158,7 @@ fn help(column: &ImportColumn) -> String {
 }
 
 /// Converts the choices in a form to the values of `--map` and of `--ignore`.
-pub(super) fn options(
-    columns: &[ImportColumn],
-    form: &SubmittedFormValues,
-) -> (Vec<String>, Vec<String>) {
+pub(super) fn options(columns: &[ImportColumn], form: &FormValues) -> (Vec<String>, Vec<String>) {
     let (mut maps, mut ignored) = (Vec::new(), Vec::new());
     for (index, column) in columns.iter().enumerate() {
         match form.get(&field_name(index)) {

@@ -7,19 +7,16 @@ use super::{
     WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
 };
 use crate::console::{
-    page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage,
-    },
-    visit::LoggedInConsoleRequest,
+    page::{FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
+    visit::Visit,
 };
 
 /// Maximum number of lines in a table of the import page.
 pub(super) const SHOWN_MAX: usize = 100;
 
 /// Creates the web console page with the visitor's import, or with the form to upload a file.
-pub(super) fn page(visit: &LoggedInConsoleRequest) -> WebConsolePage {
-    let page = WebConsolePage::new("Import accounts").link("All accounts", "/console/accounts");
+pub(super) fn page(visit: &Visit) -> Page {
+    let page = Page::new("Import accounts").link("All accounts", "/console/accounts");
     if !visit.has(Role::UserManager) {
         let text = "Only user managers can do this. If you need this role, ask an operator.";
         return page.error(StatusCode::FORBIDDEN, text);
@@ -66,11 +63,7 @@ fn form() -> PageSection {
     })
 }
 
-fn of_import(
-    mut page: WebConsolePage,
-    schema: &Schema,
-    import: &WebConsoleImportJob,
-) -> WebConsolePage {
+fn of_import(mut page: Page, schema: &Schema, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let ask = |what: &'static str, submit, is_danger| PageForm {
@@ -164,7 +157,7 @@ fn of_import(
         };
         page = page.section(PageSection::new("Another file").form(form));
     }
-    WebConsolePage {
+    Page {
         // The web console page of an import is also updated after the import has ended, so that a
         // waiting browser shows the result.
         is_live: !matches!(

@@ -4,12 +4,12 @@ use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
     REAL_NAME, ROLE, Role,
 };
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use crate::console::{
     page::{day, shortened},
-    visit::LoggedInConsoleRequest,
+    visit::Visit,
 };
 
 /// Maximum length of a text in a list, and of a sort key, in characters.
@@ -44,8 +44,8 @@ impl ListColumn {
 
     /// The columns of a list whose values the visitor may see.
     pub(super) fn visible(
-        visit: &LoggedInConsoleRequest,
-        reading: &AccessCheckedDirectoryReader,
+        visit: &Visit,
+        reading: &Reader,
         is_group: bool,
     ) -> Result<Vec<Self>, ServiceError> {
         if is_group {
@@ -106,7 +106,7 @@ impl ListColumn {
     /// The lines of an object's cell in this column.
     pub(super) fn lines(
         self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         object: &DirectoryObject,
     ) -> Result<Vec<String>, ServiceError> {
         Ok(match (self, self.attribute()) {
@@ -128,7 +128,7 @@ impl ListColumn {
     /// accents make no difference, except in login names, which are in the order of their index.
     pub(super) fn key(
         self,
-        reading: &AccessCheckedDirectoryReader,
+        reading: &Reader,
         object: &DirectoryObject,
     ) -> Result<String, ServiceError> {
         if self == Self::LoginName {
@@ -171,10 +171,7 @@ impl AccountState {
     ];
 
     /// The state of an account. `None` for a group, and if the visitor may not see it.
-    pub(in crate::console) fn of(
-        reading: &AccessCheckedDirectoryReader,
-        object: &DirectoryObject,
-    ) -> Option<Self> {
+    pub(in crate::console) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
         let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
         is_visible.then(|| match object.password_version {
             _ if object.text(DISABLED) == "true" => Self::Disabled,

@@ -4,10 +4,10 @@ use quorid_directory::{
     AttributeValue, DEPARTMENT, DirectoryObject, ObjectKind, SearchFilter, Time,
     WildcardTextPattern,
 };
-use quorid_service::{AccessCheckedDirectoryReader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
 use super::columns::{AccountState, ListColumn};
-use crate::console::{memberships::find_group, visit::SubmittedFormValues};
+use crate::console::{memberships::find_group, visit::FormValues};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -89,7 +89,7 @@ pub(super) struct ListQuery {
 }
 
 impl ListQuery {
-    pub(super) fn parse(parameters: &SubmittedFormValues, is_group: bool) -> Self {
+    pub(super) fn parse(parameters: &FormValues, is_group: bool) -> Self {
         let text = |name| parameters.get(name).trim().to_owned();
         Self {
             is_group,
@@ -161,10 +161,7 @@ impl ListQuery {
     }
 
     /// The conditions of the list, except for the state. `None` if there is no group of the given name.
-    pub(super) fn filter(
-        &self,
-        reading: &AccessCheckedDirectoryReader,
-    ) -> Result<Option<SearchFilter>, ServiceError> {
+    pub(super) fn filter(&self, reading: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
         let mut filter = vec![SearchFilter::Kinds(self.kinds())];
         for word in self
             .text
@@ -204,11 +201,7 @@ impl ListQuery {
     }
 
     /// Whether an object is in the wanted state. That depends on the time, so no search filter expresses it.
-    pub(super) fn has_state(
-        &self,
-        reading: &AccessCheckedDirectoryReader,
-        object: &DirectoryObject,
-    ) -> bool {
+    pub(super) fn has_state(&self, reading: &Reader, object: &DirectoryObject) -> bool {
         self.state.is_none() || self.state == AccountState::of(reading, object)
     }
 }

@@ -7,7 +7,7 @@ use quorid_directory::{
     AttributeNumber, DirectoryObject, FAMILY_NAME, GROUP_NAME, LOGIN_NAME, LoginName, MAIL,
     ObjectId, ObjectKind, SearchFilter,
 };
-use quorid_service::{AccessCheckedDirectoryReader, RunningDirectorySearch, ServiceError};
+use quorid_service::{Reader, RunningDirectorySearch, ServiceError};
 use tokio::time::Instant;
 
 use super::{columns::ListColumn, query::ListQuery};
@@ -37,7 +37,7 @@ pub(super) struct ListPosition {
 
 /// Finds up to `limit` objects of some kinds by a part of their name, the best matches first.
 pub(in crate::console) async fn by_text(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     kinds: &[ObjectKind],
     text: &str,
     limit: usize,
@@ -55,7 +55,7 @@ pub(in crate::console) async fn by_text(
 
 /// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the query.
 pub(super) async fn find(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     query: &ListQuery,
     filter: SearchFilter,
     after: Option<ListPosition>,
@@ -83,7 +83,7 @@ pub(super) async fn find(
 }
 
 struct ListScan<'a> {
-    reading: &'a AccessCheckedDirectoryReader,
+    reading: &'a Reader,
     query: &'a ListQuery,
     search: RunningDirectorySearch,
     limit: usize,

@@ -3,26 +3,21 @@
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEditAction, AttributeValue, AttributeValuesEdit, DISABLED, DirectoryObject,
-    GroupMemberEdits, ObjectKind, ObjectSelector, Role,
+    AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
+    ObjectKind, ObjectSelector, Role,
 };
 use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
-use quorid_service::{
-    AccessCheckedDirectoryReader, ObjectChangeRequest, ObjectDeletionRequest, ServiceError,
-};
+use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
 use tokio::time::Instant;
 
 use super::{PAGE, query::ListQuery, scan};
 use crate::console::{
-    WebConsoleResponse, fields,
+    Reply, fields,
     memberships::find_group,
-    page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        WebConsolePage,
-    },
+    page::{FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
     problem,
     suggestions::SuggestionKind,
-    visit::{LoggedInConsoleRequest, SubmittedFormValues},
+    visit::{FormValues, Visit},
 };
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.
@@ -94,17 +89,12 @@ pub(super) fn form(query: &ListQuery) -> PageForm {
 }
 
 /// Executes the action of the form. A deletion, and a change of accounts that the visitor has not seen, are shown first.
-pub(in crate::console) async fn act(
-    visit: &LoggedInConsoleRequest,
-) -> Result<WebConsoleResponse, ServiceError> {
+pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
     let form = &visit.form;
-    let query = ListQuery::parse(
-        &SubmittedFormValues::parse(form.get("list").as_bytes()),
-        false,
-    );
-    let page = WebConsolePage::new("Selected accounts").link("Back to the list", query.url(&[]));
-    let refuse = |page: WebConsolePage, status, why: &str| {
-        Ok(WebConsoleResponse::Page(
+    let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), false);
+    let page = Page::new("Selected accounts").link("Back to the list", query.url(&[]));
+    let refuse = |page: Page, status, why: &str| {
+        Ok(Reply::Page(
             page.error(status, format!("Nothing was changed: {why}.")),
         ))
     };
@@ -142,14 +132,14 @@ pub(in crate::console) async fn act(
         return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, why);
     }
     if action == SelectionAction::Export {
-        return Ok(WebConsoleResponse::Csv {
+        return Ok(Reply::Csv {
             name: "accounts.csv",
             content: export(&reading, &accounts).await?,
         });
     }
     drop(reading);
     if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
-        return Ok(WebConsoleResponse::Page(
+        return Ok(Reply::Page(
             page.section(confirmation(form, action, &accounts)),
         ));
     }
@@ -159,12 +149,12 @@ pub(in crate::console) async fn act(
             Err(error) if problem::is_session_ended(&error) => return Err(error),
             Err(error) => {
                 let page = page.error(problem::status(&error), problem::text(&error));
-                return Ok(WebConsoleResponse::Page(page));
+                return Ok(Reply::Page(page));
             }
         },
         None => change_each(visit, action, &accounts).await,
     };
-    Ok(WebConsoleResponse::Page(outcome(
+    Ok(Reply::Page(outcome(
         page,
         action,
         accounts.len(),
@@ -173,10 +163,7 @@ pub(in crate::console) async fn act(
 }
 
 /// The accounts whose ids the form has. Those that were deleted meanwhile are missing.
-fn selected(
-    reading: &AccessCheckedDirectoryReader,
-    form: &SubmittedFormValues,
-) -> Result<Vec<DirectoryObject>, ServiceError> {
+fn selected(reading: &Reader, form: &FormValues) -> Result<Vec<DirectoryObject>, ServiceError> {
     let ids = form
         .all("id")
         .flat_map(|ids| ids.split(' '))
@@ -188,7 +175,7 @@ fn selected(
 }
 
 async fn all_matching(
-    reading: &AccessCheckedDirectoryReader,
+    reading: &Reader,
     query: &ListQuery,
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let query = ListQuery {
@@ -208,7 +195,7 @@ async fn all_matching(
 /// Creates the section that names the accounts of an action. Its form has their ids, so that accounts which match only
 /// later are not affected.
 fn confirmation(
-    form: &SubmittedFormValues,
+    form: &FormValues,
     action: SelectionAction,
     accounts: &[DirectoryObject],
 ) -> PageSection {
@@ -246,7 +233,7 @@ fn confirmation(
 }
 
 async fn add_to_group(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     group: &DirectoryObject,
     accounts: &[DirectoryObject],
 ) -> Result<(), ServiceError> {
@@ -257,9 +244,9 @@ async fn add_to_group(
             .collect(),
         remove: Vec::new(),
     };
-    let change = ObjectChangeRequest {
+    let change = ChangeRequest {
         members: Some(members),
-        ..ObjectChangeRequest::new(ObjectSelector::GroupId(group.id), Vec::new())
+        ..ChangeRequest::new(ObjectSelector::GroupId(group.id), Vec::new())
     };
     visit
         .service()
@@ -270,7 +257,7 @@ async fn add_to_group(
 
 /// Disables, enables or deletes each account. Returns the login names of those that stayed, with the reasons.
 async fn change_each(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     action: SelectionAction,
     accounts: &[DirectoryObject],
 ) -> Vec<[String; 2]> {
@@ -287,7 +274,7 @@ async fn change_each(
 }
 
 async fn change(
-    visit: &LoggedInConsoleRequest,
+    visit: &Visit,
     action: SelectionAction,
     account: &DirectoryObject,
 ) -> Result<(), String> {
@@ -297,7 +284,7 @@ async fn change(
     let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
     let changed = match action == SelectionAction::Delete {
         true => {
-            let removal = ObjectDeletionRequest {
+            let removal = DeleteRequest {
                 target,
                 expected_version: None,
                 current_password: None,
@@ -307,27 +294,22 @@ async fn change(
         }
         false => {
             let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
-            let edit = AttributeValuesEdit {
+            let edit = AttributeEdit {
                 attribute: DISABLED,
-                action: AttributeEditAction::Replace(vec![value]),
+                action: EditAction::Replace(vec![value]),
             };
             service
-                .modify(&visit.caller, ObjectChangeRequest::new(target, vec![edit]))
+                .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
                 .await
         }
     };
     changed.map(drop).map_err(|error| problem::text(&error))
 }
 
-fn outcome(
-    page: WebConsolePage,
-    action: SelectionAction,
-    selected: usize,
-    failures: &[[String; 2]],
-) -> WebConsolePage {
+fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
     let text = format!("{} {}.", count(selected - failures.len()), action.words().2);
     if failures.is_empty() {
-        return page.done(&text);
+        return page.with_success(&text);
     }
     let rows = failures
         .iter()
@@ -353,10 +335,7 @@ fn count(accounts: usize) -> String {
 }
 
 /// Writes accounts as CSV that spreadsheets open without running a value as a formula, and that an import reads.
-async fn export(
-    reading: &AccessCheckedDirectoryReader,
-    accounts: &[DirectoryObject],
-) -> Result<Vec<u8>, ServiceError> {
+async fn export(reading: &Reader, accounts: &[DirectoryObject]) -> Result<Vec<u8>, ServiceError> {
     const MEMORY: &str = "a vector accepts records of equal length";
     // Without a byte order mark, Excel does not read the file as UTF-8.
     let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
@@ -366,8 +345,11 @@ async fn export(
         .expect(MEMORY);
     let mut since = Instant::now();
     for account in accounts {
-        let cells = attributes(reading.schema())
-            .map(|row| Ok(with_text_mark(&fields::shown(reading, row, account)?)));
+        let cells = attributes(reading.schema()).map(|row| {
+            Ok(with_text_mark(&fields::format_values(
+                reading, row, account,
+            )?))
+        });
         let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
         let kind = if account.kind == ObjectKind::Service {
             SERVICE

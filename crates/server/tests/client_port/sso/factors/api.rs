@@ -7,7 +7,7 @@ use quorid_api::proto::{
 };
 use quorid_factors::TestAuthenticator;
 use quorid_outbound::mail::MailTlsMode;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::Code;
 
 use super::{
@@ -153,7 +153,7 @@ async fn a_reset_is_valid_if_its_mail_is_refused_and_says_why() {
 
 #[tokio::test]
 async fn an_open_directory_neither_lists_nor_resets_factors_without_a_login() {
-    let server = TestServer::start(AnonymousAccessMode::Open).await;
+    let server = TestServer::start(AccessMode::Open).await;
     create_ana(&server).await;
     let mut client = FactorsClient::new(server.connect_without_certificate().await);
     let (listed, _) = refusal(client.list_factors(list_request()).await);

@@ -6,7 +6,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::FeatureLevel;
 use quorid_factors::TestAuthenticator;
-use quorid_runtime::access::AnonymousAccessMode;
+use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
 use super::{LOGIN, add_passkey};
@@ -69,7 +69,7 @@ async fn assert_refused(testbed: &SsoTestbed, name: &str) {
 
 #[tokio::test]
 async fn an_account_of_a_stranger_opens_apps_only_without_his_factors_and_password() {
-    let testbed = with_strangers(TestServer::start(AnonymousAccessMode::Open).await).await;
+    let testbed = with_strangers(TestServer::start(AccessMode::Open).await).await;
     let mut browser = testbed.browser();
     browser.log_in(LOGIN, "ben").await;
     add_passkey(&mut browser, &mut TestAuthenticator::new([1; 32])).await;
@@ -95,6 +95,6 @@ async fn an_account_of_a_stranger_opens_apps_only_without_his_factors_and_passwo
 
 #[tokio::test]
 async fn accounts_of_strangers_are_refused_below_level_13_too() {
-    let [server] = start_servers(AnonymousAccessMode::Open, |_| {}, FeatureLevel(12)).await;
+    let [server] = start_servers(AccessMode::Open, |_| {}, FeatureLevel(12)).await;
     with_strangers(server).await;
 }
