@@ -9,28 +9,19 @@
 
 use std::{
     collections::BTreeMap,
-    io,
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use bytes::Bytes;
 use futures_util::future::join_all;
-use http::{Request, StatusCode, Uri, header};
-use http_body_util::Full;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use http::{Request, StatusCode, header};
 use quorid_directory::{LogoutNotice, ObjectId, TokenId};
-use quorid_runtime::seams::Network;
+use quorid_runtime::http_client::{Client, Error};
 use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
-use rustls::ClientConfig;
-use rustls_pki_types::ServerName;
 use tokio::{
     task::{JoinSet, yield_now},
-    time::{sleep, timeout},
+    time::sleep,
 };
-use tokio_rustls::TlsConnector;
-use tokio_util::either::Either;
 use tracing::{info, warn};
 
 /// Interval at which the leader checks for new logout notices to send to apps.
@@ -53,25 +44,8 @@ pub struct LogoutNoticeSender {
     /// Service layer, from which pending logout notices are read. The sending task ends when it is
     /// dropped.
     pub service: Weak<DirectoryService>,
-    /// Network through which logout notices are sent to apps.
-    pub network: Arc<dyn Network>,
-    /// TLS configuration that trusts the authorities of the operating system and of the cluster.
-    pub tls: Arc<ClientConfig>,
-}
-
-/// Reason why a logout notice was not delivered to an app.
-#[derive(Debug, thiserror::Error)]
-enum LogoutNoticeDeliveryError {
-    #[error("its address is not valid")]
-    Address,
-    #[error("{0}")]
-    Connection(#[from] io::Error),
-    #[error("{0}")]
-    Http(#[from] hyper::Error),
-    #[error("it answered {0}")]
-    Refused(StatusCode),
-    #[error("it did not answer within {} s", ANSWER_TIMEOUT.as_secs())]
-    TimedOut,
+    /// Client that trusts the authorities of the operating system and of the cluster.
+    pub client: Client,
 }
 
 /// Session and app of a notice.
@@ -196,17 +170,11 @@ impl LogoutNoticeSender {
         &self,
         service: &DirectoryService,
         notices: &[LogoutNotice],
-    ) -> (
-        Vec<Key>,
-        Option<(SignedLogoutNotice, LogoutNoticeDeliveryError)>,
-    ) {
+    ) -> (Vec<Key>, Option<(SignedLogoutNotice, Error)>) {
         let sending = notices.iter().map(|notice| async {
             let signed = service.signed_logout_notice(notice.clone()).ok()??;
-            let sent = timeout(ANSWER_TIMEOUT, self.send(&signed)).await;
-            Some((
-                signed,
-                sent.unwrap_or(Err(LogoutNoticeDeliveryError::TimedOut)),
-            ))
+            let sent = self.send(&signed).await;
+            Some((signed, sent))
         });
         let (mut done, mut failure) = (Vec::new(), None);
         for (it, sent) in join_all(sending).await.into_iter().flatten() {
@@ -221,7 +189,7 @@ impl LogoutNoticeSender {
                 }
                 // The app rejects the notice, for example for an unknown session. One that has cached the former keys
                 // will accept it later.
-                Err(error @ LogoutNoticeDeliveryError::Refused(StatusCode::BAD_REQUEST))
+                Err(error @ Error::Refused(StatusCode::BAD_REQUEST))
                     if !service.has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
                 {
                     warn_not_told(&it, &error, 1);
@@ -233,46 +201,13 @@ impl LogoutNoticeSender {
         (done, failure)
     }
 
-    async fn send(&self, notice: &SignedLogoutNotice) -> Result<(), LogoutNoticeDeliveryError> {
-        let address: Uri = notice
-            .address
-            .parse()
-            .map_err(|_| LogoutNoticeDeliveryError::Address)?;
-        let host = address.host().ok_or(LogoutNoticeDeliveryError::Address)?;
-        let has_tls = address.scheme_str() == Some("https");
-        let port = address.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
-        let stream = self.network.connect(&format!("{host}:{port}")).await?;
-        let stream = match has_tls {
-            true => {
-                let name = host.trim_matches(['[', ']']).to_owned();
-                let name =
-                    ServerName::try_from(name).map_err(|_| LogoutNoticeDeliveryError::Address)?;
-                let connector = TlsConnector::from(Arc::clone(&self.tls));
-                Either::Left(connector.connect(name, stream).await?)
-            }
-            false => Either::Right(stream),
-        };
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    async fn send(&self, notice: &SignedLogoutNotice) -> Result<(), Error> {
+        let head = Request::post(&notice.address)
+            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         // A JWT contains only URL-safe characters, so it needs no form encoding.
         let form = format!("logout_token={}", notice.token);
-        let path = address.path_and_query().map_or("/", |it| it.as_str());
-        let authority = address.authority().map_or(host, |it| it.as_str());
-        let request = Request::post(path)
-            .header(header::HOST, authority)
-            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(Full::new(Bytes::from(form)))
-            .map_err(|_| LogoutNoticeDeliveryError::Address)?;
-        let answer = sender.send_request(request);
-        let mut answer = std::pin::pin!(answer);
-        let answer = tokio::select! {
-            answer = &mut answer => answer?,
-            // The app may close the connection right after its response, which is then still read.
-            _ = connection => answer.await?,
-        };
-        match answer.status() {
-            status if status.is_success() => Ok(()),
-            status => Err(LogoutNoticeDeliveryError::Refused(status)),
-        }
+        let client = self.client.clone().with_timeout(ANSWER_TIMEOUT);
+        client.send(head, form.into()).await.map(drop)
     }
 }
 
@@ -297,7 +232,7 @@ async fn next_rounds(
     Ok(rounds)
 }
 
-fn warn_not_told(notice: &SignedLogoutNotice, error: &LogoutNoticeDeliveryError, given_up: usize) {
+fn warn_not_told(notice: &SignedLogoutNotice, error: &Error, given_up: usize) {
     let (app, address) = (&notice.client_id, &notice.address);
     let next = if given_up == 0 {
         "trying again"

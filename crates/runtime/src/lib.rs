@@ -1,4 +1,5 @@
-//! The base of a Quorid server: clock, randomness, network and threads, fair scheduling, traces and the audit log.
+//! The base of a Quorid server: clock, randomness, network and threads, fair scheduling, the HTTP client, traces and
+//! the audit log.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -9,6 +10,7 @@ pub mod build;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod hex;
+pub mod http_client;
 pub mod revoked;
 pub mod seams;
 pub mod source;

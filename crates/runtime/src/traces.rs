@@ -30,7 +30,10 @@ pub use self::{
     export::{InvalidCollectorAddress, TraceCollectorAddress},
     parent::ParentSpanContext,
 };
-use crate::seams::{Clock, RandomByteSource, Seams};
+use crate::{
+    http_client::Client,
+    seams::{Clock, RandomByteSource, Seams},
+};
 
 /// Protobuf messages of OpenTelemetry, for sending traces.
 pub mod proto {
@@ -113,7 +116,7 @@ impl RequestTracer {
         let exporter = TraceExporter {
             collector: settings.collector,
             server: server.to_owned(),
-            network: Arc::clone(&outside.network),
+            client: Client::new(Arc::clone(&outside.network), None),
             lost: lost.clone(),
         };
         // The task that sends traces runs on a thread for client connections, so that it does not

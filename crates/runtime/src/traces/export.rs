@@ -1,13 +1,10 @@
 //! Sends request traces to an OpenTelemetry collector in batches, by OTLP over HTTP, which all
 //! collectors accept.
 
-use std::{fmt, pin::pin, str::FromStr, sync::Arc, time::Duration};
+use std::{fmt, str::FromStr, time::Duration};
 
 use bytes::Bytes;
-use http::{Request, StatusCode, Uri, header};
-use http_body_util::Full;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use http::{Request, Uri, header};
 use prometheus::IntCounter;
 use prost::Message as _;
 use tokio::{
@@ -24,7 +21,10 @@ use super::{
         Status, any_value::Value, span::Kind, status,
     },
 };
-use crate::{build, seams::Network};
+use crate::{
+    build,
+    http_client::{Client, Error},
+};
 
 /// Maximum time that a request trace waits for others in the same batch.
 const GATHER: Duration = Duration::from_millis(500);
@@ -80,21 +80,8 @@ impl fmt::Display for TraceCollectorAddress {
 pub(super) struct TraceExporter {
     pub(super) collector: TraceCollectorAddress,
     pub(super) server: String,
-    pub(super) network: Arc<dyn Network>,
+    pub(super) client: Client,
     pub(super) lost: IntCounter,
-}
-
-/// Reason why a batch of traces could not be sent to the collector.
-#[derive(Debug, thiserror::Error)]
-enum TraceExportError {
-    #[error("cannot connect: {0}")]
-    Connect(#[from] std::io::Error),
-    #[error("cannot send: {0}")]
-    Send(#[from] hyper::Error),
-    #[error("it answered {0}")]
-    Refused(StatusCode),
-    #[error("no answer within {} s", PATIENCE.as_secs())]
-    TimedOut,
 }
 
 impl TraceExporter {
@@ -114,7 +101,7 @@ impl TraceExporter {
             let traces = batch.len();
             let body = Bytes::from(self.encode(batch.drain(..)));
             let sent = timeout(PATIENCE, self.send_with_retry(body)).await;
-            let sent = sent.unwrap_or(Err(TraceExportError::TimedOut));
+            let sent = sent.unwrap_or(Err(Error::TimedOut(PATIENCE)));
             if sent.is_err() {
                 self.lost.inc_by(traces as u64);
             }
@@ -132,11 +119,9 @@ impl TraceExporter {
     }
 
     /// Sends a batch, and sends it again after a response that OTLP defines as retryable.
-    async fn send_with_retry(&self, body: Bytes) -> Result<(), TraceExportError> {
+    async fn send_with_retry(&self, body: Bytes) -> Result<(), Error> {
         match self.send(body.clone()).await {
-            Err(TraceExportError::Refused(status))
-                if matches!(status.as_u16(), 429 | 502..=504) =>
-            {
+            Err(Error::Refused(status)) if matches!(status.as_u16(), 429 | 502..=504) => {
                 sleep(RETRY_PAUSE).await;
                 self.send(body).await
             }
@@ -144,26 +129,10 @@ impl TraceExporter {
         }
     }
 
-    async fn send(&self, body: Bytes) -> Result<(), TraceExportError> {
-        let collector = &self.collector;
-        let stream = self.network.connect(&collector.address).await?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        let request = Request::post(format!("{}/v1/traces", collector.path))
-            .header(header::HOST, &collector.address)
-            .header(header::CONTENT_TYPE, "application/x-protobuf")
-            .body(Full::new(body))
-            .expect("a path and two headers that were checked");
-        let answer = sender.send_request(request);
-        let mut answer = pin!(answer);
-        let answer = tokio::select! {
-            answer = &mut answer => answer?,
-            // The trace collector may close the connection right after its response.
-            _ = connection => answer.await?,
-        };
-        match answer.status() {
-            status if status.is_success() => Ok(()),
-            status => Err(TraceExportError::Refused(status)),
-        }
+    async fn send(&self, body: Bytes) -> Result<(), Error> {
+        let head = Request::post(format!("{}/v1/traces", self.collector))
+            .header(header::CONTENT_TYPE, "application/x-protobuf");
+        self.client.send(head, body).await.map(drop)
     }
 
     fn encode(&self, traces: impl Iterator<Item = CompletedTrace>) -> Vec<u8> {
@@ -257,6 +226,8 @@ fn attribute(key: &str, value: Value) -> KeyValue {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use parking_lot::Mutex;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -292,7 +263,7 @@ mod tests {
         TraceExporter {
             collector: format!("http://{address}").parse().expect("valid"),
             server: "n1".to_owned(),
-            network: Arc::new(TcpNetwork),
+            client: Client::new(Arc::new(TcpNetwork), None),
             lost: IntCounter::new("lost", "lost").expect("a counter"),
         }
     }

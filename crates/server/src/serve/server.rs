@@ -20,6 +20,7 @@ use quorid_outbound::{
 use quorid_passwords::HashPool;
 use quorid_runtime::{
     audit::{AuditLine, AuditLineQueue},
+    http_client,
     seams::{CallerThreadExecutor, Seams},
     traces::RequestTracer,
 };
@@ -208,8 +209,10 @@ impl RunningServer {
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
         let notices = LogoutNoticeSender {
             service: Arc::downgrade(&service),
-            network,
-            tls: tls.client_config_apps(public_authorities)?,
+            client: http_client::Client::new(
+                network,
+                Some(tls.client_config_apps(public_authorities)?),
+            ),
         };
         drop(threads.connection_runtime().spawn(notices.run()));
         if let Some(client) = mail.clone() {

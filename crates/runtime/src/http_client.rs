@@ -1,0 +1,210 @@
+//! The HTTP client for every request that a server sends to another program.
+//!
+//! Call only addresses that an operator has stored, never one from a request. The client follows no redirects. It
+//! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
+
+use std::{io, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{StatusCode, Uri, header, request};
+use http_body_util::{BodyExt as _, Full};
+use hyper::{body::Incoming, client::conn::http1};
+use hyper_util::rt::TokioIo;
+use rustls::{ClientConfig, pki_types::ServerName};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, timeout_at},
+};
+use tokio_rustls::TlsConnector;
+
+use crate::seams::{BoxedIo, Network};
+
+/// Default time limit from connecting to the last byte of the response.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// HTTP/1.1 client that opens a connection for each request.
+#[derive(Clone)]
+pub struct Client {
+    network: Arc<dyn Network>,
+    tls: Option<Arc<ClientConfig>>,
+    timeout: Duration,
+}
+
+/// Successful response, whose body is read on demand. Dropping it closes the connection.
+pub struct Response {
+    body: Incoming,
+    started: Instant,
+    timeout: Duration,
+    _connection: JoinSet<hyper::Result<()>>,
+}
+
+/// Reason why a request has failed. The texts follow the name of the other program.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The URL has no host, or needs TLS that the client lacks.
+    #[error("its address is not valid")]
+    Address,
+    /// The connection or its TLS handshake failed.
+    #[error("cannot connect: {0}")]
+    Connect(#[from] io::Error),
+    /// The connection broke, or the response is not HTTP.
+    #[error("{0}")]
+    Http(#[from] hyper::Error),
+    /// The status is not 2xx.
+    #[error("it answered {0}")]
+    Refused(StatusCode),
+    /// The time limit has passed.
+    #[error("it did not answer within {} s", .0.as_secs())]
+    TimedOut(Duration),
+    /// The body exceeds the limit.
+    #[error("its answer has more than {BODY_BYTES_MAX} bytes")]
+    TooLarge,
+}
+
+impl Client {
+    /// Creates a client. Without `tls`, which names the trusted authorities, it refuses `https` URLs.
+    #[must_use]
+    pub fn new(network: Arc<dyn Network>, tls: Option<Arc<ClientConfig>>) -> Self {
+        Self {
+            network,
+            tls,
+            timeout: TIMEOUT,
+        }
+    }
+
+    /// Sets the time limit of each request.
+    #[must_use]
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Sends a request with an absolute URL, and waits for the head of the response.
+    pub async fn send(&self, head: request::Builder, body: Bytes) -> Result<Response, Error> {
+        let url = head.uri_ref().ok_or(Error::Address)?.clone();
+        let request = head
+            .uri(url.path_and_query().map_or("/", |it| it.as_str()))
+            .header(
+                header::HOST,
+                url.authority().ok_or(Error::Address)?.as_str(),
+            )
+            .body(Full::new(body))
+            .map_err(|_| Error::Address)?;
+        let (started, timeout) = (Instant::now(), self.timeout);
+        let mut task = JoinSet::new();
+        let exchange = async {
+            let stream = TokioIo::new(self.connect(&url).await?);
+            let (mut sender, connection) = http1::handshake(stream).await?;
+            let response = sender.send_request(request);
+            task.spawn(connection);
+            Ok::<_, Error>(response.await?)
+        };
+        let response = timeout_at(started + timeout, exchange).await;
+        let response = response.map_err(|_| Error::TimedOut(timeout))??;
+        if !response.status().is_success() {
+            return Err(Error::Refused(response.status()));
+        }
+        Ok(Response {
+            body: response.into_body(),
+            started,
+            timeout,
+            _connection: task,
+        })
+    }
+
+    async fn connect(&self, url: &Uri) -> Result<BoxedIo, Error> {
+        let host = url.host().ok_or(Error::Address)?;
+        let has_tls = url.scheme_str() == Some("https");
+        let port = url.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
+        let stream = self.network.connect(&format!("{host}:{port}")).await?;
+        if !has_tls {
+            return Ok(stream);
+        }
+        let name = host.trim_matches(['[', ']']).to_owned();
+        let name = ServerName::try_from(name).map_err(|_| Error::Address)?;
+        let connector = TlsConnector::from(self.tls.clone().ok_or(Error::Address)?);
+        Ok(Box::new(connector.connect(name, stream).await?))
+    }
+}
+
+impl Response {
+    /// Reads the body, up to 1 MiB.
+    pub async fn bytes(mut self) -> Result<Vec<u8>, Error> {
+        let mut bytes = Vec::new();
+        loop {
+            let frame = timeout_at(self.started + self.timeout, self.body.frame()).await;
+            let Some(frame) = frame.map_err(|_| Error::TimedOut(self.timeout))? else {
+                return Ok(bytes);
+            };
+            bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            if bytes.len() > BODY_BYTES_MAX {
+                return Err(Error::TooLarge);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http::Request;
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::TcpListener,
+    };
+
+    use super::*;
+    use crate::seams::TcpNetwork;
+
+    /// Gets a page from a server that sends `response` and keeps the connection open.
+    async fn get(scheme: &str, response: String, timeout: Duration) -> Result<Vec<u8>, Error> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await?;
+            let mut request = Vec::new();
+            while !request.ends_with(b"\r\n\r\n") {
+                request.push(stream.read_u8().await?);
+            }
+            let expected = format!("GET /a?b HTTP/1.1\r\nhost: {address}\r\n\r\n");
+            assert_eq!(request, expected.as_bytes());
+            stream.write_all(response.as_bytes()).await?;
+            stream.read_u8().await
+        });
+        let client = Client::new(Arc::new(TcpNetwork), None).with_timeout(timeout);
+        let head = Request::get(format!("{scheme}://{address}/a?b"));
+        client.send(head, Bytes::new()).await?.bytes().await
+    }
+
+    fn ok(announced: usize, sent: usize) -> String {
+        format!("HTTP/1.1 200 OK\r\nContent-Length: {announced}\r\n\r\n") + &"x".repeat(sent)
+    }
+
+    #[tokio::test]
+    async fn a_body_is_read_up_to_the_limit() {
+        let max = BODY_BYTES_MAX;
+        assert_eq!(get("http", ok(max, max), TIMEOUT).await.unwrap().len(), max);
+        let larger = get("http", ok(max + 1, max + 1), TIMEOUT).await;
+        assert!(matches!(larger, Err(Error::TooLarge)));
+    }
+
+    #[tokio::test]
+    async fn a_redirect_is_not_followed() {
+        let response = "HTTP/1.1 302 Found\r\nLocation: /c\r\n\r\n".to_owned();
+        let result = get("http", response, TIMEOUT).await;
+        assert!(matches!(result, Err(Error::Refused(StatusCode::FOUND))));
+    }
+
+    #[tokio::test]
+    async fn the_time_limit_covers_head_and_body() {
+        for response in [String::new(), ok(2, 1)] {
+            let result = get("http", response, Duration::from_millis(100)).await;
+            assert!(matches!(result, Err(Error::TimedOut(_))), "{result:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn https_does_not_fall_back_to_plain_text() {
+        let result = get("https", ok(1, 1), TIMEOUT).await;
+        assert!(matches!(result, Err(Error::Address)), "{result:?}");
+    }
+}
