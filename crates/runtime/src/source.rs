@@ -6,6 +6,8 @@ use std::{
     str::FromStr,
 };
 
+use ipnet::IpNet;
+
 /// Prefix length of the IPv6 network that providers assign to one customer. The customer can use
 /// every address in that network.
 const CUSTOMER_BITS: u8 = 64;
@@ -26,17 +28,14 @@ impl SourceAddress {
     pub fn of(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             address @ IpAddr::V4(_) => address,
-            address @ IpAddr::V6(_) => masked(address, CUSTOMER_BITS),
+            address @ IpAddr::V6(_) => customer(address),
         })
     }
 }
 
 /// IP network in CIDR notation, such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct IpNetwork {
-    first: IpAddr,
-    bits: u8,
-}
+pub struct IpNetwork(IpNet);
 
 impl IpNetwork {
     /// Returns true if the network contains the client address.
@@ -44,34 +43,21 @@ impl IpNetwork {
     pub fn has(&self, source: SourceAddress) -> bool {
         // An IPv6 network that is smaller than `/64` counts as the whole `/64` network, because the
         // addresses in it are not distinguished.
-        let bits = match self.first {
-            IpAddr::V4(_) => self.bits,
-            IpAddr::V6(_) => self.bits.min(CUSTOMER_BITS),
-        };
-        source.0.is_ipv4() == self.first.is_ipv4()
-            && masked(source.0, bits) == masked(self.first, bits)
+        let first = self.0.network();
+        self.0.contains(&source.0) || (first.is_ipv6() && customer(first) == source.0)
     }
 
     /// Returns true if the network contains exactly this address. Unlike [`has`](Self::has), it
     /// distinguishes the addresses in a `/64` network, to decide which machine is trusted.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
-        let address = address.to_canonical();
-        address.is_ipv4() == self.first.is_ipv4() && masked(address, self.bits) == self.first
+        self.0.contains(&address.to_canonical())
     }
 }
 
-fn masked(address: IpAddr, bits: u8) -> IpAddr {
-    match address {
-        IpAddr::V4(address) => {
-            let mask = u32::MAX.checked_shl(32 - u32::from(bits)).unwrap_or(0);
-            IpAddr::V4((address.to_bits() & mask).into())
-        }
-        IpAddr::V6(address) => {
-            let mask = u128::MAX.checked_shl(128 - u32::from(bits)).unwrap_or(0);
-            IpAddr::V6((address.to_bits() & mask).into())
-        }
-    }
+/// First address of the customer's network to which an IPv6 address belongs.
+fn customer(address: IpAddr) -> IpAddr {
+    IpNet::new_assert(address, CUSTOMER_BITS).network()
 }
 
 /// Error for a text that is not an IP network.
@@ -93,24 +79,21 @@ impl FromStr for IpNetwork {
             None => (text, None),
         };
         let first: IpAddr = address.parse().map_err(|_: AddrParseError| invalid())?;
-        let most = match first {
-            IpAddr::V4(_) => 32,
-            IpAddr::V6(_) => 128,
+        let network = match bits {
+            Some(bits) => bits
+                .parse()
+                .ok()
+                .and_then(|bits| IpNet::new(first, bits).ok()),
+            None => Some(first.into()),
         };
-        let bits = match bits {
-            Some(bits) => bits.parse().map_err(|_| invalid())?,
-            None => most,
-        };
-        if bits > most || masked(first, bits) != first {
-            return Err(invalid());
-        }
-        Ok(Self { first, bits })
+        let network = network.filter(|it| it.network() == first);
+        network.map(Self).ok_or_else(invalid)
     }
 }
 
 impl fmt::Display for IpNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.first, self.bits)
+        self.0.fmt(f)
     }
 }
 

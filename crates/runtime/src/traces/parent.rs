@@ -3,6 +3,8 @@
 
 use std::str::FromStr;
 
+use data_encoding::HEXLOWER;
+
 /// Id of a request trace. The bytes are never all zeros.
 pub(super) type TraceId = [u8; 16];
 /// Id of a span, which is one part of a trace. The bytes are never all zeros.
@@ -45,15 +47,10 @@ impl FromStr for ParentSpanContext {
 }
 
 fn hexadecimal<const N: usize>(text: &str) -> Result<[u8; N], InvalidTraceparentHeader> {
-    let lower = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-    if text.len() != 2 * N || !text.as_bytes().iter().all(lower) {
-        return Err(InvalidTraceparentHeader);
-    }
-    let mut bytes = [0; N];
-    for (byte, at) in bytes.iter_mut().zip((0..).step_by(2)) {
-        *byte = u8::from_str_radix(&text[at..at + 2], 16).map_err(|_| InvalidTraceparentHeader)?;
-    }
-    Ok(bytes)
+    let bytes = HEXLOWER.decode(text.as_bytes()).ok();
+    bytes
+        .and_then(|it| it.try_into().ok())
+        .ok_or(InvalidTraceparentHeader)
 }
 
 #[cfg(test)]
