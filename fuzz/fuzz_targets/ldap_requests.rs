@@ -1,7 +1,7 @@
-//! Fuzz target `ldap_requests`. Its checks and initial inputs are in `quorid_server::fuzzing::ldap_requests`.
+//! Fuzz target `ldap_requests`. Its checks and initial inputs are in `quorid_ldap::fuzzing`.
 #![no_main]
 
-use quorid_server::fuzzing::ldap_requests::{check, seeds};
+use quorid_ldap::fuzzing::{check, seeds};
 
 libfuzzer_sys::fuzz_target!(
     init: quorid_fuzz::write_seeds(seeds),

@@ -1,7 +1,7 @@
-//! Fuzz target `peer_messages`. Its checks and initial inputs are in `quorid_server::fuzzing::peer_messages`.
+//! Fuzz target `peer_messages`. Its checks and initial inputs are in `quorid_node::fuzzing::peer_messages`.
 #![no_main]
 
-use quorid_server::fuzzing::peer_messages::{check, seeds};
+use quorid_node::fuzzing::peer_messages::{check, seeds};
 
 libfuzzer_sys::fuzz_target!(
     init: quorid_fuzz::write_seeds(seeds),

@@ -1,7 +1,7 @@
-//! Fuzz target `snapshots`. Its checks and initial inputs are in `quorid_server::fuzzing::snapshots`.
+//! Fuzz target `snapshots`. Its checks and initial inputs are in `quorid_node::fuzzing::snapshots`.
 #![no_main]
 
-use quorid_server::fuzzing::snapshots::{check, seeds};
+use quorid_node::fuzzing::snapshots::{check, seeds};
 
 libfuzzer_sys::fuzz_target!(
     init: quorid_fuzz::write_seeds(seeds),

@@ -1,11 +1,8 @@
 //! Fuzz targets for the files and options that the command line reads, and for servers' answers that it shows. Tests
-//! replay the inputs that the fuzzer has found. `quorid_server::fuzzing` explains what a target is.
+//! replay the inputs that the fuzzer has found. `quorid_corpus` explains what a target is.
 
 pub use crate::import::fuzzing as import_files;
 pub mod invitations;
 pub mod names;
 pub mod operator_files;
 pub mod server_answers;
-
-#[cfg(test)]
-mod corpus;

@@ -25,6 +25,7 @@ mod invitation;
 mod last_login;
 mod level;
 mod members;
+#[cfg(feature = "model")]
 mod memory;
 mod model;
 mod name;
@@ -86,6 +87,7 @@ pub use invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation};
 pub use last_login::should_store_login;
 pub use level::FeatureLevel;
 pub use members::{DirectoryLimit, GroupMembership, all_groups_of};
+#[cfg(feature = "model")]
 pub use memory::MemoryState;
 pub use model::{
     ChangeAuthor, ChangeMetadata, ClientAddress, CommonName, InvalidClientAddress,

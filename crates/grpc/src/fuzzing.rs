@@ -14,11 +14,11 @@ use quorid_api::proto::{
     ReadOptions, RemoveServerRequest, ReplaceServerRequest, RevokeTokensRequest,
     TransferLeadershipRequest, UpdateAccountRequest, exchange_request::Request as Asked,
 };
+use quorid_corpus::seed;
 use quorid_directory::{
     ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, MemoryState, ObjectId,
     ObjectKind, ObjectSelector, Revision, Schema, Time,
 };
-use quorid_runtime::fuzzing::seed;
 use quorid_service::{ObjectHistoryCursor, PasswordChange};
 use tonic::Status;
 use tonic_types::StatusExt as _;
@@ -500,4 +500,9 @@ fn of_servers() -> [Vec<u8>; 6] {
         seed(10, &get),
         seed(21, &moved),
     ]
+}
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("client_requests", check, seeds);
 }

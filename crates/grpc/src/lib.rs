@@ -12,7 +12,7 @@ mod convert;
 mod deleted;
 pub mod errors;
 mod factors;
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod groups;
 mod health;

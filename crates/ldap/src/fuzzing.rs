@@ -313,3 +313,8 @@ mod tests {
         assert_eq!(read, 9);
     }
 }
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("ldap_requests", check, seeds);
+}

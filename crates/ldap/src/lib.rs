@@ -12,7 +12,7 @@ mod controls;
 mod entry;
 mod filter;
 mod filter_limits;
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod matched;
 mod member_changes;

@@ -21,7 +21,7 @@ use std::{
 
 use tokio::sync::watch;
 
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub use self::http::fuzzing;
 use quorid_runtime::revoked::{Issuance, RevocationList};
 

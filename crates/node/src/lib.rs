@@ -20,7 +20,7 @@ mod disk_space;
 mod divergence;
 mod engine_ticks;
 mod fetch_state;
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod greetings;
 mod joint_consensus;

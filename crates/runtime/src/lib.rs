@@ -7,8 +7,6 @@ pub mod access;
 pub mod atomic_file;
 pub mod audit;
 pub mod build;
-#[cfg(feature = "fuzzing")]
-pub mod fuzzing;
 pub mod hex;
 pub mod http_client;
 pub mod revoked;

@@ -154,3 +154,8 @@ mod tests {
         }
     }
 }
+
+#[test]
+fn the_seeds_pass() {
+    seeds().iter().for_each(|seed| check(seed));
+}

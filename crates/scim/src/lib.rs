@@ -15,7 +15,7 @@ mod draft;
 mod entry;
 mod errors;
 mod filter;
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod members;
 mod query;

@@ -6,7 +6,7 @@
 //! the file too. The format is described in docs/decisions/backups.md.
 
 mod encryption;
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod reader;
 mod writer;

@@ -9,8 +9,6 @@ pub mod backup;
 pub mod check;
 pub mod config;
 pub mod first_server;
-#[cfg(feature = "fuzzing")]
-pub mod fuzzing;
 pub mod logging;
 pub mod recover;
 pub mod restore;

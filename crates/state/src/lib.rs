@@ -7,6 +7,7 @@
 mod change;
 mod codec;
 mod command;
+#[cfg(any(test, feature = "model"))]
 mod difference;
 mod dry_run;
 mod expirations;
@@ -54,7 +55,7 @@ use quorid_storage::{
 };
 use tokio::sync::watch;
 
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 
 pub use command::{PartlyDecodedLogCommand, decode_command, encode_command};

@@ -8,10 +8,10 @@ use quorid_api::proto::{
     Invitation, InvitedAnswer, InvitedRequest, SharedSettings, invitation::Invited,
     invited_answer::Refusal,
 };
+use quorid_corpus::seed;
 use quorid_net::certs::{
     self, AUTHORITY_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, facts,
 };
-use quorid_runtime::fuzzing::seed;
 use quorid_server::config::{self, ValidatedServerConfig};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tempfile::TempDir;
@@ -174,4 +174,9 @@ pub fn seeds() -> Vec<Vec<u8>> {
         seed(3, &answer),
         seed(4, &shared),
     ]
+}
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("invitations", check, seeds);
 }

@@ -178,3 +178,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
     );
     seeds
 }
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("names", check, seeds);
+}

@@ -254,3 +254,8 @@ const IDENTITY: &str = r#"{
   "name": "s1",
   "formed": true
 }"#;
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("operator_files", check, seeds);
+}

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use prost::{DecodeError, Message as _};
 use quorid_api::{Account, ClusterView, ServerStatus, fuzzing as client, proto::ReferencedAccount};
+use quorid_corpus::{seed, sequence};
 use quorid_directory::Schema;
 use quorid_lab::terminal::acts_on_terminals;
-use quorid_runtime::fuzzing::{seed, sequence};
 use serde::Serialize;
 
 use crate::{
@@ -168,4 +168,9 @@ pub fn seeds() -> Vec<Vec<u8>> {
     };
     seeds.push(seed(3, &account));
     seeds
+}
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("server_answers", check, seeds);
 }

@@ -201,3 +201,8 @@ nonsense
         seed(2, LDIF),
     ]
 }
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("import_files", check, seeds);
+}

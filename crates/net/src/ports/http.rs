@@ -25,7 +25,7 @@ use tokio::{
 use tower::{ServiceExt as _, util::Oneshot};
 use tracing::debug;
 
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub use self::forwarded::fuzzing;
 use quorid_runtime::source::SourceAddress;
 

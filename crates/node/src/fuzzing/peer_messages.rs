@@ -6,12 +6,12 @@ use std::{collections::BTreeMap, time::Duration};
 use bytes::Bytes;
 use openraft::{EntryPayload, entry::RaftEntry as _, raft::StreamAppendError};
 use prost::{DecodeError, Message as _};
+use quorid_corpus::seed;
 use quorid_directory::{
     AttributeEdit, Command, FeatureLevel, LoginName, MemoryState, ObjectId, ObjectKind, Operation,
     RealName, Revision, Time,
 };
 use quorid_net::named_server::NamedServer;
-use quorid_runtime::fuzzing::seed;
 use quorid_state::{
     PartlyDecodedLogCommand, decode_reply, encode_command, encode_reply, fuzzing::log_entries,
 };
@@ -362,4 +362,9 @@ pub(super) fn snapshot_head_of(vote: RaftVote, last: RaftLogId) -> proto::Snapsh
         format_version: ROW_FORMATS.newest,
         level: FeatureLevel::SUPPORTED.0,
     }
+}
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("peer_messages", check, seeds);
 }

@@ -6,11 +6,12 @@ use std::{cell::Cell, sync::Arc};
 use futures_util::FutureExt as _;
 use openraft::storage::RaftStateMachine as _;
 use prost::Message as _;
+use quorid_corpus::sequence;
 use quorid_directory::{
     AttributeEdit, Command, DirectoryObject, FeatureLevel, GroupMemberEdits, GroupName, HashChange,
     LoginName, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, RealName,
 };
-use quorid_runtime::{fuzzing::sequence, seams::CallerThreadExecutor};
+use quorid_runtime::seams::CallerThreadExecutor;
 use quorid_state::{
     DirectoryStore, SearchCandidateSource, SearchPageLimits, encode_command,
     fuzzing::{add_rows, log_entries::command},
@@ -359,4 +360,9 @@ fn sent(mut reader: SnapshotReader) -> Vec<u8> {
         .into_iter()
         .flat_map(|part| SnapshotPart { part: Some(part) }.encode_length_delimited_to_vec())
         .collect()
+}
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("snapshots", check, seeds);
 }

@@ -116,3 +116,8 @@ fn content_of(state: &DirectoryStore) -> Vec<u8> {
     });
     parts.collect::<Vec<_>>().concat()
 }
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("backups", check, seeds);
+}

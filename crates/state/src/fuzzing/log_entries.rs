@@ -187,3 +187,8 @@ pub fn command(number: u64, operation: Operation) -> Command {
         operation,
     }
 }
+
+#[test]
+fn the_corpus_passes() {
+    quorid_corpus::replay("log_entries", check, seeds);
+}

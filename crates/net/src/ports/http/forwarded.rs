@@ -178,10 +178,6 @@ fn unquoted(text: &str) -> Option<(String, &str)> {
 
 /// Fuzz target for headers that a client sends and to which a trusted proxy appends its element.
 #[cfg(any(test, feature = "fuzzing"))]
-#[cfg_attr(
-    not(feature = "fuzzing"),
-    allow(dead_code, unreachable_pub, reason = "a test uses the check alone")
-)]
 pub mod fuzzing {
     use http::{HeaderMap, HeaderName, HeaderValue, header::FORWARDED};
 
