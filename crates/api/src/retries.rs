@@ -22,7 +22,7 @@ use crate::{
     config::OnDelay,
     failure::{CallTryFailure, leader_in},
     leader::{LastKnownLeaderAndTerm, LeaderFinder},
-    rpc::UnaryRpcRequest,
+    rpc::{AnyAnswer, AnyRequest, UnaryRpcRequest},
     server::ServerConnectionPool,
     session::RevisionsSeenByClient,
 };
@@ -105,6 +105,16 @@ impl RetryingRpcSender {
         message: R,
         trail: &mut FailedCallTries,
     ) -> Result<R::Answer, Error> {
+        let answer = self.retry(plan, &message, trail).await?;
+        Ok(*answer.downcast().expect("the answer to this request"))
+    }
+
+    async fn retry(
+        &self,
+        plan: &CallRoutingAndRetryPolicy,
+        message: &dyn AnyRequest,
+        trail: &mut FailedCallTries,
+    ) -> Result<AnyAnswer, Error> {
         let start = Instant::now();
         let deadline = start + plan.deadline;
         let mut news = self.finder.leadership();
@@ -147,7 +157,7 @@ impl RetryingRpcSender {
             };
 
             let until = deadline.min(Instant::now() + plan.attempt_timeout);
-            let attempt = self.try_server(plan, &server, &known, &mut news, until, message.clone());
+            let attempt = self.try_server(plan, &server, &known, &mut news, until, message);
             let failure = match attempt.await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
@@ -155,7 +165,7 @@ impl RetryingRpcSender {
             // The call's deadline may leave its last try too little time. That must not hide what the server said before.
             let is_cut_short = until == deadline && failure.obstacle() == Obstacle::Silent;
             if !(is_cut_short && trail.has_answer_of(&server)) {
-                trail.note(R::NAME, &server, &failure);
+                trail.note(message.name(), &server, &failure);
             }
             round.tried.push(server.clone());
             match failure {
@@ -204,21 +214,21 @@ impl RetryingRpcSender {
     }
 
     /// Makes one try of a call at one server.
-    async fn try_server<R: UnaryRpcRequest>(
+    async fn try_server(
         &self,
         plan: &CallRoutingAndRetryPolicy,
         server: &Arc<ServerConnectionPool>,
         known: &LastKnownLeaderAndTerm,
         news: &mut watch::Receiver<LastKnownLeaderAndTerm>,
         until: Instant,
-        message: R,
-    ) -> Result<R::Answer, CallTryFailure> {
+        message: &dyn AnyRequest,
+    ) -> Result<AnyAnswer, CallTryFailure> {
         let sent = AtomicBool::new(false);
         let since = Instant::now();
         let exchange = async {
             let connection = server.connection().await?;
             sent.store(true, Ordering::Relaxed);
-            let answered = message.ask(connection, until).await;
+            let answered = message.send(connection, until).await;
             plan.session.note(answered.revision);
             answered.result
         };

@@ -1,5 +1,8 @@
 //! The calls of the API. The type of a request identifies its call.
 
+use std::any::Any;
+
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
@@ -33,7 +36,7 @@ pub const SHORT_PAGE: i32 = 16;
 /// Request type of an API call with a single response.
 pub(crate) trait UnaryRpcRequest: Clone + Send + Sync {
     /// Type of the response to this request.
-    type Answer: Send;
+    type Answer: Send + 'static;
     /// Name of the API method, for logs.
     const NAME: &'static str;
 
@@ -44,6 +47,39 @@ pub(crate) trait UnaryRpcRequest: Clone + Send + Sync {
         via: Http2Connection,
         until: Instant,
     ) -> impl Future<Output = RpcResponseWithRevision<Self::Answer>> + Send;
+}
+
+/// A request without its type, so that the retry loop is compiled once and not for each call of the API.
+pub(crate) trait AnyRequest: Sync {
+    fn name(&self) -> &'static str;
+
+    /// Sends a copy of the request by [`UnaryRpcRequest::ask`].
+    fn send(
+        &self,
+        via: Http2Connection,
+        until: Instant,
+    ) -> BoxFuture<'_, RpcResponseWithRevision<AnyAnswer>>;
+}
+
+/// The [`UnaryRpcRequest::Answer`] of an [`AnyRequest`].
+pub(crate) type AnyAnswer = Box<dyn Any + Send>;
+
+impl<R: UnaryRpcRequest> AnyRequest for R {
+    fn name(&self) -> &'static str {
+        R::NAME
+    }
+
+    fn send(
+        &self,
+        via: Http2Connection,
+        until: Instant,
+    ) -> BoxFuture<'_, RpcResponseWithRevision<AnyAnswer>> {
+        Box::pin(async move {
+            let RpcResponseWithRevision { revision, result } = self.clone().ask(via, until).await;
+            let result = result.map(|answer| Box::new(answer) as AnyAnswer);
+            RpcResponseWithRevision { revision, result }
+        })
+    }
 }
 
 /// Response of a server, with the revision of the directory.

@@ -67,11 +67,14 @@ use std::{
 };
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
+use futures_util::future::LocalBoxFuture;
 use quorid_lab::{demo, interrupted, table};
 use quorid_server::config::ServeArgs;
 use tokio::runtime::Runtime;
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::prelude::*;
+use tracing_subscriber::{
+    filter::{LevelFilter, Targets},
+    prelude::*,
+};
 
 use context::Context;
 use errors::{CliExitCode, CommandFailure, CommandResult, IntoCommandFailure as _};
@@ -340,13 +343,20 @@ pub fn main() -> ExitCode {
 
 /// Reads the client's settings, runs a client command until it ends or is interrupted, and stores the server addresses
 /// that the client has learned. `outer` are the options before the command's name.
-pub(crate) fn client<A: Args>(
+pub(crate) fn client<A: Args + 'static>(
     outer: ConnectionOptions,
     command: ClientArgs<A>,
-    run: impl AsyncFnOnce(A, &Context) -> CommandResult,
+    run: impl AsyncFnOnce(A, &Context) -> CommandResult + 'static,
 ) -> ExitCode {
     let ClientArgs { args, options } = command;
-    let options = options.over(outer);
+    let command: BoxedCommand = Box::new(|context| Box::pin(run(args, context)));
+    run_client(options.over(outer), command)
+}
+
+/// A command without its type, so that the runtime around it is compiled once and not for each command.
+type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult>>;
+
+fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     let environment = |name: &str| env::var_os(name);
     let early = CliOutputWriter {
         format: settings::early_format(&options, &environment),
@@ -370,7 +380,7 @@ pub(crate) fn client<A: Args>(
         let result = tokio::select! {
             // The command is polled before the Ctrl-C handler, because it may handle an interruption itself.
             biased;
-            result = run(args, &context) => result,
+            result = command(&context) => result,
             () = interrupted() => Err(CommandFailure::interrupted()),
         };
         context.close();

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use quorid_directory::{Command, CommandReply, PlantedBug, Revision, is_planted};
+use quorid_runtime::seams::BoxFuture;
 use quorid_state::encode_command;
 use tokio::{
     sync::watch,
@@ -39,17 +40,21 @@ pub enum IfNotLeader {
 }
 
 // Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
-// them.
+// them, and other crates do not compile them again.
 impl RaftNode {
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
-    pub async fn count_guess(&self, guess: PasswordAttemptAtFollower) -> Option<ThrottleDecision> {
-        let state = self.state();
-        let leader = state.leader_member().filter(|_| !state.leads())?;
-        let until = Instant::now() + GUESS_TIMEOUT;
-        let channel = &self.inner.leader;
-        let counted = channel.count_guess(self, leader, guess, until);
-        counted.boxed().await
+    pub fn count_guess(
+        &self,
+        guess: PasswordAttemptAtFollower,
+    ) -> BoxFuture<'_, Option<ThrottleDecision>> {
+        Box::pin(async move {
+            let state = self.state();
+            let leader = state.leader_member().filter(|_| !state.leads())?;
+            let until = Instant::now() + GUESS_TIMEOUT;
+            let channel = &self.inner.leader;
+            channel.count_guess(self, leader, guess, until).await
+        })
     }
 
     /// Returns true if a leader is known that can execute a request now.
@@ -74,27 +79,28 @@ impl RaftNode {
     }
 
     /// Appends a command to the replicated log at the current leader, as [`RaftNode::propose`] does at this
-    /// server, and waits until [`RaftNode::read`] shows its effect. The future is large, so callers box or spawn
-    /// it.
-    pub async fn propose_anywhere(
+    /// server, and waits until [`RaftNode::read`] shows its effect.
+    pub fn propose_anywhere(
         &self,
         command: Command,
-    ) -> Result<CommandReply, ServerUnavailable> {
-        let command = Bytes::from(encode_command(&command));
-        let mut search = LeaderDiscoveryRetryLoop::of(self);
-        loop {
-            let proposed = match search.next().await? {
-                None => {
-                    let proposed = self.propose_encoded(command.clone()).await;
-                    proposed.map_err(ForwardedRequestError::from)
+    ) -> BoxFuture<'_, Result<CommandReply, ServerUnavailable>> {
+        Box::pin(async move {
+            let command = Bytes::from(encode_command(&command));
+            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            loop {
+                let proposed = match search.next().await? {
+                    None => {
+                        let proposed = self.propose_encoded(command.clone()).await;
+                        proposed.map_err(ForwardedRequestError::from)
+                    }
+                    Some(leader) => self.propose_at(&leader, &command, search.until).await,
+                };
+                match proposed {
+                    Ok(reply) => return Ok(reply),
+                    Err(failure) => search.failed(failure)?,
                 }
-                Some(leader) => self.propose_at(&leader, &command, search.until).await,
-            };
-            match proposed {
-                Ok(reply) => return Ok(reply),
-                Err(failure) => search.failed(failure)?,
             }
-        }
+        })
     }
 
     /// Waits until [`RaftNode::read`] shows every change that any server had acknowledged before this call.
@@ -104,8 +110,7 @@ impl RaftNode {
     ) -> Result<(), ServerUnavailable> {
         match self.read_barrier().await {
             Err(why) if policy == IfNotLeader::Forward => {
-                let caught_up = self.catch_up(why, |index| index.acknowledged);
-                caught_up.boxed().await
+                self.catch_up(why, |index| index.acknowledged).await
             }
             passed => passed,
         }
@@ -116,8 +121,7 @@ impl RaftNode {
     pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
             Err(why) if policy == IfNotLeader::Forward => {
-                let caught_up = self.catch_up(why, |index| index.last);
-                caught_up.boxed().await
+                self.catch_up(why, |index| index.last).await
             }
             settled => settled,
         }
@@ -143,31 +147,33 @@ impl RaftNode {
 
     /// Gets the read index from the leader, and waits until this server has applied the revision
     /// that `needed` selects from it. `why` is the error of the attempt to serve the read locally.
-    async fn catch_up(
+    fn catch_up(
         &self,
         why: ServerUnavailable,
-        needed: impl Fn(&ReadIndexRevisions) -> Revision + Send,
-    ) -> Result<(), ServerUnavailable> {
-        if is_planted(PlantedBug::LeaderNotAsked) {
-            return Ok(());
-        }
-        let mut search = LeaderDiscoveryRetryLoop::of(self);
-        if !matches!(why, ServerUnavailable::NotLeader { .. }) {
-            search.failed(why.into())?;
-        }
-        loop {
-            let index = match search.next().await? {
-                None => self.read_index().await.map_err(ForwardedRequestError::from),
-                Some(leader) => {
-                    let channel = &self.inner.leader;
-                    channel.read_index(self, &leader, search.until).await
-                }
-            };
-            match index {
-                Ok(index) => return self.wait_applied(needed(&index)).await,
-                Err(failure) => search.failed(failure)?,
+        needed: fn(&ReadIndexRevisions) -> Revision,
+    ) -> BoxFuture<'_, Result<(), ServerUnavailable>> {
+        Box::pin(async move {
+            if is_planted(PlantedBug::LeaderNotAsked) {
+                return Ok(());
             }
-        }
+            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            if !matches!(why, ServerUnavailable::NotLeader { .. }) {
+                search.failed(why.into())?;
+            }
+            loop {
+                let index = match search.next().await? {
+                    None => self.read_index().await.map_err(ForwardedRequestError::from),
+                    Some(leader) => {
+                        let channel = &self.inner.leader;
+                        channel.read_index(self, &leader, search.until).await
+                    }
+                };
+                match index {
+                    Ok(index) => return self.wait_applied(needed(&index)).await,
+                    Err(failure) => search.failed(failure)?,
+                }
+            }
+        })
     }
 }
 

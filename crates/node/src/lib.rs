@@ -85,7 +85,7 @@ use quorid_directory::{
 };
 use quorid_runtime::{
     revoked::Issuance,
-    seams::{Executor, wake_in_batch},
+    seams::{BoxFuture, Executor, wake_in_batch},
     traces::{self, TwoStageTraceSpan},
 };
 use quorid_state::{DirectoryStore, ReadView, encode_command};
@@ -456,33 +456,35 @@ impl RaftNode {
 
     /// Stops this node of the cluster. A leader first hands leadership to another server. The last step writes a
     /// checkpoint.
-    pub async fn shutdown(&self) -> Result<(), Fault> {
-        if self.state().leads() {
-            // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
-            // the first commits of the new leader.
-            if let Err(fault) = self.inner.checkpoints.write().await {
-                warn!("could not write a checkpoint before handing over leadership: {fault}");
+    pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Fault>> {
+        Box::pin(async move {
+            if self.state().leads() {
+                // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
+                // the first commits of the new leader.
+                if let Err(fault) = self.inner.checkpoints.write().await {
+                    warn!("could not write a checkpoint before handing over leadership: {fault}");
+                }
+                if let Some(successor) = self.successor()
+                    && !self.hand_over(&successor).await
+                {
+                    warn!(
+                        "{} did not take over in time; the others will elect a leader",
+                        successor.server.name
+                    );
+                }
             }
-            if let Some(successor) = self.successor()
-                && !self.hand_over(&successor).await
-            {
-                warn!(
-                    "{} did not take over in time; the others will elect a leader",
-                    successor.server.name
-                );
+            self.inner.supervisor.abort();
+            if self.inner.raft.shutdown().await.is_err() {
+                warn!("the consensus engine had already stopped");
             }
-        }
-        self.inner.supervisor.abort();
-        if self.inner.raft.shutdown().await.is_err() {
-            warn!("the consensus engine had already stopped");
-        }
-        let durable = self.inner.checkpoints.write().await?;
-        let revision = durable.applied.map_or(0, |at| at.index);
-        info!(
-            event = "checkpoint",
-            revision, "stopped; the checkpoint has every change"
-        );
-        Ok(())
+            let durable = self.inner.checkpoints.write().await?;
+            let revision = durable.applied.map_or(0, |at| at.index);
+            info!(
+                event = "checkpoint",
+                revision, "stopped; the checkpoint has every change"
+            );
+            Ok(())
+        })
     }
 
     /// Completes when the node cannot continue, because of a disk error or a bug. The process

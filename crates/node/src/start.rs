@@ -13,7 +13,7 @@ use openraft::{
 use quorid_directory::FeatureLevel;
 use quorid_net::tls::PeerTlsClientConfig;
 use quorid_oidc::ClusterSecret;
-use quorid_runtime::seams::{Clock, Seams};
+use quorid_runtime::seams::{BoxFuture, Clock, Seams};
 use quorid_state::DirectoryStore;
 use quorid_storage::{
     Disk, DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
@@ -144,7 +144,12 @@ impl StartingClusterNode {
 
     /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for the other servers
     /// without a time-out.
-    pub async fn start(self) -> Result<RaftNode, ServerStartError> {
+    pub fn start(self) -> BoxFuture<'static, Result<RaftNode, ServerStartError>> {
+        // The box keeps the compilation of the whole engine in this crate.
+        Box::pin(self.become_member())
+    }
+
+    async fn become_member(self) -> Result<RaftNode, ServerStartError> {
         let Self {
             config,
             outside,

@@ -197,12 +197,15 @@ pub(crate) fn get<K: Key + Datum, V: Datum, T>(
     }
 }
 
+/// A trait object, because a copy of [`scan`] for each caller and type of table makes the build much longer.
+type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, Fault> + 'a;
+
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.
 pub(crate) fn scan<K: Key + Datum, V: Datum>(
     opened: &impl ReadableTable<K, V>,
     table: &StateTable,
     after: Option<&[u8]>,
-    row: &mut impl FnMut(&[u8], &[u8]) -> Result<bool, Fault>,
+    row: &mut RowVisitor<'_>,
 ) -> Result<(), Fault> {
     // Without a start key, the first row is read alone, because most callers need only one row. Reading a range would
     // also search for the end of the range.
