@@ -20,8 +20,8 @@ use quorid_runtime::{
 };
 
 use super::{
-    AcceptedCommand, Caller, DirectoryService, LoginCredentials, ServiceError,
-    account_authorization::AccountChangeToAuthorize,
+    Caller, DirectoryService, LoginCredentials, ServiceError,
+    account_authorization::AccountChangeToAuthorize, write_path::AcceptedCommand,
 };
 
 /// Maximum number of attributes or members in one audit line, because a line must fit into a syslog

@@ -9,7 +9,7 @@ use quorid_runtime::turns::{SEARCHES, turn};
 
 use super::{
     AtRevision, Caller, ChangeRequest, DeleteRequest, DirectoryService, ListPage, PAGE_BYTES_MAX,
-    ReadConsistency, ServiceError, VisibleObject, audit::refused, find_existing,
+    ReadConsistency, ServiceError, VisibleObject, audit::refused, objects::find_existing,
 };
 
 /// Member of a group.

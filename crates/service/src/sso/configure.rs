@@ -18,7 +18,8 @@ use zeroize::Zeroizing;
 
 use super::{
     super::{AtRevision, Caller, DirectoryService, ServiceError},
-    EARLIER_SECRET, LoginPageAppearanceChange, PRIVATE_KEY, SsoAvailability,
+    LoginPageAppearanceChange, SsoAvailability,
+    issuer::{EARLIER_SECRET, PRIVATE_KEY},
 };
 
 /// Interval at which the leader checks whether the signing keys must change.

@@ -16,9 +16,11 @@ use quorid_directory::{
 use quorid_oidc::DeviceLoginUserCode;
 use tokio::time::Instant;
 
-use super::{
-    super::{Caller, DirectoryService, ServiceError, SessionUser, failure_counters::LoginTarget},
-    ActiveGrant, Issuer, SsoApp, is_accepted,
+use super::{ActiveGrant, is_accepted};
+use crate::{
+    Caller, DirectoryService, ServiceError, SessionUser,
+    failure_counters::LoginTarget,
+    sso::{Issuer, SsoApp, apps::to_sso_app},
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
@@ -140,7 +142,7 @@ impl DirectoryService {
         }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
-            app: super::to_sso_app(&app),
+            app: to_sso_app(&app),
             token,
         }))
     }

@@ -1,0 +1,82 @@
+//! The read path: waits until this server's state is fresh enough, and authorizes the reader.
+
+use quorid_directory::ObjectView as _;
+use quorid_node::ServerUnavailable;
+use quorid_runtime::{access::AccessDenied, traces::part};
+use quorid_state::ReadView;
+
+use crate::{Caller, DirectoryService, ReadConsistency, ServiceError, visibility::Visibility};
+
+impl DirectoryService {
+    /// Authorizes a client to read the directory. Returns a read transaction that is fresh enough,
+    /// and the attributes that the client may see.
+    pub(crate) async fn authorize_reader(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(ReadView, Visibility), ServiceError> {
+        let login_needed = !self.access.anonymous_can_read() && caller.operator.is_none();
+        if login_needed && caller.login.is_none() {
+            return Err(AccessDenied::LoginNeeded.into());
+        }
+        self.wait_until_fresh(caller, consistency).await?;
+        if !login_needed {
+            let view = self.node.read()?;
+            let visibility = Visibility::all(view.schema());
+            return Ok((view, visibility));
+        }
+        let principal = self.authenticate(caller).await?;
+        let view = self.node.read()?;
+        let visibility = self.visibility(caller, &view, &principal)?;
+        Ok((view, visibility))
+    }
+
+    /// Waits until this server's copy of the directory is as fresh as the client requested.
+    pub(crate) async fn wait_until_fresh(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(), ServiceError> {
+        match consistency {
+            ReadConsistency::Linearizable => part("read_barrier", self.read_barrier(caller)).await,
+            ReadConsistency::AtLeast(revision) => Ok(self.node.wait_applied(revision).await?),
+            ReadConsistency::Stale => Ok(()),
+        }
+    }
+
+    /// Waits until this server has applied all changes that the cluster acknowledged earlier. Then
+    /// checks again whether the client's certificate is revoked, because this server may not have
+    /// known of the revocation when it accepted the connection.
+    pub async fn read_barrier(&self, caller: &Caller) -> Result<(), ServiceError> {
+        if !caller.state_is_current {
+            self.node
+                .read_barrier_anywhere(caller.if_not_leader)
+                .await?;
+        }
+        let certificate = caller.certificate.as_ref();
+        match certificate.is_some_and(|it| self.node.has_revoked(it)) {
+            true => Err(AccessDenied::CertificateRevoked.into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Waits like [`read_barrier`](Self::read_barrier) if a leader answers. Without one, the client
+    /// reads this server's own state, which may lack acknowledged changes.
+    pub async fn read_barrier_if_leader_answers(
+        &self,
+        caller: &Caller,
+    ) -> Result<(), ServiceError> {
+        // The barrier would wait for an election, for seconds in each request of a long outage.
+        if !self.node.knows_leader(caller.if_not_leader) {
+            return Ok(());
+        }
+        match self.read_barrier(caller).await {
+            Err(ServiceError::Unavailable(
+                ServerUnavailable::NoQuorum
+                | ServerUnavailable::NotLeader { .. }
+                | ServerUnavailable::OutcomeUnknown,
+            )) => Ok(()),
+            passed => passed,
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The issuer: its address, the cluster secret and the decrypted signing keys.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorid_directory::{LoginPageAppearance, Revision, SsoConfiguration, StateView as _};
+use quorid_factors::{PasskeyError, RelyingParty};
+use quorid_oidc::{
+    ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OidcIssuerUrl,
+};
+use quorid_storage::IntoStorageFault as _;
+use zeroize::Zeroizing;
+
+use crate::{DirectoryService, ServiceError};
+
+/// Context label with which private signing keys are encrypted by the cluster secret.
+pub(super) const PRIVATE_KEY: &str = "signing key";
+
+/// Purpose under which earlier cluster secrets are encrypted with the current one.
+pub(super) const EARLIER_SECRET: &str = "earlier secret";
+
+/// OpenID Connect issuer of this directory, with its signing key decrypted for use at this server.
+pub struct Issuer {
+    /// Issuer URL: the common address at which browsers and apps reach the cluster.
+    pub issuer: OidcIssuerUrl,
+    /// Cluster secret. It encrypts authorization requests and authorization codes, which pass
+    /// through the browser.
+    pub secret: Arc<ClusterSecret>,
+    /// Key that signs new tokens by RS256.
+    rs256_key: JwtSigningKey,
+    /// Key that signs new tokens by ES256. There is none below feature level 9.
+    es256_key: Option<JwtSigningKey>,
+    /// Public keys for verifying all signed tokens that have not expired.
+    pub public_keys: Vec<JwtVerificationKey>,
+    /// Appearance of the login page.
+    pub appearance: LoginPageAppearance,
+    pub(super) earlier_secrets: Vec<ClusterSecret>,
+    version: Revision,
+}
+
+impl Issuer {
+    /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for RS256, which OpenID
+    /// Connect requires of every issuer.
+    #[must_use]
+    pub fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &JwtSigningKey {
+        match algorithm {
+            JwtSigningAlgorithm::Rs256 => &self.rs256_key,
+            JwtSigningAlgorithm::Es256 => self.es256_key.as_ref().unwrap_or(&self.rs256_key),
+        }
+    }
+
+    /// Name of the organisation for authenticator apps and passkeys: that of the login page, or else the issuer's host.
+    pub fn organisation(&self) -> &str {
+        match self.appearance.name.as_str() {
+            "" => self
+                .issuer
+                .as_str()
+                .split(['/', ':'])
+                .nth(3)
+                .unwrap_or_default(),
+            name => name,
+        }
+    }
+
+    /// Returns the verifier of passkeys, which are bound to the issuer's host.
+    pub(crate) fn relying_party(&self) -> Result<RelyingParty, PasskeyError> {
+        RelyingParty::new(self.issuer.as_str(), self.organisation())
+    }
+
+    /// Decrypts stored bytes with the current cluster secret or an earlier one.
+    pub(crate) fn decrypt(&self, purpose: &str, bytes: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        let mut secrets = [&*self.secret].into_iter().chain(&self.earlier_secrets);
+        secrets.find_map(|secret| secret.unwrap_bytes(purpose, bytes))
+    }
+}
+
+/// Cache of the OpenID Connect issuer with its decrypted signing key. The key is decrypted again
+/// only after the configuration has changed.
+#[derive(Default)]
+pub(crate) struct SsoIssuerCache(Mutex<Option<Arc<Issuer>>>);
+
+/// Whether this server can log people in to apps.
+pub enum SsoAvailability {
+    /// Single sign-on was never set up.
+    Off,
+    /// This server cannot do single sign-on, because it has not received the cluster secret yet.
+    /// Another server may have it.
+    SecretMissing,
+    /// Single sign-on is available: this server can issue and verify tokens.
+    Ready(Arc<Issuer>),
+}
+
+impl DirectoryService {
+    /// Returns the OpenID Connect issuer with its keys if single sign-on is available. Reads this
+    /// server's own state, which may be stale.
+    pub fn sso(&self) -> Result<SsoAvailability, ServiceError> {
+        let Some(stored) = self.node.read()?.sso_configuration()? else {
+            return Ok(SsoAvailability::Off);
+        };
+        let mut cached = self.sso.0.lock();
+        if let Some(issuer) = cached.as_ref().filter(|it| it.version == stored.version) {
+            return Ok(SsoAvailability::Ready(Arc::clone(issuer)));
+        }
+        let Some(secret) = self.node.secret(stored.secret) else {
+            return Ok(SsoAvailability::SecretMissing);
+        };
+        let issuer = Arc::new(decrypt_issuer(stored, secret).or_fault("reading the signing keys")?);
+        *cached = Some(Arc::clone(&issuer));
+        Ok(SsoAvailability::Ready(issuer))
+    }
+}
+
+fn decrypt_issuer(stored: SsoConfiguration, secret: Arc<ClusterSecret>) -> Result<Issuer, String> {
+    let signing_key = |algorithm: JwtSigningAlgorithm| {
+        let key = stored.signing_key(algorithm.as_str()).map(|key| {
+            let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
+            let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
+            JwtSigningKey::from_pkcs8(algorithm, &private).map_err(|error| error.to_string())
+        });
+        key.transpose()
+    };
+    let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
+    let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
+    let public = stored.keys.iter().map(|key| {
+        JwtVerificationKey::from_bytes(&key.public)
+            .ok_or_else(|| "a public key is damaged".to_owned())
+    });
+    let earlier = stored.earlier_secrets.iter().filter_map(|bytes| {
+        let bytes = secret.unwrap_bytes(EARLIER_SECRET, bytes)?;
+        Some(ClusterSecret::new(bytes.as_slice().try_into().ok()?))
+    });
+    Ok(Issuer {
+        earlier_secrets: earlier.collect(),
+        issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(|error| error.to_string())?,
+        rs256_key: rs256_key.ok_or("there is no signing key")?,
+        es256_key,
+        public_keys: public.collect::<Result<_, _>>()?,
+        appearance: stored.appearance,
+        secret,
+        version: stored.version,
+    })
+}
