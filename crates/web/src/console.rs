@@ -6,36 +6,35 @@
 mod appearance;
 mod apps;
 mod changes;
-mod chart;
 mod cluster;
 mod deleted;
 mod factor_reset;
-pub(super) mod factors;
+mod factors;
 mod fields;
 mod file_forms;
 mod importing;
 mod links;
 mod lists;
 mod live;
-mod local_time;
-pub(super) mod login;
 mod members;
 mod memberships;
 mod new_password;
 mod objects;
 mod own;
 mod own_apps;
-pub(super) mod page;
 mod password_reset;
-mod prefix;
-pub(super) mod problem;
 mod routes;
 mod suggestions;
 mod tokens;
 mod upload;
-pub(super) mod visit;
+mod visit;
 
 use std::{sync::Arc, time::Duration};
+
+use crate::{
+    html::{assets, cookies, forms, page::moving, problem},
+    login::{self, LoginFormOutcome, enrolment, session},
+};
 
 #[cfg(feature = "fuzzing")]
 pub use self::upload::fuzzing;
@@ -57,16 +56,16 @@ use quorid_runtime::traces;
 use quorid_service::{Caller, Fault, ServiceError};
 use tonic::Code;
 
-pub use self::prefix::is_plain_path;
 pub(crate) use self::{importing::Imports, live::LivePages};
 use self::{
-    login::LoginForms,
-    page::Page,
-    prefix::ProxyPathPrefix,
     routes::{ObjectRoute, Route},
-    visit::{FormValues, Visit},
+    visit::Visit,
 };
-use crate::Web;
+use crate::{
+    Web,
+    html::{forms::FormValues, page::Page, prefix::ProxyPathPrefix},
+    login::LoginForms,
+};
 
 /// Maximum size in bytes of a form that a browser sends to the web console. An account with the maximum number of SSH
 /// keys fits.
@@ -76,9 +75,6 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 /// URL path at which password managers look for the form that changes a password (W3C, "A Well-Known URL for Changing
 /// Passwords").
 const CHANGE_PASSWORD: &str = "/.well-known/change-password";
-
-const STYLE: &str = include_str!("console/style.css");
-const SCRIPT: &str = include_str!("console/script.js");
 
 /// Security headers of all web console responses. Pages load resources from this server only, run no inline scripts,
 /// and cannot be shown in a frame.
@@ -131,6 +127,25 @@ impl Reply {
                 inner.with_branding(frontend).with_cookies(cookies)
             }
             Self::To(_) | Self::Text(_) | Self::Csv { .. } | Self::LoggedOut => self,
+        }
+    }
+}
+
+impl LoginFormOutcome {
+    /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
+    fn console_response(self, next: &str) -> Reply {
+        match self {
+            Self::Page(page) => Reply::LoginPage(*page),
+            Self::LoggedIn(session) => {
+                let next = login::within(next).to_owned();
+                // After a form, the directive `form-action` would block redirects that end at an app.
+                let response = if next.starts_with("/console") {
+                    Reply::To(next)
+                } else {
+                    Reply::LoginPage(moving(next))
+                };
+                response.with_cookies(session::login_cookies(&session))
+            }
         }
     }
 }
@@ -237,10 +252,10 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
     let found = routes::find(parts.method == Method::POST, path);
     let route = found.map(|(route, _)| route);
     if route == Some(Route::Style) {
-        return file("text/css; charset=utf-8", STYLE);
+        return assets::style();
     }
     if route == Some(Route::Script) {
-        return file("text/javascript; charset=utf-8", SCRIPT);
+        return assets::script();
     }
     if route == Some(Route::Import) && file_forms::has_file(&parts) {
         return importing::upload(frontend, &parts, body).await;
@@ -288,7 +303,7 @@ async fn form(parts: &Parts, body: Body) -> Result<Option<FormValues>, (StatusCo
             return Err((StatusCode::METHOD_NOT_ALLOWED, text));
         }
     }
-    if !visit::is_same_origin(&parts.headers, &parts.uri) {
+    if !forms::is_same_origin(&parts.headers, &parts.uri) {
         let text = "Nothing was changed: the form came from another site. Open /console and send the form from there.";
         return Err((StatusCode::FORBIDDEN, text));
     }
@@ -312,7 +327,7 @@ async fn authenticate(
     let remote =
         remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
     let caller = quorid_frontend::caller_without_certificate(remote)?;
-    let Some((token, text)) = visit::session(&parts.headers) else {
+    let Some((token, text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };
     let visitor = frontend.service.visitor(&caller, token).await?;
@@ -352,7 +367,7 @@ async fn respond_unauthenticated(
         }
         // The apps of a session that has timed out may still be open.
         (Some(Route::LogOut), Some(_)) => {
-            if let Some((cookie, _)) = visit::session(&parts.headers)
+            if let Some((cookie, _)) = session::token(&parts.headers)
                 && let Some(session) = frontend.service.cookie_session(&cookie)?
             {
                 frontend.service.end_login(&caller, &session).await?;
@@ -400,7 +415,7 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         return Ok(Reply::Page(not_found_page()));
     };
     if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
-        return Ok(Reply::To(factors::path("/console")));
+        return Ok(Reply::To(enrolment::path("/console")));
     }
     if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
         return Ok(Reply::Page(for_operators_only(Page::new("Apps"))));
@@ -511,8 +526,10 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
             ];
             (headers, content).into_response()
         }
-        Reply::WithCookies(inner, cookies) => visit::with_cookies(response(*inner, visit), cookies),
-        Reply::LoggedOut => redirect("/console/login", [visit::no_cookie()]),
+        Reply::WithCookies(inner, cookies) => {
+            cookies::with_cookies(response(*inner, visit), cookies)
+        }
+        Reply::LoggedOut => redirect("/console/login", [session::no_cookie()]),
     }
 }
 
@@ -522,17 +539,9 @@ fn redirect(to: &str, cookies: impl IntoIterator<Item = String>) -> Response {
     let headers = response.headers_mut();
     let to = HeaderValue::from_str(to).unwrap_or(HeaderValue::from_static("/console"));
     headers.insert(header::LOCATION, to);
-    visit::with_cookies(response, cookies)
+    cookies::with_cookies(response, cookies)
 }
 
 fn plain(status: StatusCode, text: &str) -> Response {
     (status, format!("{text}\n")).into_response()
-}
-
-fn file(kind: &'static str, content: &'static str) -> Response {
-    let headers = [
-        (header::CONTENT_TYPE, kind),
-        (header::CACHE_CONTROL, "max-age=300"),
-    ];
-    (headers, content).into_response()
 }

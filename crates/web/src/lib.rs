@@ -3,7 +3,8 @@
 //! This crate is internal: its public items may change in any version.
 
 mod console;
-mod cookies;
+mod html;
+mod login;
 mod sso;
 
 use std::{ops::Deref, sync::Arc};
@@ -14,7 +15,7 @@ use quorid_net::ports::LineLimit;
 
 #[cfg(feature = "fuzzing")]
 pub use self::console::fuzzing;
-pub use self::console::is_plain_path;
+pub use self::html::prefix::is_plain_path;
 
 /// Settings of this server's endpoints for single sign-on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

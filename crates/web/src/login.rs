@@ -1,5 +1,8 @@
 //! Login pages of the web console and of single sign-on: password or passkey first, then the second factor.
 
+pub(crate) mod enrolment;
+pub(crate) mod session;
+
 use http::{HeaderMap, StatusCode, header};
 use quorid_directory::{ClearTextPassword, Rejection, TokenLabel};
 use quorid_factors::is_totp_code;
@@ -9,16 +12,17 @@ use quorid_service::{
     SecondFactorAnswer, SecondFactorError, ServiceError,
 };
 
-use super::{
-    Reply,
-    page::{
-        FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction, duration,
-        time,
+use crate::{
+    Web,
+    html::{
+        forms::FormValues,
+        page::{
+            FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction, duration,
+            time,
+        },
+        problem,
     },
-    password_reset, problem,
-    visit::{self, FormValues},
 };
-use crate::Web;
 
 /// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
 pub(crate) const AGAIN: &str = "again";
@@ -49,7 +53,7 @@ pub(crate) enum LoginFormOutcome {
 
 impl<'a> LoginForms<'a> {
     /// Creates the login of the web console, after which the browser continues at `next`.
-    pub(super) fn of_console(frontend: &'a Web, next: &str) -> Self {
+    pub(crate) fn of_console(frontend: &'a Web, next: &str) -> Self {
         Self {
             frontend,
             to: "/console/login",
@@ -110,7 +114,7 @@ impl<'a> LoginForms<'a> {
         let page = Page::new("Log in").lead(&self.lead);
         let page = page.section(PageSection::default().form(form));
         if self.frontend.mail.is_some() && self.frontend.console {
-            return page.link("Forgot your password?", password_reset::path(&self.next));
+            return page.link("Forgot your password?", forgotten_path(&self.next));
         }
         page
     }
@@ -212,20 +216,20 @@ impl<'a> LoginForms<'a> {
     fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
         BrowserStateAtLogin {
             label: browser_name(headers),
-            session: visit::session(headers).map(|(token, _)| token),
+            session: session::token(headers).map(|(token, _)| token),
             devices: if self.ignores_devices {
                 Vec::new()
             } else {
-                visit::remembered_devices(headers)
+                session::remembered_devices(headers)
             },
-            receipt: visit::receipt(headers).to_owned(),
+            receipt: session::receipt(headers).to_owned(),
             remembers_device: false,
             stays: false,
         }
     }
 
     /// Logs a person in with the password that they have just set.
-    pub(super) async fn with_password(
+    pub(crate) async fn with_password(
         &self,
         caller: &Caller,
         headers: &HeaderMap,
@@ -317,36 +321,9 @@ impl<'a> LoginForms<'a> {
     }
 }
 
-impl LoginFormOutcome {
-    /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
-    pub(super) fn console_response(self, next: &str) -> Reply {
-        match self {
-            Self::Page(page) => Reply::LoginPage(*page),
-            Self::LoggedIn(session) => {
-                let next = within(next).to_owned();
-                // After a form, the directive `form-action` would block redirects that end at an app.
-                let response = if next.starts_with("/console") {
-                    Reply::To(next)
-                } else {
-                    Reply::LoginPage(moving(next))
-                };
-                response.with_cookies(visit::login_cookies(&session))
-            }
-        }
-    }
-}
-
-/// Creates a page that forwards the browser to `address` automatically.
-pub(crate) fn moving(address: String) -> Page {
-    Page {
-        next: address.clone(),
-        ..Page::new("One moment").link("Continue", address)
-    }
-}
-
 /// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does not tell whether the
 /// account exists.
-pub(super) fn with_error(page: Page, error: &SecondFactorError) -> Page {
+pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
     let SecondFactorError::Failed(error) = error else {
         let status = match matches!(error, SecondFactorError::SecretMissing) {
             true => StatusCode::SERVICE_UNAVAILABLE,
@@ -378,8 +355,13 @@ pub(super) fn with_error(page: Page, error: &SecondFactorError) -> Page {
 }
 
 /// Returns the URL path of the console's login page, with the parameters of [`query`].
-pub(super) fn path(next: &str, again: bool) -> String {
+pub(crate) fn path(next: &str, again: bool) -> String {
     format!("/console/login?{}", query(next, again))
+}
+
+/// Returns the URL path of the page for forgotten passwords. After the next login, the browser continues at `next`.
+pub(crate) fn forgotten_path(next: &str) -> String {
+    format!("/console/forgotten?{}", query(next, false))
 }
 
 /// Returns the query of a login page after which the browser continues at `next`. With `again`, a browser that has a

@@ -35,9 +35,7 @@ use quorid_service::{
 use serde_json::{Value as Json, json};
 use tonic::Code;
 
-pub(super) use self::authorize::described as described_scope;
-use super::console::problem;
-use crate::Web;
+use crate::{Web, html::problem};
 
 /// Time-out for a request to a single sign-on endpoint.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);

@@ -13,12 +13,16 @@ use quorid_service::{
 use super::{
     Reply,
     file_forms::{FileForm, UploadedFile},
-    for_operators_only,
-    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-    problem, respond_to,
+    for_operators_only, respond_to,
     visit::Visit,
 };
-use crate::Web;
+use crate::{
+    Web,
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+};
 
 /// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
 const DEFAULT_COLOR: &str = "#1f5fa8";

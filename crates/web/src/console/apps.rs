@@ -18,12 +18,15 @@ use super::{
     fields::{self, FormFieldErrors, WebFormWithErrors},
     objects,
     own_apps::APPS_MAX,
+    tokens,
+    visit::Visit,
+};
+use crate::html::{
     page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
         PageSection,
     },
-    problem, tokens,
-    visit::Visit,
+    problem,
 };
 
 /// Web console form field for an attribute of a single sign-on app, with its label and help text.

@@ -10,12 +10,8 @@ use quorid_service::{
     ChangePageLimits, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError, VisibleChange,
 };
 
-use super::{
-    Reply, fields,
-    objects::path,
-    page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened},
-    visit::Visit,
-};
+use super::{Reply, fields, objects::path, visit::Visit};
+use crate::html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened};
 
 /// Size of a page of changes in the web console. Further members of a change are only counted.
 const PAGE: ChangePageLimits = ChangePageLimits {

@@ -11,10 +11,10 @@ use quorid_frontend::{
 };
 use quorid_service::ServiceError;
 
-use super::{
-    Reply, chart, not_found_page,
+use super::{Reply, not_found_page, visit::Visit};
+use crate::html::{
+    chart,
     page::{HtmlTable, HtmlTableCell, Page, PageSection, time},
-    visit::Visit,
 };
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {

@@ -6,9 +6,9 @@ use super::{
     Reply,
     lists::PAGE,
     objects::{path, selector},
-    page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection},
     visit::Visit,
 };
+use crate::html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection};
 
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let after = visit.query.get("after").parse().ok();

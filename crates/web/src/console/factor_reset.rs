@@ -4,12 +4,8 @@ use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
 use quorid_frontend::factor_reset::FactorResetMailOutcome;
 use quorid_service::ServiceError;
 
-use super::{
-    Reply,
-    objects::path,
-    page::{Page, PageForm, PageSection},
-    visit::Visit,
-};
+use super::{Reply, objects::path, visit::Visit};
+use crate::html::page::{Page, PageForm, PageSection};
 
 /// Creates the section with the reset button, for the page of an account that has a second factor.
 pub(super) fn section(account: &DirectoryObject) -> PageSection {

@@ -2,25 +2,28 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AccountToken, MAIL, ObjectSelector, SecondFactorKind, TokenId, TokenLabel,
-    has_confirmed_factor, has_second_factor,
+    AccountToken, ObjectSelector, SecondFactorKind, TokenId, TokenLabel, has_confirmed_factor,
+    has_second_factor,
 };
 use quorid_factors::QrCodeImage;
 use quorid_service::{
     AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
-    SessionUser,
 };
 
-use super::{
-    Reply, login,
-    page::{
-        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
-        PageSection, PasskeyFormAction, time,
+use super::{Reply, visit::Visit};
+use crate::{
+    html::{
+        page::{
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
+            PageSection, PasskeyFormAction, time,
+        },
+        problem,
     },
-    password_reset, problem,
-    visit::Visit,
+    login::{
+        self,
+        enrolment::{how_to_confirm, path, with_next},
+    },
 };
-use crate::Web;
 
 const OVERVIEW: &str = "/console/factors";
 /// Text of the link that cancels the enrolment of a second factor.
@@ -35,19 +38,6 @@ pub(super) enum SecondFactorRoute {
     Remove,
     RenewRecoveryCodes,
     ForgetDevice,
-}
-
-/// Returns the URL path at which a person adds a second factor, and then continues at `next`.
-pub(crate) fn path(next: &str) -> String {
-    with_next(OVERVIEW, next)
-}
-
-fn with_next(path: &str, next: &str) -> String {
-    let mut query = form_urlencoded::Serializer::new(String::new());
-    match next {
-        "" => path.to_owned(),
-        next => format!("{path}?{}", query.append_pair("next", next).finish()),
-    }
 }
 
 /// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
@@ -202,35 +192,6 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         .lead("In these browsers, your password is enough.")
         .table(HtmlTable::new(head, "There are none.", rows));
     Ok(page.section(codes).section(devices))
-}
-
-/// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
-pub(crate) fn how_to_confirm(frontend: &Web, user: &SessionUser, next: &str) -> PageSection {
-    let gets_mail =
-        frontend.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
-    let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
-                thief of the password could have added it. To confirm that it is you:";
-    let section = PageSection::new("Confirm your second factor")
-        .lead(lead)
-        .item(if gets_mail {
-            "Get a link for a new password, by mail or from your administrator."
-        } else {
-            "Ask your administrator for a link for a new password."
-        })
-        .item("Open the link in this browser, and set a password.")
-        .item(if has_second_factor(&user.account) {
-            "Log in with your second factor."
-        } else {
-            "Add a passkey or an authenticator app within an hour."
-        });
-    if !gets_mail {
-        return section;
-    }
-    section.action(PageAction {
-        name: "Get a link by mail",
-        to: password_reset::path(next),
-        is_quiet: true,
-    })
 }
 
 fn of_kind(

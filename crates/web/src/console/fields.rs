@@ -9,12 +9,11 @@ use quorid_directory::{
 };
 use quorid_service::{Reader, ServiceError};
 
-use super::{
+use crate::html::{
+    forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
-    page::{FormInputType, HtmlFormField},
+    page::{FormInputType, HtmlFormField, SuggestionKind},
     problem::sentence,
-    suggestions::SuggestionKind,
-    visit::{FormValues, fingerprint},
 };
 
 /// Name of the hidden form field with the time zone of the form's pickers.

@@ -11,13 +11,14 @@ use quorid_directory::Role;
 use quorid_service::ServiceError;
 
 use super::{
-    Reply, authenticate,
-    page::Page,
-    plain, problem, respond_to, response,
+    Reply, authenticate, plain, respond_to, response,
     upload::{boundary, parts},
-    visit::{self, Visit},
+    visit::Visit,
 };
-use crate::Web;
+use crate::{
+    Web,
+    html::{forms, page::Page, problem},
+};
 
 /// Maximum size in bytes of a form without its file: the other form fields and the multipart delimiters.
 const REST_BYTES_MAX: usize = 16 * 1024;
@@ -60,7 +61,7 @@ impl FileForm {
         head: &Parts,
         body: Body,
     ) -> Result<(Visit, Option<UploadedFile>), Response> {
-        if !visit::is_same_origin(&head.headers, &head.uri) {
+        if !forms::is_same_origin(&head.headers, &head.uri) {
             return Err(plain(
                 StatusCode::FORBIDDEN,
                 "Nothing was changed: the form came from another site.",

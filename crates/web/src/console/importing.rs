@@ -41,11 +41,13 @@ use self::{
 use super::{
     Reply,
     file_forms::{FileForm, UploadedFile},
-    page::Page,
-    problem, respond_to,
+    respond_to,
     visit::Visit,
 };
-use crate::Web;
+use crate::{
+    Web,
+    html::{page::Page, problem},
+};
 
 /// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
 const FILE_BYTES_MAX: usize = 1024 * 1024;

@@ -19,17 +19,16 @@ use quorid_service::{
     TokenCreationRequest,
 };
 
-use super::{
-    Reply,
-    login::LoginForms,
-    new_password,
-    objects::path,
-    own,
-    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-    password_reset, problem,
-    visit::{self, FormValues, Visit},
+use super::{Reply, new_password, objects::path, own, password_reset, visit::Visit};
+use crate::{
+    Web,
+    html::{
+        forms::FormValues,
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    login::{LoginForms, session},
 };
-use crate::Web;
 
 /// Value of the form field `way` that selects delivery of a password link by mail.
 const BY_MAIL: &str = "mail";
@@ -179,7 +178,7 @@ pub(super) async fn follow(
         Ok(changed) => {
             let receipt = frontend.service.link_receipt(&holder, changed.revision);
             let response = log_in_after_link(frontend, caller, headers, form, true).await?;
-            Ok(response.with_cookies(receipt.as_deref().map(visit::receipt_cookie)))
+            Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
         }
         // The password link is no longer valid, because an earlier form has already used it.
         Err(error) if problem::is_session_ended(&error) => {
@@ -229,13 +228,13 @@ async fn log_in_after_link(
     is_set: bool,
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
-    let back = visit::return_path(headers);
+    let back = session::return_path(headers);
     let forms = LoginForms::of_console(frontend, back.unwrap_or(own::PASSWORD_CHANGED));
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
         Ok(outcome) => outcome
             .console_response(&forms.next)
-            .with_cookies(back.map(|_| visit::return_cookie(None))),
+            .with_cookies(back.map(|_| session::return_cookie(None))),
         Err(_) if is_set => {
             let page = forms.first_page(name);
             Reply::Page(page.with_success("The password is set. Log in with it."))

@@ -13,15 +13,10 @@ use self::{
     query::{LAST_LOGINS, ListQuery},
     scan::{FoundPage, ListPosition},
 };
-use super::{
-    Reply,
-    objects::path,
-    page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
-        PageSection, UnfinishedSearchNotice,
-    },
-    suggestions::SuggestionKind,
-    visit::Visit,
+use super::{Reply, objects::path, visit::Visit};
+use crate::html::page::{
+    FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
+    SuggestionKind, UnfinishedSearchNotice,
 };
 
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.

@@ -22,7 +22,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Reply, page, plain, problem, response, visit::Visit};
+use super::{Reply, page, plain, response, visit::Visit};
+use crate::html::problem;
 
 const KIND: &str = "text/event-stream";
 /// Interval at which the server checks whether a live page has changed. A change of the Raft leader triggers this at once.

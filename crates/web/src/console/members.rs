@@ -10,11 +10,10 @@ use quorid_net::named_server::check_name;
 use quorid_runtime::seams::BoxFuture;
 use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
 
-use super::{
-    Reply, cluster, for_operators_only, not_found_page,
+use super::{Reply, cluster, for_operators_only, not_found_page, visit::Visit};
+use crate::html::{
     page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
     problem,
-    visit::Visit,
 };
 
 /// Web console page about the Raft cluster.

@@ -11,12 +11,11 @@ use super::{
     Reply,
     lists::{PAGE, scan::by_text},
     objects::{page, path, path_of, selector},
-    page::{
-        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-        UnfinishedSearchNotice,
-    },
-    suggestions::SuggestionKind,
     visit::Visit,
+};
+use crate::html::page::{
+    ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
+    SuggestionKind, UnfinishedSearchNotice,
 };
 
 /// Maximum number of groups that the page of their member lists.

@@ -4,10 +4,10 @@ use quorid_directory::{ClearTextPassword, DirectoryObject, ObjectId};
 use quorid_passwords::NIST_LENGTH_MIN;
 use quorid_service::{DirectoryService, ServiceError};
 
-use super::{
+use crate::html::{
+    forms::FormValues,
     page::{FormInputType, HtmlFormField},
     problem::sentence,
-    visit::FormValues,
 };
 
 const NAME: &str = "new-password";

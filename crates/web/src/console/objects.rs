@@ -16,10 +16,11 @@ use super::{
     links,
     lists::columns::AccountState,
     memberships, new_password,
-    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, day},
-    problem,
-    suggestions::SuggestionKind,
     visit::Visit,
+};
+use crate::html::{
+    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, day},
+    problem,
 };
 
 /// URL path of the web console page for an account or group.

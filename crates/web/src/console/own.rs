@@ -5,16 +5,16 @@ use quorid_directory::{ClearTextPassword, ObjectSelector, TokenId, TokenSelector
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ChangeRequest, LoginCredentials, PasswordChange, ServiceError};
 
-use super::{
-    Reply,
-    login::LoginForms,
-    new_password,
-    page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-        PageSection, duration,
+use super::{Reply, new_password, visit::Visit};
+use crate::{
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection, duration,
+        },
+        problem,
     },
-    problem,
-    visit::{Visit, session},
+    login::{LoginForms, session},
 };
 
 /// URL path at which the browser continues after its visitor has set a new password.
@@ -92,7 +92,7 @@ pub(super) async fn change_password(
 
 pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let sessions = visit.service().sessions(&visit.caller).await?;
-    let own = session(headers).map(|(token, _)| token.id);
+    let own = session::token(headers).map(|(token, _)| token.id);
     let rows = sessions.into_iter().map(|session| {
         let label = match session.label.as_str() {
             "" => "a browser",

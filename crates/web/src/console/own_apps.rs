@@ -4,12 +4,11 @@ use quorid_directory::{ObjectId, Role, TokenSelector};
 use quorid_oidc::OauthScopeSet;
 use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
-use super::{
-    Reply,
+use super::{Reply, visit::Visit};
+use crate::html::{
     page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, time},
-    visit::Visit,
+    scopes,
 };
-use crate::sso::described_scope;
 
 /// Maximum number of apps on pages of the web console.
 pub(super) const APPS_MAX: usize = 500;
@@ -50,7 +49,7 @@ fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
     let name = &app.registration.name;
     let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
-    let may_read = may_read.map(|scope| described_scope(scope).to_owned());
+    let may_read = may_read.map(|scope| scopes::describe(scope).to_owned());
     let since = grants.iter().map(|it| it.grant.logged_in).min();
     let end = ButtonForm {
         name: "End access",

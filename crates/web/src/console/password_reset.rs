@@ -8,18 +8,15 @@ use quorid_service::{Caller, PasswordResetLinkMail};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::{
-    Reply,
-    login::{self, LoginForms},
-    page::{HtmlFormField, Page, PageForm, PageSection, time},
-    visit::{self, FormValues},
+use super::Reply;
+use crate::{
+    Web,
+    html::{
+        forms::FormValues,
+        page::{HtmlFormField, Page, PageForm, PageSection, time},
+    },
+    login::{self, LoginForms, session},
 };
-use crate::Web;
-
-/// Returns the URL path of the page. After the next login, the browser continues at `next`.
-pub(super) fn path(next: &str) -> String {
-    format!("/console/forgotten?{}", login::query(next, false))
-}
 
 /// Creates the page for forgotten passwords with its form, or the response to the sent form.
 pub(super) fn answer(
@@ -53,7 +50,7 @@ pub(super) fn answer(
          none, ask your administrator.",
     );
     // The way back is not in the link: an app accepts a login only in the browser that began it.
-    Reply::Page(page).with_cookies([visit::return_cookie(
+    Reply::Page(page).with_cookies([session::return_cookie(
         Some(next).filter(|it| *it != "/console"),
     )])
 }

@@ -6,35 +6,11 @@ use quorid_directory::{DEPARTMENT, ObjectKind, REAL_NAME, SearchFilter};
 use quorid_service::{Reader, ServiceError};
 
 use super::{Reply, lists::scan::by_text, visit::Visit};
+use crate::html::page::SuggestionKind;
 
 const SUGGESTIONS_MAX: usize = 10;
 /// Number of persons whose departments are compared. Many of them have the same one.
 const DEPARTMENT_HOLDERS_MAX: usize = 512;
-
-/// The values that a form field takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SuggestionKind {
-    Accounts,
-    Groups,
-    /// Accounts and groups.
-    Members,
-    Departments,
-    /// Time zones, which the browser knows itself.
-    TimeZones,
-}
-
-impl SuggestionKind {
-    /// Value of the field's attribute `data-suggest`, and of the parameter `kind`.
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Accounts => "accounts",
-            Self::Groups => "groups",
-            Self::Members => "members",
-            Self::Departments => "departments",
-            Self::TimeZones => "time-zones",
-        }
-    }
-}
 
 /// Responds with one suggestion on each line: the value, a tab, and a description.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {

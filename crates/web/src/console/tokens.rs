@@ -6,15 +6,13 @@ use quorid_directory::{
 };
 use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
 
-use super::{
-    Reply,
-    objects::path,
+use super::{Reply, objects::path, visit::Visit};
+use crate::html::{
     page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
         PageSection, day, time,
     },
     problem,
-    visit::Visit,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;

@@ -12,12 +12,12 @@ const HEIGHT: f64 = 60.0;
 
 /// Bar chart of a server metric in the last hour.
 #[derive(Debug)]
-pub(super) struct LastHourMetricChart {
-    pub(super) name: &'static str,
+pub(crate) struct LastHourMetricChart {
+    pub(crate) name: &'static str,
     /// Current value and maximum of the chart as text, which screen readers can read too.
-    pub(super) said: String,
+    pub(crate) said: String,
     /// SVG path data that draws the bars of the chart.
-    pub(super) bars: String,
+    pub(crate) bars: String,
 }
 
 impl LastHourMetricChart {
@@ -52,12 +52,12 @@ impl LastHourMetricChart {
 }
 
 /// Width and height of all charts, for the SVG attribute `viewBox`.
-pub(super) fn size() -> String {
+pub(crate) fn size() -> String {
     format!("{} {HEIGHT}", (MINUTES + 1) * STEP)
 }
 
 /// Creates the charts of this server's metrics in the last hour.
-pub(super) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<LastHourMetricChart> {
+pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<LastHourMetricChart> {
     let values = |value: fn(&OneMinuteServerStatistics) -> f64| {
         minutes.iter().map(value).collect::<Vec<_>>()
     };

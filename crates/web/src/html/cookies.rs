@@ -1,13 +1,14 @@
 //! Reads and writes the cookies of the web console and of single sign-on.
 
-use http::{HeaderMap, header};
+use axum::response::Response;
+use http::{HeaderMap, HeaderValue, header};
 
 /// Returns the names and values of a request's cookies.
 ///
 /// Other programs on the host or its parent domain set cookies with any bytes. So each cookie is decoded alone, and one
 /// that is not UTF-8 hides no other. Only ASCII white space is trimmed: browsers do not protect a name that has another
 /// kind of space before `__Host-`.
-pub(super) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(header::COOKIE).iter();
     lines
         .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'))
@@ -15,29 +16,41 @@ pub(super) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns the value of the first cookie with this name.
-pub(super) fn get<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub(crate) fn get<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     all(headers).find_map(|(has, value)| (has == name).then_some(value))
 }
 
 /// Returns the `Set-Cookie` value of a cookie that lasts until the browser is closed.
-pub(super) fn set(name: &str, value: &str) -> String {
+pub(crate) fn set(name: &str, value: &str) -> String {
     format!("{name}={value}; Path=/; Secure; HttpOnly; SameSite=Lax")
 }
 
 /// Returns the `Set-Cookie` value of a cookie that lasts for `lifetime_ms`.
-pub(super) fn set_for(name: &str, value: &str, lifetime_ms: u64) -> String {
+pub(crate) fn set_for(name: &str, value: &str, lifetime_ms: u64) -> String {
     format!("{}; Max-Age={}", set(name, value), lifetime_ms / 1_000)
 }
 
 /// Returns the `Set-Cookie` value that deletes a cookie.
-pub(super) fn delete(name: &str) -> String {
+pub(crate) fn delete(name: &str) -> String {
     set_for(name, "", 0)
+}
+
+/// Adds a `Set-Cookie` header to a response for each cookie.
+pub(crate) fn with_cookies(
+    mut response: Response,
+    cookies: impl IntoIterator<Item = String>,
+) -> Response {
+    for cookie in cookies
+        .into_iter()
+        .filter_map(|it| HeaderValue::try_from(it).ok())
+    {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    response
 }
 
 #[cfg(test)]
 mod tests {
-    use http::HeaderValue;
-
     use super::*;
 
     #[test]

@@ -5,25 +5,25 @@ use quorid_directory::Time;
 
 /// The time zone in which a visitor of the web console reads and enters times.
 #[derive(Debug, Clone)]
-pub(super) struct VisitorTimeZone(TimeZone);
+pub(crate) struct VisitorTimeZone(TimeZone);
 
 impl VisitorTimeZone {
-    pub(super) const UTC: Self = Self(TimeZone::UTC);
+    pub(crate) const UTC: Self = Self(TimeZone::UTC);
 
     /// The first of these time zones that exists, such as `Europe/Lisbon`; UTC if none does.
-    pub(super) fn first_of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+    pub(crate) fn first_of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut zones = names
             .into_iter()
             .filter_map(|name| TimeZone::get(name).ok());
         zones.find(|it| !it.is_unknown()).map_or(Self::UTC, Self)
     }
 
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.0.iana_name().unwrap_or("UTC")
     }
 
     /// Formats a time with a precision of seconds, such as `2026-12-31 19:00:00 CET`.
-    pub(super) fn format(&self, time: Time) -> String {
+    pub(crate) fn format(&self, time: Time) -> String {
         let timestamp = i64::try_from(time.0)
             .ok()
             .and_then(|ms| Timestamp::from_millisecond(ms).ok());
@@ -31,7 +31,7 @@ impl VisitorTimeZone {
     }
 
     /// Like [`format`](Self::format), for the value of an attribute.
-    pub(super) fn format_value(&self, value: &str) -> String {
+    pub(crate) fn format_value(&self, value: &str) -> String {
         value
             .parse()
             .map_or_else(|_| value.to_owned(), |it| self.format_timestamp(it))
@@ -45,7 +45,7 @@ impl VisitorTimeZone {
     }
 
     /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they are 0.
-    pub(super) fn to_picker(&self, value: &str) -> String {
+    pub(crate) fn to_picker(&self, value: &str) -> String {
         // `Timestamp` ends a day before the last time that can be stored. Later times mean "never", and stay in UTC.
         let local = match value.parse::<Timestamp>() {
             Ok(timestamp) => Some(self.0.to_datetime(timestamp)),
@@ -59,7 +59,7 @@ impl VisitorTimeZone {
     }
 
     /// Converts the value of a picker to that of an attribute. A text with an offset of its own stays as it is.
-    pub(super) fn of_picker(&self, text: &str) -> String {
+    pub(crate) fn of_picker(&self, text: &str) -> String {
         let local = text
             .parse::<DateTime>()
             .ok()

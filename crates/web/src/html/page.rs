@@ -10,7 +10,6 @@ use quorid_service::{Fault, PasskeyPrompt, ServiceError, SsoAvailability};
 use super::{
     chart::{self, LastHourMetricChart},
     local_time::VisitorTimeZone,
-    suggestions::SuggestionKind,
 };
 use crate::Web;
 
@@ -63,21 +62,21 @@ pub(crate) struct PageSection {
     pub(crate) items: Vec<String>,
     pub(crate) facts: Vec<LabeledWebPageValue>,
     pub(crate) tiles: Vec<AppLinkTile>,
-    pub(super) qr_code: Option<QrCodeImage>,
-    pub(super) charts: Vec<LastHourMetricChart>,
+    pub(crate) qr_code: Option<QrCodeImage>,
+    pub(crate) charts: Vec<LastHourMetricChart>,
     pub(crate) form: Option<PageForm>,
     pub(crate) table: Option<HtmlTable>,
     /// Link at the end of the section, which looks like a button.
-    pub(super) action: Option<PageAction>,
+    pub(crate) action: Option<PageAction>,
 }
 
 /// Link to the next step of a task, in the style of a button.
 #[derive(Debug)]
-pub(super) struct PageAction {
-    pub(super) name: &'static str,
-    pub(super) to: String,
+pub(crate) struct PageAction {
+    pub(crate) name: &'static str,
+    pub(crate) to: String,
     /// Whether the link has the style of a less prominent button.
-    pub(super) is_quiet: bool,
+    pub(crate) is_quiet: bool,
 }
 
 /// Label and value that are shown as one line of a web console page.
@@ -240,6 +239,31 @@ pub(crate) struct HtmlFormField {
     pub(crate) legend: &'static str,
     /// Values that the page's script suggests while the visitor types.
     pub(crate) suggestions: Option<SuggestionKind>,
+}
+
+/// The values that a form field takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SuggestionKind {
+    Accounts,
+    Groups,
+    /// Accounts and groups.
+    Members,
+    Departments,
+    /// Time zones, which the browser knows itself.
+    TimeZones,
+}
+
+impl SuggestionKind {
+    /// Value of the field's attribute `data-suggest`, and of the parameter `kind`.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Accounts => "accounts",
+            Self::Groups => "groups",
+            Self::Members => "members",
+            Self::Departments => "departments",
+            Self::TimeZones => "time-zones",
+        }
+    }
 }
 
 /// Type of the HTML input element of a form field.
@@ -461,7 +485,7 @@ impl PageSection {
         self
     }
 
-    pub(super) fn action(mut self, action: PageAction) -> Self {
+    pub(crate) fn action(mut self, action: PageAction) -> Self {
         self.action = Some(action);
         self
     }
@@ -542,6 +566,14 @@ impl Page {
     }
 }
 
+/// Creates a page that forwards the browser to `address` automatically.
+pub(crate) fn moving(address: String) -> Page {
+    Page {
+        next: address.clone(),
+        ..Page::new("One moment").link("Continue", address)
+    }
+}
+
 /// Formats a duration for web console pages in the largest unit that fits, such as `90 minutes` or `12 hours`.
 pub(crate) fn duration(ms: u64) -> String {
     let minutes = (ms / 60_000).max(1);
@@ -560,7 +592,7 @@ pub(crate) fn time(time: Time) -> String {
 }
 
 /// Formats the day of a time, in UTC.
-pub(super) fn day(at: Time) -> String {
+pub(crate) fn day(at: Time) -> String {
     at.to_string()
         .split('T')
         .next()
@@ -569,7 +601,7 @@ pub(super) fn day(at: Time) -> String {
 }
 
 /// Cuts a long text off after `chars_max` characters.
-pub(super) fn shortened(text: &str, chars_max: usize) -> String {
+pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text.to_owned(),

@@ -13,11 +13,11 @@ use http::{HeaderMap, HeaderValue, header};
 const BYTES_MAX: usize = 128;
 
 /// Path that a reverse proxy has removed from a request, such as `/id`.
-pub(super) struct ProxyPathPrefix(String);
+pub(crate) struct ProxyPathPrefix(String);
 
 impl ProxyPathPrefix {
     /// Reads the prefix of a request. `None` if it has none, or one that is no plain path.
-    pub(super) fn of(headers: &HeaderMap) -> Option<Self> {
+    pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
         let path = headers
             .get("x-forwarded-prefix")?
             .to_str()
@@ -28,7 +28,7 @@ impl ProxyPathPrefix {
 
     /// Adds the prefix to the addresses in a page. Users' text cannot look like an attribute, because its quotes are
     /// escaped.
-    pub(super) fn add_to_page(&self, html: String) -> String {
+    pub(crate) fn add_to_page(&self, html: String) -> String {
         let attributes = [" href=\"", " action=\"", " src=\"", " content=\"0; url="].into_iter();
         attributes.fold(html, |html, it| {
             html.replace(&format!("{it}/"), &format!("{it}{}/", self.0))
@@ -36,7 +36,7 @@ impl ProxyPathPrefix {
     }
 
     /// Adds the prefix to a page or a redirect.
-    pub(super) async fn add_to_response(&self, response: Response) -> Response {
+    pub(crate) async fn add_to_response(&self, response: Response) -> Response {
         let (mut head, mut body) = response.into_parts();
         let text = |name| head.headers.get(name).and_then(|it| it.to_str().ok());
         let is_page = text(header::CONTENT_TYPE).is_some_and(|it| it.starts_with("text/html"));

@@ -9,7 +9,7 @@ use quorid_service::{ServerUnavailable, ServiceError};
 use super::page::Page;
 
 /// Whether the error means that the web console session has ended, so that the visitor must log in again.
-pub(super) fn is_session_ended(error: &ServiceError) -> bool {
+pub(crate) fn is_session_ended(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Denied(AccessDenied::LoginNeeded | AccessDenied::WrongToken)
@@ -17,12 +17,12 @@ pub(super) fn is_session_ended(error: &ServiceError) -> bool {
 }
 
 /// Whether the error means that another client changed the object since the web console page was loaded.
-pub(super) fn is_conflict(error: &ServiceError) -> bool {
+pub(crate) fn is_conflict(error: &ServiceError) -> bool {
     matches!(error, ServiceError::Rejected { rejection, .. } if matches!(rejection, Rejection::VersionMismatch { .. }))
 }
 
 /// Creates the web console page for an error.
-pub(super) fn page(error: &ServiceError) -> Page {
+pub(crate) fn page(error: &ServiceError) -> Page {
     let status = status(error);
     let title = match status {
         StatusCode::FORBIDDEN => "Not allowed",

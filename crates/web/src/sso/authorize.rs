@@ -4,8 +4,8 @@ use http::StatusCode;
 use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
     AuthorizationCode, AuthorizationResponse, IdTokenHintClaims, NonRedirectableError,
-    OauthAuthorizationError, OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScope,
-    OauthScopeSet, OidcPromptParameter, PendingAuthorization,
+    OauthAuthorizationError, OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScopeSet,
+    OidcPromptParameter, PendingAuthorization,
 };
 use quorid_service::{ServiceError, SsoApp};
 
@@ -14,10 +14,12 @@ use super::{
     login::{self, LoggedInBrowserUser},
     pages::BrowserReply,
 };
-use crate::console::{
-    factors,
-    page::{Page, PageForm, PageSection},
-    problem, visit,
+use crate::{
+    html::{
+        page::{Page, PageForm, PageSection},
+        problem, scopes,
+    },
+    login::{enrolment, session},
 };
 
 /// Handles a new authorization request, with which an app sends the user's browser to log in.
@@ -197,7 +199,7 @@ fn second_factor_needed(
     let may_enrol = visitor.user.must_add_factor
         || service.factors_count(app, &account.id)?
         || !has_second_factor(account)
-            && service.is_receipt_of(visit::receipt(&request.headers), &account.id)?;
+            && service.is_receipt_of(session::receipt(&request.headers), &account.id)?;
     if may_enrol || !request.frontend.console {
         return Ok(login::add_second_factor(request, &next));
     }
@@ -207,7 +209,7 @@ fn second_factor_needed(
     );
     let page = Page::new("Second factor needed")
         .error(StatusCode::FORBIDDEN, text)
-        .section(factors::how_to_confirm(
+        .section(enrolment::how_to_confirm(
             &request.frontend,
             &visitor.user,
             &next,
@@ -313,7 +315,7 @@ fn consent_page(
     let login_name = visitor.user.account.login_name();
     let mut section = PageSection::default().lead(format!("{name} will get:"));
     for scope in pending.request.scopes.iter() {
-        section = section.item(described(scope));
+        section = section.item(scopes::describe(scope));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
         to: "/oauth2/consent".to_owned(),
@@ -334,20 +336,6 @@ fn consent_page(
         .section(section.form(form("allow", "Allow", false)))
         .section(PageSection::default().form(form("deny", "Cancel", true)));
     BrowserReply::Page(page)
-}
-
-/// Describes the data that an app gets by a scope.
-pub(crate) fn described(scope: OauthScope) -> &'static str {
-    match scope {
-        OauthScope::Openid => "Who you are at this organisation",
-        OauthScope::Profile => "Your name, login name, language and time zone",
-        OauthScope::Email => "Your mail address",
-        OauthScope::Phone => "Your phone number",
-        OauthScope::Groups => "The groups that you are in",
-        OauthScope::OfflineAccess => {
-            "Access to this data until you end it, also when you are logged out"
-        }
-    }
 }
 
 /// Page for a person who is logged in but has no access to the app.

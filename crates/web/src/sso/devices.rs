@@ -10,8 +10,11 @@ use quorid_service::{DeviceLoginPollStatus, DirectoryService, ServiceError, SsoA
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{OauthEndpointError, SsoHttpRequest, apps, authorize, login, pages::BrowserReply};
-use crate::console::page::{HtmlFormField, Page, PageForm, PageSection, time};
+use super::{OauthEndpointError, SsoHttpRequest, apps, login, pages::BrowserReply};
+use crate::html::{
+    page::{HtmlFormField, Page, PageForm, PageSection, time},
+    scopes,
+};
 
 /// Label for deriving the key that encrypts OAuth device codes.
 const DEVICE_CODE: &str = "device code";
@@ -171,7 +174,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         .iter()
         .filter(|it| *it != OauthScope::Openid)
     {
-        section = section.item(authorize::described(scope));
+        section = section.item(scopes::describe(scope));
     }
     let page = Page::new(format!("Log in to {name} on another device?"))
         .section(section.form(form("allow", "Log in", false)))

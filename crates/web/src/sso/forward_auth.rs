@@ -16,7 +16,7 @@ use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use self::target::Target;
 use super::{OauthEndpointError, SsoHttpRequest, apps};
-use crate::{console::problem, cookies};
+use crate::html::{cookies, problem};
 
 /// Cookie on the application's host with the encrypted id of the latest grant. Servers of version 0.2 know only this
 /// one. Apps may share a host, so each also has its own: [`app_cookie`].

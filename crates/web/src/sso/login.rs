@@ -7,11 +7,12 @@ use quorid_service::{Caller, ServiceError, SessionUser};
 use subtle::ConstantTimeEq as _;
 
 use super::{SsoHttpRequest, authorize, pages::BrowserReply};
-use crate::console::{
-    factors,
-    login::{AGAIN, LoginFormOutcome, LoginForms, query},
-    page::Page,
-    visit::{self, FormValues},
+use crate::{
+    html::{
+        forms::{self, FormValues},
+        page::Page,
+    },
+    login::{AGAIN, LoginFormOutcome, LoginForms, enrolment, query, session},
 };
 
 /// Person who is logged in at this browser.
@@ -38,14 +39,14 @@ impl LoggedInBrowserUser {
 pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool {
     let sent = request.parameter("seal");
     let fits: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
-    fits && visit::is_same_origin(&request.headers, &request.uri)
+    fits && forms::is_same_origin(&request.headers, &request.uri)
 }
 
 /// Finds the person who is logged in at this browser.
 pub(super) async fn visitor(
     request: &SsoHttpRequest,
 ) -> Result<Option<LoggedInBrowserUser>, ServiceError> {
-    let Some((token, text)) = visit::session(&request.headers) else {
+    let Some((token, text)) = session::token(&request.headers) else {
         return Ok(None);
     };
     let service = request.service();
@@ -53,7 +54,7 @@ pub(super) async fn visitor(
     Ok(visitor.map(|(caller, user)| LoggedInBrowserUser {
         user,
         caller,
-        form_token: visit::form_token(text),
+        form_token: forms::form_token(text),
     }))
 }
 
@@ -134,7 +135,7 @@ async fn page_or_login(
     if !request.is_post {
         return BrowserReply::Page(forms.first_page(login_name));
     }
-    if !visit::is_same_origin(&request.headers, &request.uri) {
+    if !forms::is_same_origin(&request.headers, &request.uri) {
         let text = "The form came from another site. Log in here.";
         let page = forms.first_page("");
         return BrowserReply::Page(page.error(StatusCode::FORBIDDEN, text));
@@ -157,7 +158,7 @@ pub(super) fn path_for_device(next: &str, again: bool) -> String {
 /// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
 pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> BrowserReply {
     if request.frontend.console {
-        return BrowserReply::To(factors::path(next));
+        return BrowserReply::To(enrolment::path(next));
     }
     let text = "This login needs a second factor, and your account has none. They are added in the web console, which is \
                 switched off at this server. Ask your administrator.";

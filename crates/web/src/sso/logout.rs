@@ -5,9 +5,12 @@ use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
 use quorid_service::{ServiceError, SsoApp};
 
 use super::{SsoHttpRequest, login, pages::BrowserReply};
-use crate::console::{
-    page::{Page, PageForm, PageSection},
-    visit,
+use crate::{
+    html::{
+        forms,
+        page::{Page, PageForm, PageSection},
+    },
+    login::session,
 };
 
 /// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A person who is logged in
@@ -39,7 +42,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let next = app
         .as_ref()
         .and_then(|app| asked.location(&app.registration));
-    if request.is_post && visit::session(&request.headers).is_none() {
+    if request.is_post && session::token(&request.headers).is_none() {
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
         // by GET.
         let parameters = String::from_utf8_lossy(&request.parameters);
@@ -48,7 +51,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = hint.filter(|_| app.is_some());
     let hinted: Option<TokenId> = hint.and_then(|it| it.session_id?.parse().ok());
-    let cookie = visit::session(&request.headers);
+    let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted.is_none() {
         return Ok(logged_out_response(
             "This browser is not logged in",
@@ -61,7 +64,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     if let Some((cookie, text)) = cookie
         && let Some(session) = service.cookie_session(&cookie)?
     {
-        let form_token = visit::form_token(text);
+        let form_token = forms::form_token(text);
         if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
             let lead = match (&app, service.visitor_by_own_state(&cookie)?) {
                 (Some(app), _) => {

@@ -10,11 +10,12 @@ use quorid_service::{NewBrowserSession, ServiceError};
 use super::SsoHttpRequest;
 use crate::{
     Web,
-    console::{
-        login::moving,
-        page::{Page, PageForm, PageSection},
-        problem, visit,
+    html::{
+        cookies,
+        page::{Page, PageForm, PageSection, moving},
+        problem,
     },
+    login::session,
 };
 
 /// Directive of the Content Security Policy with which a page sends forms to this server only.
@@ -84,11 +85,11 @@ impl BrowserReply {
             }
             Self::LoggedIn { session, next } => {
                 let response = shown(moving(next), frontend, OWN_FORMS);
-                visit::with_cookies(response, visit::login_cookies(&session))
+                cookies::with_cookies(response, session::login_cookies(&session))
             }
             Self::LoggedOut { next, page } => {
                 let page = next.map_or(page, moving);
-                visit::with_cookies(shown(page, frontend, OWN_FORMS), [visit::no_cookie()])
+                cookies::with_cookies(shown(page, frontend, OWN_FORMS), [session::no_cookie()])
             }
         }
     }
@@ -186,7 +187,7 @@ pub(super) fn color(color: &str) -> Response {
     (headers, style).into_response()
 }
 
-/// Darkest background behind links in the light theme, as in `console/style.css`.
+/// Darkest background behind links in the light theme, as in `html/style.css`.
 const LIGHT_GROUND: RgbColor = RgbColor([0xe9, 0xf3, 0xff]);
 /// Lightest background behind links in the dark theme.
 const DARK_GROUND: RgbColor = RgbColor([0x1b, 0x2c, 0x42]);

@@ -6,9 +6,9 @@ use quorid_formats::{
     may_limit_logins,
 };
 
-use crate::console::{
+use crate::html::{
+    forms::FormValues,
     page::{FormInputType, HtmlFormField, PageForm, shortened},
-    visit::FormValues,
 };
 
 /// Maximum number of columns in the form, whose page must stay small.

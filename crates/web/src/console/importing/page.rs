@@ -6,9 +6,11 @@ use quorid_directory::{Role, Schema};
 use super::{
     WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
 };
-use crate::console::{
-    page::{FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
-    visit::Visit,
+use crate::{
+    console::visit::Visit,
+    html::page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+    },
 };
 
 /// Maximum number of lines in a table of the import page.

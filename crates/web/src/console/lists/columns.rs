@@ -7,9 +7,9 @@ use quorid_directory::{
 use quorid_service::{Reader, ServiceError};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use crate::console::{
-    page::{day, shortened},
-    visit::Visit,
+use crate::{
+    console::visit::Visit,
+    html::page::{day, shortened},
 };
 
 /// Maximum length of a text in a list, and of a sort key, in characters.

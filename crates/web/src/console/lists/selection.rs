@@ -11,13 +11,16 @@ use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
 use tokio::time::Instant;
 
 use super::{PAGE, query::ListQuery, scan};
-use crate::console::{
-    Reply, fields,
-    memberships::find_group,
-    page::{FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
-    problem,
-    suggestions::SuggestionKind,
-    visit::{FormValues, Visit},
+use crate::{
+    console::{Reply, fields, memberships::find_group, visit::Visit},
+    html::{
+        forms::FormValues,
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            SuggestionKind,
+        },
+        problem,
+    },
 };
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.

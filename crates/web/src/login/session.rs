@@ -1,0 +1,76 @@
+//! Cookies of a browser's login: its session, remembered devices, and those of a password link.
+
+use http::HeaderMap;
+use quorid_directory::PresentedToken;
+use quorid_service::NewBrowserSession;
+
+use crate::html::cookies;
+
+/// Name of the web console's session cookie. Browsers accept the prefix `__Host-` only from the same host, and send the
+/// cookie only over TLS.
+const COOKIE: &str = "__Host-quorid";
+/// Beginning of the name of a remembered device's cookie. The id of the account follows, because several people may use
+/// one browser.
+const DEVICE_COOKIE: &str = "__Host-quorid-device-";
+/// Name of the cookie that proves that this browser has used a password link.
+const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
+/// Name of the cookie with the URL path at which the browser continues after a mailed password link.
+const RETURN_COOKIE: &str = "__Host-quorid-return";
+/// Lifetime of a mailed password link and of a receipt, in ms.
+const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
+/// Longest URL path in a cookie. nginx takes 4 KiB for all headers of a response.
+const RETURN_BYTES_MAX: usize = 3_000;
+
+/// Returns the session token in the cookies of a web console request, parsed and as text.
+pub(crate) fn token(headers: &HeaderMap) -> Option<(PresentedToken, &str)> {
+    let text = cookies::get(headers, COOKIE)?;
+    Some((PresentedToken::parse(text)?, text))
+}
+
+/// Returns the tokens of remembered devices in the cookies of a request.
+pub(crate) fn remembered_devices(headers: &HeaderMap) -> Vec<PresentedToken> {
+    let devices = cookies::all(headers).filter(|(name, _)| name.starts_with(DEVICE_COOKIE));
+    let tokens = devices.filter_map(|(_, text)| PresentedToken::parse(text));
+    tokens.collect()
+}
+
+/// Returns the browser's receipt for a password link, not verified yet. Empty if it has none.
+pub(crate) fn receipt(headers: &HeaderMap) -> &str {
+    cookies::get(headers, RECEIPT_COOKIE).unwrap_or_default()
+}
+
+pub(crate) fn receipt_cookie(receipt: &str) -> String {
+    cookies::set_for(RECEIPT_COOKIE, receipt, LINK_COOKIE_MS)
+}
+
+/// Returns the URL path that [`return_cookie`] has stored.
+pub(crate) fn return_path(headers: &HeaderMap) -> Option<&str> {
+    cookies::get(headers, RETURN_COOKIE)
+}
+
+/// Returns the cookie that stores the URL path to open after a password link. Deletes the cookie if there is no path, or
+/// one that a cookie cannot hold.
+pub(crate) fn return_cookie(path: Option<&str>) -> String {
+    match path.filter(|it| it.len() <= RETURN_BYTES_MAX && !it.contains(';')) {
+        Some(path) => cookies::set_for(RETURN_COOKIE, path, LINK_COOKIE_MS),
+        None => cookies::delete(RETURN_COOKIE),
+    }
+}
+
+/// Returns the cookies that a browser gets at a login: its session and, if it is to be remembered, its device.
+pub(crate) fn login_cookies(session: &NewBrowserSession) -> Vec<String> {
+    let device = session.device.iter().map(|(token, lifetime_ms)| {
+        let name = format!("{DEVICE_COOKIE}{}", session.account);
+        cookies::set_for(&name, token, *lifetime_ms)
+    });
+    let session = match session.stay_ms {
+        Some(lifetime_ms) => cookies::set_for(COOKIE, &session.token, lifetime_ms),
+        None => cookies::set(COOKIE, &session.token),
+    };
+    [session].into_iter().chain(device).collect()
+}
+
+/// Returns the `Set-Cookie` value that deletes the session cookie.
+pub(crate) fn no_cookie() -> String {
+    cookies::delete(COOKIE)
+}
