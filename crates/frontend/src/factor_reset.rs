@@ -25,7 +25,11 @@ impl Frontend {
         account: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetMailOutcome), ServiceError> {
-        let reset = self.service.reset_factors(caller, account, request).await?;
+        let reset = self
+            .service
+            .factors()
+            .reset(caller, account, request)
+            .await?;
         if !reset.value.had_factors || caller.dry_run {
             return Ok((reset, FactorResetMailOutcome::NotNeeded));
         }

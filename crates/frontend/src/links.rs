@@ -25,7 +25,7 @@ impl Frontend {
     /// URL for a new password that a person gets by mail. By default it is at the issuer, because the
     /// cookies that lead back to an app and confirm a factor belong to that host.
     pub fn mailed_link(&self, code: &str) -> String {
-        match self.service.sso() {
+        match self.service.sso().availability() {
             Ok(SsoAvailability::Ready(sso)) if self.has_default_console_address => {
                 sso.issuer.url(&format!("/console/{NEW_PASSWORD}/{code}"))
             }

@@ -74,7 +74,7 @@ impl Frontend {
         // cycle: `self` owns the service, the service owns the node, and the node owns the
         // callback.
         let frontend = Arc::downgrade(self);
-        self.service.described_by(Box::new(move || {
+        self.service.cluster().described_by(Box::new(move || {
             let own = frontend.upgrade()?.own_report().ok()?;
             Some(ServerStatusForPeers {
                 status: own.status.encode_to_vec(),
@@ -85,7 +85,7 @@ impl Frontend {
     }
 
     fn own_report(&self) -> Result<ServerStatusReport, ServiceError> {
-        let status = self.service.status()?;
+        let status = self.service.cluster().status()?;
         let digest = None;
         Ok(ServerStatusReport {
             status: self.status(ServerStatusWithChecksums { status, digest }),
@@ -98,14 +98,14 @@ impl Frontend {
     pub async fn all_servers(&self) -> Result<Arc<ClusterStatusReport>, ServiceError> {
         // The lock is held during the status requests, so that concurrent callers wait for one result.
         let mut last = self.servers.0.lock().await;
-        let cluster = Arc::clone(&self.service.cluster().borrow());
+        let cluster = Arc::clone(&self.service.cluster().watch().borrow());
         let is_fresh =
             |it: &&Arc<ClusterStatusReport>| it.asked.elapsed() < FRESH && it.cluster == cluster;
         if let Some(known) = last.as_ref().filter(is_fresh) {
             return Ok(Arc::clone(known));
         }
         let asked = Instant::now();
-        let mut answers = self.service.ask_others().await;
+        let mut answers = self.service.cluster().ask_others().await;
         let members = cluster.servers.iter().map(|member| {
             let place = answers.iter().position(|(id, _)| *id == member.id);
             let said = match place.map(|place| answers.swap_remove(place).1) {

@@ -49,7 +49,7 @@ grpc_service!(Cluster {
         &self,
         _request: Request<GetClusterRequest>,
     ) -> Result<Response<ClusterView>, Status> {
-        let cluster = Arc::clone(&self.0.service.cluster().borrow());
+        let cluster = Arc::clone(&self.0.service.cluster().watch().borrow());
         Ok(Response::new(view(&cluster)))
     }
 
@@ -60,7 +60,7 @@ grpc_service!(Cluster {
         _request: Request<WatchClusterRequest>,
     ) -> Result<Response<Self::WatchClusterStream>, Status> {
         let watch = WatchClusterStreamState {
-            cluster: self.0.service.cluster(),
+            cluster: self.0.service.cluster().watch(),
             phase: self.0.phase.clone(),
             last_view: None,
         };
@@ -83,8 +83,7 @@ grpc_service!(Cluster {
         } = request.into_inner();
         let backup = self
             .0
-            .service
-            .backup(&caller, Revision(min_revision), with_cluster_secret);
+            .service.cluster().backup(&caller, Revision(min_revision), with_cluster_secret);
         let backup = backup.await.map_err(errors::to_status)?;
         let (revision, stalled) = (backup.about.revision, backup.stalled());
         let parts = backup::parts(backup)
@@ -98,6 +97,7 @@ impl GrpcCall<'_> {
         let min_revision = Revision(request.min_revision);
         let service = self.service;
         let report = service
+            .cluster()
             .report(self.caller, request.digest, min_revision)
             .await?;
         let value = self.frontend.status(report);
@@ -129,13 +129,20 @@ impl GrpcCall<'_> {
             peer_address: checked_field("peer_address", request.peer_address, check_reachable)?,
         };
         let service = self.service;
-        let added = service.add_server(self.caller, server, request.learner);
+        let added = service
+            .cluster()
+            .add_server(self.caller, server, request.learner);
         self.changed(added.await)
     }
 
     async fn remove_server(self, request: RemoveServerRequest) -> GrpcResult<ClusterView> {
         let name = needed("server_name", request.server_name)?;
-        self.changed(self.service.remove_server(self.caller, &name).await)
+        self.changed(
+            self.service
+                .cluster()
+                .remove_server(self.caller, &name)
+                .await,
+        )
     }
 
     async fn replace_server(self, request: ReplaceServerRequest) -> GrpcResult<ClusterView> {
@@ -149,7 +156,10 @@ impl GrpcCall<'_> {
             )?,
             peer_address: optional_field("peer_address", request.peer_address, check_reachable)?,
         };
-        let replaced = self.service.replace_server(self.caller, replacement);
+        let replaced = self
+            .service
+            .cluster()
+            .replace_server(self.caller, replacement);
         self.changed(replaced.await)
     }
 
@@ -157,7 +167,10 @@ impl GrpcCall<'_> {
         let name = needed("server_name", request.server_name)?;
         let client = optional_field("client_address", request.client_address, check_reachable)?;
         let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
-        let moved = self.service.move_server(self.caller, &name, client, peers);
+        let moved = self
+            .service
+            .cluster()
+            .move_server(self.caller, &name, client, peers);
         self.changed(moved.await)
     }
 
@@ -167,18 +180,26 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<ClusterView> {
         let name = request.server_name;
         let to = (!name.is_empty()).then_some(name.as_str());
-        self.changed(self.service.transfer_leadership(self.caller, to).await)
+        self.changed(
+            self.service
+                .cluster()
+                .transfer_leadership(self.caller, to)
+                .await,
+        )
     }
 
     async fn get_settings(self, _: GetSettingsRequest) -> GrpcResult<Settings> {
-        let found = self.service.settings(self.caller).await?;
+        let found = self.service.cluster().settings(self.caller).await?;
         Ok(found.map(|values| settings(&values)))
     }
 
     async fn change_settings(self, request: ChangeSettingsRequest) -> GrpcResult<Settings> {
         let changes = setting_changes(&request.changes)?;
         let id = convert::request_id(&request.request_id)?;
-        let changed = self.service.change_settings(self.caller, changes, id);
+        let changed = self
+            .service
+            .cluster()
+            .change_settings(self.caller, changes, id);
         Ok(changed.await?.map(|values| settings(&values)))
     }
 
@@ -190,20 +211,25 @@ impl GrpcCall<'_> {
         let holder = holder(asked.holder)?;
         let until = (asked.issued_until_ms != 0).then_some(Time(asked.issued_until_ms));
         let id = convert::request_id(&request.request_id)?;
-        let revoked = self.service.revoke(self.caller, holder, until, id).await?;
+        let revoked = self
+            .service
+            .cluster()
+            .revoke_certificates(self.caller, holder, until, id)
+            .await?;
         Ok(revoked.map(|all| revocations(&all)))
     }
 
     async fn list_revocations(self, _: ListRevocationsRequest) -> GrpcResult<Revocations> {
-        let found = self.service.revocations(self.caller).await?;
+        let found = self.service.cluster().revocations(self.caller).await?;
         Ok(found.map(|all| revocations(&all)))
     }
 
     async fn raise_level(self, request: RaiseLevelRequest) -> GrpcResult<RaiseLevelResponse> {
         let to = (request.level != 0).then_some(FeatureLevel(request.level));
-        let raised = self.service.raise_level(self.caller, to).await?;
+        let raised = self.service.cluster().raise_level(self.caller, to).await?;
         // The new level may allow another signing algorithm, whose key apps need as soon as they can choose it.
         self.service
+            .sso()
             .rotate_signing_keys_or_warn(&self.frontend.threads)
             .await;
         Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))

@@ -20,7 +20,7 @@ impl GrpcCall<'_> {
         let account = convert::account_name(&request.account)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
-        let listed = service.second_factors(self.caller, &account, consistency);
+        let listed = service.factors().list(self.caller, &account, consistency);
         Ok(listed.await?.map(convert::factor_list))
     }
 

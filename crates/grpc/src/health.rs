@@ -22,7 +22,7 @@ pub(super) fn service(frontend: &Arc<Frontend>) -> HealthServer<impl Health> {
 }
 
 async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
-    let mut cluster = frontend.service.cluster();
+    let mut cluster = frontend.service.cluster().watch();
     let mut phase = frontend.phase.clone();
     loop {
         let knows_leader = cluster.borrow_and_update().leader_member().is_some();

@@ -26,7 +26,11 @@ impl Invitations for GrpcApiServices {
             answer: (!answer.is_empty()).then_some(Exchange { request, answer }),
             last,
         };
-        let waiting = self.0.service.renew_invitation(&caller, id, &invited, said);
+        let waiting = self
+            .0
+            .service
+            .invitations()
+            .renew(&caller, id, &invited, said);
         let waiting = waiting
             .await
             .map_err(to_status)?
@@ -42,7 +46,9 @@ impl Invitations for GrpcApiServices {
         let asked = request.into_inner();
         let id = id(&asked.invitation_id)?;
         let service = &self.0.service;
-        let taken = service.submit_invitation_request(&caller, &id, asked.request);
+        let taken = service
+            .invitations()
+            .submit_request(&caller, &id, asked.request);
         let taken = taken.map_err(to_status)?;
         let shared = &self.0.shared;
         // This call needs no login, so the listening addresses are sent only with the answer to an invitation.

@@ -14,7 +14,7 @@ grpc_service!(Sso {
 
 impl GrpcCall<'_> {
     async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
-        let found = self.service.sso_overview(self.caller).await?;
+        let found = self.service.sso().overview(self.caller).await?;
         let is_open = self.frontend.shared.access.anonymous_can_write();
         Ok(found.map(|sso| convert::sso_configuration(sso, is_open)))
     }
@@ -22,7 +22,9 @@ impl GrpcCall<'_> {
     async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
         let change = convert::sso_change(request)?;
         let service = self.service;
-        let changed = service.change_sso(self.caller, change, &self.frontend.threads);
+        let changed = service
+            .sso()
+            .configure(self.caller, change, &self.frontend.threads);
         let is_open = self.frontend.shared.access.anonymous_can_write();
         Ok(changed
             .await?

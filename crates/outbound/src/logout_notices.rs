@@ -105,7 +105,7 @@ impl LogoutNoticeSender {
             while let Some(finished) = tasks.try_join_next() {
                 apps.extend(finished);
             }
-            let read = |after| service.logout_notices(after, BATCH);
+            let read = |after| service.sso().logout_notices(after, BATCH);
             let Ok(rounds) = next_rounds(read, &apps).await else {
                 // This server does not lead.
                 tasks.shutdown().await;
@@ -153,7 +153,8 @@ impl LogoutNoticeSender {
                 done.extend(given_up);
             }
             // If removing the finished notices fails, they are sent again.
-            let is_stored = done.is_empty() || service.forget_logout_notices(done).await.is_ok();
+            let is_stored =
+                done.is_empty() || service.sso().forget_logout_notices(done).await.is_ok();
             if is_down || !is_stored {
                 break;
             }
@@ -172,7 +173,7 @@ impl LogoutNoticeSender {
         notices: &[LogoutNotice],
     ) -> (Vec<Key>, Option<(SignedLogoutNotice, Error)>) {
         let sending = notices.iter().map(|notice| async {
-            let signed = service.signed_logout_notice(notice.clone()).ok()??;
+            let signed = service.sso().signed_logout_notice(notice.clone()).ok()??;
             let sent = self.send(&signed).await;
             Some((signed, sent))
         });
@@ -190,7 +191,7 @@ impl LogoutNoticeSender {
                 // The app rejects the notice, for example for an unknown session. One that has cached the former keys
                 // will accept it later.
                 Err(error @ Error::Refused(StatusCode::BAD_REQUEST))
-                    if !service.has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
+                    if !service.sso().has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
                 {
                     warn_not_told(&it, &error, 1);
                     done.push(key(&it.notice));

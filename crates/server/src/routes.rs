@@ -92,7 +92,7 @@ fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
 
 /// Handles `/readyz`, which succeeds if this server can process requests.
 async fn ready(State(web): State<Arc<Web>>) -> Response {
-    let status = match web.service.status() {
+    let status = match web.service.cluster().status() {
         Ok(status) => status,
         Err(error) => return fault(&error),
     };
@@ -111,7 +111,8 @@ async fn ready(State(web): State<Arc<Web>>) -> Response {
 /// Handles `/leader`, which succeeds if this server is the Raft leader. Load balancers use it to send requests to the
 /// leader only.
 async fn leads(State(web): State<Arc<Web>>) -> Response {
-    let leads = web.phase() == ShutdownPhase::Serving && web.service.cluster().borrow().leads();
+    let leads =
+        web.phase() == ShutdownPhase::Serving && web.service.cluster().watch().borrow().leads();
     match leads {
         true => "leads\n".into_response(),
         false => (
@@ -144,7 +145,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }
     let service = &web.service;
-    let status = match service.status() {
+    let status = match service.cluster().status() {
         Ok(status) => status,
         Err(error) => return fault(&error),
     };

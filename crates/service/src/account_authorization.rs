@@ -159,7 +159,8 @@ impl DirectoryService {
             let (id, password) = (account.id, version.unwrap_or(Revision(0)));
             let principal = Principal::Account { id, password };
             if !known {
-                self.check_password_is_enough(caller, &principal)?;
+                self.factors()
+                    .check_password_is_enough(caller, &principal)?;
             }
             return Ok(Authorization {
                 principal,

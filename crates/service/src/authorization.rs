@@ -31,6 +31,16 @@ impl DirectoryService {
         self.authorize(caller, Action::Operate, what).await
     }
 
+    /// Checks that the client is an operator, and that this server is the leader.
+    pub(super) async fn authorize_cluster_change(
+        &self,
+        caller: &Caller,
+    ) -> Result<Principal, ServiceError> {
+        let principal = self.operator(caller, "changing the cluster").await?;
+        self.node.check_leader()?;
+        Ok(principal)
+    }
+
     /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
     /// stale. `what` describes the action in errors, as in `creating an account`.
     pub(super) async fn authorize(

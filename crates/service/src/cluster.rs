@@ -4,8 +4,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    Action, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation, Principal,
-    RequestId, Revision, SettingChange, Time,
+    Action, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation, RequestId,
+    Revision, SettingChange, Time,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
@@ -66,42 +66,48 @@ pub struct ServerReplacementRequest {
     pub peer_address: Option<String>,
 }
 
+/// The service's operations for the Raft cluster.
+#[derive(Clone, Copy)]
+pub struct Cluster<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for the Raft cluster.
+    #[must_use]
+    pub fn cluster(&self) -> Cluster<'_> {
+        Cluster { service: self }
+    }
+}
+
+impl Cluster<'_> {
     /// Returns a channel with the leader and the members of the Raft cluster, which is updated at
     /// each change.
     #[must_use]
-    pub fn cluster(&self) -> ClusterWatch {
-        self.node.cluster()
+    pub fn watch(self) -> ClusterWatch {
+        self.service.node.cluster()
     }
 
     /// Sets the function that answers status requests from other servers.
-    pub fn described_by(&self, describe: ServerStatusCallback) {
-        self.node.set_status_provider(describe);
+    pub fn described_by(self, describe: ServerStatusCallback) {
+        self.service.node.set_status_provider(describe);
     }
 
     /// Asks all other servers of the cluster for their status. Returns the status or an error for
     /// each server id.
-    pub async fn ask_others(&self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
-        self.node.ask_others().await
+    pub async fn ask_others(self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
+        self.service.node.ask_others().await
     }
 
     /// Returns the status of this server, without contacting other servers.
-    pub fn status(&self) -> Result<ServerStatus, ServiceError> {
-        Ok(self.node.status()?)
-    }
-
-    /// Returns the last revision of the directory that this server has applied. Returns 0 if the
-    /// server's state cannot be read.
-    #[must_use]
-    pub fn revision(&self) -> Revision {
-        let revision = self.node.read().and_then(|view| view.revision());
-        revision.unwrap_or_default()
+    pub fn status(self) -> Result<ServerStatus, ServiceError> {
+        Ok(self.service.node.status()?)
     }
 
     /// Returns the status of this server after it has applied the revision `min_revision`. With
     /// `digest`, also returns checksums of the server's state.
     pub async fn report(
-        &self,
+        self,
         caller: &Caller,
         digest: bool,
         min_revision: Revision,
@@ -110,14 +116,16 @@ impl DirectoryService {
             // The client is authorized by this server's own state, because clients also request
             // digests from followers.
             let what = "computing the digest of the directory";
-            self.authorize(caller, Action::Operate, what).await?;
+            self.service
+                .authorize(caller, Action::Operate, what)
+                .await?;
         }
-        self.node.wait_applied(min_revision).await?;
+        self.service.node.wait_applied(min_revision).await?;
         let digest = if digest {
             // The checksum over all rows must be read before the digest is computed, because the
             // server remembers these checksums only for a short time.
-            let row_sum = self.node.row_sum(min_revision);
-            let (digest, revision) = self.node.digest().await?;
+            let row_sum = self.service.node.row_sum(min_revision);
+            let (digest, revision) = self.service.node.digest().await?;
             Some(ServerStateChecksums {
                 digest,
                 revision,
@@ -127,7 +135,7 @@ impl DirectoryService {
             None
         };
         Ok(ServerStatusWithChecksums {
-            status: self.node.status()?,
+            status: self.service.node.status()?,
             digest,
         })
     }
@@ -135,7 +143,7 @@ impl DirectoryService {
     /// Starts a backup of this server's state after the server has applied the revision
     /// `min_revision`. The client must encrypt a backup that contains the cluster secret.
     pub async fn backup(
-        &self,
+        self,
         caller: &Caller,
         min_revision: Revision,
         with_secret: bool,
@@ -143,14 +151,23 @@ impl DirectoryService {
         // The client is authorized by this server's own state, because any server can make a
         // backup.
         let what = "making a backup of the directory";
-        let principal = self.authorize(caller, Action::Operate, what).await?;
-        self.node.wait_applied(min_revision).await?;
-        let begin = async { Ok(self.node.backup(self.clock.now(), with_secret).await?) };
-        let line = self.cluster_line(caller, &principal, "backup", "");
+        let principal = self
+            .service
+            .authorize(caller, Action::Operate, what)
+            .await?;
+        self.service.node.wait_applied(min_revision).await?;
+        let begin = async {
+            Ok(self
+                .service
+                .node
+                .backup(self.service.clock.now(), with_secret)
+                .await?)
+        };
+        let line = self.service.cluster_line(caller, &principal, "backup", "");
         let tell = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0
         };
-        let backup = self.execute_audited(line, begin, tell).await?;
+        let backup = self.service.execute_audited(line, begin, tell).await?;
         let revision = backup.about.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -159,23 +176,23 @@ impl DirectoryService {
     /// Adds a server to the Raft cluster. The server becomes a voter unless `stays_learner` is set.
     /// Returns the cluster with the new server.
     pub async fn add_server(
-        &self,
+        self,
         caller: &Caller,
         server: NamedServer,
         stays_learner: bool,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let name = server.name.clone();
-        let add = self.node.add_server(server, stays_learner);
+        let add = self.service.node.add_server(server, stays_learner);
         self.change_members(caller, "add_server", &name, add).await
     }
 
     /// Removes a server from the Raft cluster permanently. Its server id is never used again.
     pub async fn remove_server(
-        &self,
+        self,
         caller: &Caller,
         name: &str,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let remove = self.node.remove_server(name);
+        let remove = self.service.node.remove_server(name);
         self.change_members(caller, "remove_server", name, remove)
             .await
     }
@@ -183,19 +200,19 @@ impl DirectoryService {
     /// Replaces a lost server of the Raft cluster by a new one. The new server is a voter if the
     /// lost one was.
     pub async fn replace_server(
-        &self,
+        self,
         caller: &Caller,
         replacement: ServerReplacementRequest,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let lost = replacement.lost.clone();
         let replace = async {
-            let old = self.node.member(&lost)?.server;
+            let old = self.service.node.member(&lost)?.server;
             let new = NamedServer {
                 name: replacement.name.unwrap_or(old.name),
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
                 client_address: replacement.client_address.unwrap_or(old.client_address),
             };
-            self.node.replace_server(&lost, new).await
+            self.service.node.replace_server(&lost, new).await
         };
         self.change_members(caller, "replace_server", &lost, replace)
             .await
@@ -203,20 +220,20 @@ impl DirectoryService {
 
     /// Changes the addresses of a server in the cluster. Missing addresses stay as they are.
     pub async fn move_server(
-        &self,
+        self,
         caller: &Caller,
         name: &str,
         client_address: Option<String>,
         peer_address: Option<String>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let change = async {
-            let old = self.node.member(name)?.server;
+            let old = self.service.node.member(name)?.server;
             let moved = NamedServer {
                 name: old.name,
                 client_address: client_address.unwrap_or(old.client_address),
                 peer_address: peer_address.unwrap_or(old.peer_address),
             };
-            self.node.move_server(moved).await
+            self.service.node.move_server(moved).await
         };
         self.change_members(caller, "move_server", name, change)
             .await
@@ -225,11 +242,11 @@ impl DirectoryService {
     /// Transfers Raft leadership to the server with the name `to`. Without `to`, the server with
     /// the most complete log becomes the leader.
     pub async fn transfer_leadership(
-        &self,
+        self,
         caller: &Caller,
         to: Option<&str>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let transfer = self.node.transfer_leadership(to);
+        let transfer = self.service.node.transfer_leadership(to);
         let name = to.unwrap_or_default();
         self.change_members(caller, "transfer_leadership", name, transfer)
             .await
@@ -237,10 +254,11 @@ impl DirectoryService {
 
     /// Returns the replicated settings of the directory with their values.
     pub async fn settings(
-        &self,
+        self,
         caller: &Caller,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let (view, _) = self
+            .service
             .authorize_reader(caller, ReadConsistency::Linearizable)
             .await?;
         settings_in(&view)
@@ -248,16 +266,17 @@ impl DirectoryService {
 
     /// Changes replicated settings of the directory. Returns all settings.
     pub async fn change_settings(
-        &self,
+        self,
         caller: &Caller,
         changes: Vec<SettingChange>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing settings of the directory";
-        let principal = self.operator(caller, what).await?;
+        let principal = self.service.operator(caller, what).await?;
         let by = principal.actor();
         let operation = Operation::Configure(changes.clone());
-        self.propose_any(caller, principal, request, operation)
+        self.service
+            .propose_any(caller, principal, request, operation)
             .await?;
         for change in &changes {
             let (setting, value) = (change.setting(), change.value());
@@ -267,33 +286,33 @@ impl DirectoryService {
         // The settings are read without a read barrier, because the change is already applied at
         // this server. A read barrier would ask a majority of servers. If that failed, the client
         // would get an error for a successful change.
-        settings_in(&self.node.read()?)
+        settings_in(&self.service.node.read()?)
     }
 
     /// Returns all revocations of certificates.
     pub async fn revocations(
-        &self,
+        self,
         caller: &Caller,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "listing revoked certificates";
-        self.operator(caller, what).await?;
-        self.read_barrier(caller).await?;
-        revoked_in(&self.node.read()?)
+        self.service.operator(caller, what).await?;
+        self.service.read_barrier(caller).await?;
+        revoked_in(&self.service.node.read()?)
     }
 
     /// Revokes certificates on all servers and closes connections that use them. Returns all
     /// revocations.
-    pub async fn revoke(
-        &self,
+    pub async fn revoke_certificates(
+        self,
         caller: &Caller,
         holder: HolderName,
         issued_until: Option<Time>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "revoking certificates";
-        let principal = self.operator(caller, what).await?;
+        let principal = self.service.operator(caller, what).await?;
         let by = principal.actor();
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         // A revocation time far in the future would also revoke every certificate that is issued
         // until then.
         let most = Time(now.0 + AHEAD_MAX_MS);
@@ -303,25 +322,28 @@ impl DirectoryService {
         };
         let holder = revocation.holder.clone();
         let operation = Operation::Revoke(revocation);
-        self.propose_any(caller, principal, request, operation)
+        self.service
+            .propose_any(caller, principal, request, operation)
             .await?;
         info!(event = "revoked", %holder, %by, "certificates of {holder} revoked");
         // This server has already applied the new revocation, so it returns the revocations from
         // its own state without asking the Raft leader.
-        revoked_in(&self.node.read()?)
+        revoked_in(&self.service.node.read()?)
     }
 
     /// Raises the feature level of the directory, so that newer commands are allowed. Without `to`,
     /// raises it to the highest level that all servers support. Returns the new level.
     pub async fn raise_level(
-        &self,
+        self,
         caller: &Caller,
         to: Option<FeatureLevel>,
     ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
-        let principal = self.authorize_cluster_change(caller).await?;
-        let line = self.cluster_line(caller, &principal, "raise_level", "");
+        let principal = self.service.authorize_cluster_change(caller).await?;
+        let line = self
+            .service
+            .cluster_line(caller, &principal, "raise_level", "");
         let command = |to| {
-            self.command(
+            self.service.command(
                 &caller.address,
                 principal,
                 None,
@@ -329,7 +351,7 @@ impl DirectoryService {
             )
         };
         let raise = async {
-            let (value, outcome) = self.node.raise_level(to, command).await?;
+            let (value, outcome) = self.service.node.raise_level(to, command).await?;
             let revision = outcome.revision;
             match outcome.result {
                 Ok(_) => Ok(AtRevision { value, revision }),
@@ -340,37 +362,32 @@ impl DirectoryService {
             line.revision = raised.revision.0;
             line.display_name = format!("level {}", raised.value.0);
         };
-        self.execute_audited(line, raise, tell).await
+        self.service.execute_audited(line, raise, tell).await
     }
 
     /// Changes the members or the leader of the Raft cluster, after checking that the client is an
     /// operator.
     async fn change_members(
-        &self,
+        self,
         caller: &Caller,
         action: &'static str,
         server: &str,
         change: impl Future<Output = Result<(), MembershipError>>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let principal = self.authorize_cluster_change(caller).await?;
-        let line = self.cluster_line(caller, &principal, action, server);
+        let principal = self.service.authorize_cluster_change(caller).await?;
+        let line = self
+            .service
+            .cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
         let change = Box::pin(async { Ok(change.await?) });
-        self.execute_audited(line, change, |(), _| {}).await?;
-        Ok(self.now())
+        self.service
+            .execute_audited(line, change, |(), _| {})
+            .await?;
+        Ok(self.observed())
     }
 
-    pub(super) async fn authorize_cluster_change(
-        &self,
-        caller: &Caller,
-    ) -> Result<Principal, ServiceError> {
-        let principal = self.operator(caller, "changing the cluster").await?;
-        self.node.check_leader()?;
-        Ok(principal)
-    }
-
-    fn now(&self) -> Arc<ObservedCluster> {
-        Arc::clone(&self.node.cluster().borrow())
+    fn observed(self) -> Arc<ObservedCluster> {
+        Arc::clone(&self.service.node.cluster().borrow())
     }
 }
 

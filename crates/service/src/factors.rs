@@ -101,20 +101,34 @@ pub struct SecondFactorReset {
     pub had_factors: bool,
 }
 
+/// The service's operations for second factors and the logins in a browser.
+#[derive(Clone, Copy)]
+pub struct Factors<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for second factors and the logins in a browser.
+    #[must_use]
+    pub fn factors(&self) -> Factors<'_> {
+        Factors { service: self }
+    }
+}
+
+impl Factors<'_> {
     /// Lists the second factors of an account, for its owner and for clients with a role.
-    pub async fn second_factors(
-        &self,
+    pub async fn list(
+        self,
         caller: &Caller,
         named: &ObjectSelector,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let reader = match caller.operator {
             Some(_) => None,
-            None => Some(self.authenticate(caller).await?),
+            None => Some(self.service.authenticate(caller).await?),
         };
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let revision = view.revision()?;
         let rejected = |rejection| ServiceError::rejected(rejection, revision);
         let account = view.find(named)?.map_err(rejected)?;
@@ -132,7 +146,8 @@ impl DirectoryService {
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         devices.retain(|token| self.is_remembered(token, remembered_ms));
         let mut credentials = factors.iter().filter_map(|it| it.credential.as_ref());
-        let codes_locked_until = credentials.find_map(|it| it.active_lock(self.clock.now()));
+        let codes_locked_until =
+            credentials.find_map(|it| it.active_lock(self.service.clock.now()));
         let value = AccountSecondFactors {
             codes_locked_until,
             login_name: account.login_name().to_owned(),
@@ -145,48 +160,46 @@ impl DirectoryService {
 
     /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the
     /// token was created.
-    fn is_remembered(&self, token: &AccountToken, remembered_ms: u64) -> bool {
-        let now = self.clock.now();
+    fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
+        let now = self.service.clock.now();
         token.purpose == TokenPurpose::RememberedDevice
             && !token.is_expired(now)
             && now < token.created.time.after(remembered_ms)
     }
 
     /// Removes one of the second factors of the person who is logged in.
-    pub async fn remove_own_factor(
-        &self,
-        caller: &Caller,
-        factor: TokenId,
-    ) -> Result<(), ServiceError> {
-        let principal = self.authenticate(caller).await?;
+    pub async fn remove_own(self, caller: &Caller, factor: TokenId) -> Result<(), ServiceError> {
+        let principal = self.service.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let operation = Operation::RemoveFactors {
             account: ObjectSelector::AccountId(account),
             factor: Some(factor),
         };
-        self.propose_any(caller, principal, None, operation).await?;
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
         Ok(())
     }
 
     /// Removes all second factors and remembered devices of an account, and ends its sessions.
-    pub async fn reset_factors(
-        &self,
+    pub async fn reset(
+        self,
         caller: &Caller,
         named: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting second factors";
-        self.update_rights(caller).await?;
-        let found = self.node.read()?.find(&named)?;
+        self.service.update_rights(caller).await?;
+        let found = self.service.node.read()?.find(&named)?;
         let principal = match &found {
             // A client that has logged in may read the directory, so it may learn that the account does not exist.
-            Err(_) if caller.has_login() => self.authenticate(caller).await?,
+            Err(_) if caller.has_login() => self.service.authenticate(caller).await?,
             found => {
                 let action = match found {
                     Ok(account) => Action::ChangeFactors(account),
                     Err(_) => Action::Create(ObjectKind::Service, &[]),
                 };
-                self.authorize(caller, action, WHAT).await?
+                self.service.authorize(caller, action, WHAT).await?
             }
         };
         let by = principal.actor();
@@ -194,8 +207,8 @@ impl DirectoryService {
             account: named,
             factor: None,
         };
-        self.check_before_proposal(caller, request).await?;
-        let proposed = self.propose(caller, principal, request, operation);
+        self.service.check_before_proposal(caller, request).await?;
+        let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
         // A dry run returns the revision of the state that it read, and changes the account at the next one.
@@ -218,13 +231,13 @@ impl DirectoryService {
 
     /// Returns a requirement of the app or the person that the person's login does not meet.
     pub fn unmet_login_requirement(
-        &self,
+        self,
         app: &SsoApp,
         user: &SessionUser,
     ) -> Result<Option<LoginRequirement>, ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
-        let is_fresh = self.clock.now() < user.logged_in.after(fresh_ms)
+        let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
             && user.login != LoginMethod::RememberedDevice;
         let app = view.object(&app.id)?;
         for (requirement, is_met) in [
@@ -242,7 +255,7 @@ impl DirectoryService {
 
     /// Refuses the correct password of a person who needs a second factor, unless the interface asks for one.
     pub(super) fn check_password_is_enough(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
@@ -250,13 +263,14 @@ impl DirectoryService {
             return Ok(());
         };
         if caller.checks_second_factor
-            || !LoginRequirement::SecondFactor.applies_to(&self.node.read()?, id)?
+            || !LoginRequirement::SecondFactor.applies_to(&self.service.node.read()?, id)?
         {
             return Ok(());
         }
         let refusal = AccessDenied::SecondFactorNeeded;
-        if let Some(account) = self.node.read()?.object(id)? {
-            self.login_refused(caller, &account, &refusal.to_string());
+        if let Some(account) = self.service.node.read()?.object(id)? {
+            self.service
+                .login_refused(caller, &account, &refusal.to_string());
         }
         Err(refusal.into())
     }

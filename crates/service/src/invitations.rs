@@ -130,21 +130,35 @@ impl OpenClusterInvitations {
     }
 }
 
+/// The service's operations for invitations of servers and operators.
+#[derive(Clone, Copy)]
+pub struct Invitations<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for invitations of servers and operators.
+    #[must_use]
+    pub fn invitations(&self) -> Invitations<'_> {
+        Invitations { service: self }
+    }
+}
+
+impl Invitations<'_> {
     /// Opens or renews an invitation of a server or operator, and stores the answer to the invited
     /// machine. Returns the last request of the invited machine.
-    pub async fn renew_invitation(
-        &self,
+    pub async fn renew(
+        self,
         caller: &Caller,
         id: InvitationId,
         invited: &str,
         said: InviteCommandMessage,
     ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
-        let principal = self.authorize_cluster_change(caller).await?;
+        let principal = self.service.authorize_cluster_change(caller).await?;
         let by = principal.actor();
-        let held = self.invitations.hold(id, said);
+        let held = self.service.invitations.hold(id, said);
         let line = |action, added: Vec<String>| {
-            let line = self.cluster_line(caller, &principal, action, "")?;
+            let line = self.service.cluster_line(caller, &principal, action, "")?;
             Some(AuditLine {
                 display_name: invited.to_owned(),
                 added,
@@ -155,28 +169,33 @@ impl DirectoryService {
         if held.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
             let line = line("invite", Vec::new());
-            self.execute_audited(line, done(), |(), _| {}).await?;
+            self.service
+                .execute_audited(line, done(), |(), _| {})
+                .await?;
         }
         if let (true, Some(PendingInviteeRequest { from, .. })) = (held.is_answered, &held.waiting)
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered {invited}, who is at {from}");
             let line = line("answer_invitation", vec![from.to_string()]);
-            self.execute_audited(line, done(), |(), _| {}).await?;
+            self.service
+                .execute_audited(line, done(), |(), _| {})
+                .await?;
         }
         Ok(held.waiting)
     }
 
     /// Stores a request of the invited machine. Returns the answer if the inviting command has
     /// already sent one.
-    pub fn submit_invitation_request(
-        &self,
+    pub fn submit_request(
+        self,
         caller: &Caller,
         id: &InvitationId,
         request: Vec<u8>,
     ) -> Result<InvitationStatusForInvitee, ServiceError> {
-        self.node.check_leader()?;
+        self.service.node.check_leader()?;
         let from = caller.address.clone();
         Ok(self
+            .service
             .invitations
             .take(id, PendingInviteeRequest { request, from }))
     }

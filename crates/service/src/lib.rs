@@ -54,14 +54,9 @@ use quorid_directory::{StateView as _, Time};
 use quorid_node::RaftNode;
 
 use self::{
-    audit::RefusalAuditRateLimiter,
-    by_token::TokenLastUseTimes,
-    forgotten_passwords::PasswordResetRateLimiter,
-    guard::PasswordGuessThrottle,
-    invitations::OpenClusterInvitations,
-    logins::VerifiedLoginCache,
-    reading::RecentListPositions,
-    sso::{DeviceLoginPollTimes, SsoIssuerCache},
+    audit::RefusalAuditRateLimiter, by_token::TokenLastUseTimes,
+    forgotten_passwords::PasswordResetRateLimiter, guard::PasswordGuessThrottle,
+    invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
 };
 pub use self::{
     changes::{
@@ -69,13 +64,13 @@ pub use self::{
         ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
     },
     cluster::{
-        ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest, ServerStateChecksums,
-        ServerStatusWithChecksums, SettingValue,
+        Cluster, ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest,
+        ServerStateChecksums, ServerStatusWithChecksums, SettingValue,
     },
     deleted::{ReservedLoginName, VisibleTombstone},
     error::ServiceError,
     factors::{
-        AccountSecondFactors, BrowserStateAtLogin, NewBrowserSession, PasskeyPrompt,
+        AccountSecondFactors, BrowserStateAtLogin, Factors, NewBrowserSession, PasskeyPrompt,
         PasswordLoginOutcome, RecoveryCodeTexts, SecondFactorAnswer, SecondFactorError,
         SecondFactorPrompt, SecondFactorReset, TotpEnrolment,
     },
@@ -84,7 +79,7 @@ pub use self::{
     guard::FailedLoginCounts,
     importing::{AccountImportDryRunOutcome, AccountImportOutcome},
     invitations::{
-        Exchange, InvitationId, InvitationStatusForInvitee, InviteCommandMessage,
+        Exchange, InvitationId, InvitationStatusForInvitee, Invitations, InviteCommandMessage,
         PendingInviteeRequest,
     },
     owner_notices::{CredentialChange, OwnerNotice},
@@ -99,7 +94,7 @@ pub use self::{
     sso::{
         ActiveGrant, AuthorizationCodeRedemption, DeviceLoginPollStatus,
         InvalidLoginPageAppearance, Issuer, LoginPageAppearanceChange, PendingDeviceLogin,
-        SignedLogoutNotice, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationOverview,
+        SignedLogoutNotice, Sso, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationOverview,
         SsoUpdate, SsoUpdateError,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
@@ -150,8 +145,7 @@ pub struct DirectoryService {
     /// Audit log. None if the audit log is disabled.
     audit: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
-    sso: SsoIssuerCache,
-    device_polls: DeviceLoginPollTimes,
+    sso: sso::State,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
@@ -184,8 +178,7 @@ impl DirectoryService {
             list_positions: Arc::default(),
             audit: None,
             refusals: Mutex::default(),
-            sso: SsoIssuerCache::default(),
-            device_polls: DeviceLoginPollTimes::default(),
+            sso: sso::State::default(),
             clock,
             entropy,
         }

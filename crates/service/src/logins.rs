@@ -140,7 +140,8 @@ impl DirectoryService {
                 }
             }
         }?;
-        self.check_password_is_enough(caller, &principal)?;
+        self.factors()
+            .check_password_is_enough(caller, &principal)?;
         // A login in a browser counts when its session begins, because a second factor may still fail.
         // An LDAP connection may stay logged in for weeks, so each of its requests counts.
         if let Principal::Account { id, .. } = principal

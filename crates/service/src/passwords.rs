@@ -54,7 +54,7 @@ impl DirectoryService {
         match found {
             Ok(account) if fits => {
                 let (id, version) = (account.id, account.password_version.unwrap_or(revision));
-                self.check_password_is_enough(
+                self.factors().check_password_is_enough(
                     caller,
                     &Principal::Account {
                         id,

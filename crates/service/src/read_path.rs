@@ -1,6 +1,6 @@
 //! The read path: waits until this server's state is fresh enough, and authorizes the reader.
 
-use quorid_directory::ObjectView as _;
+use quorid_directory::{ObjectView as _, Revision};
 use quorid_node::ServerUnavailable;
 use quorid_runtime::{access::AccessDenied, traces::part};
 use quorid_state::ReadView;
@@ -8,6 +8,14 @@ use quorid_state::ReadView;
 use crate::{Caller, DirectoryService, ReadConsistency, ServiceError, visibility::Visibility};
 
 impl DirectoryService {
+    /// Returns the last revision of the directory that this server has applied. Returns 0 if the
+    /// server's state cannot be read.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        let revision = self.node.read().and_then(|view| view.revision());
+        revision.unwrap_or_default()
+    }
+
     /// Authorizes a client to read the directory. Returns a read transaction that is fresh enough,
     /// and the attributes that the client may see.
     pub(crate) async fn authorize_reader(

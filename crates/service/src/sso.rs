@@ -25,4 +25,26 @@ pub use self::{
     issuer::{Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,
 };
-pub(super) use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache};
+use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache};
+use crate::DirectoryService;
+
+/// The service's operations for single sign-on.
+#[derive(Clone, Copy)]
+pub struct Sso<'a> {
+    service: &'a DirectoryService,
+}
+
+impl DirectoryService {
+    /// Returns the operations for single sign-on.
+    #[must_use]
+    pub fn sso(&self) -> Sso<'_> {
+        Sso { service: self }
+    }
+}
+
+/// State of single sign-on in this server's memory.
+#[derive(Default)]
+pub(crate) struct State {
+    issuer: SsoIssuerCache,
+    device_polls: DeviceLoginPollTimes,
+}

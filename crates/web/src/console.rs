@@ -370,7 +370,7 @@ async fn respond_unauthenticated(
             if let Some((cookie, _)) = session::token(&parts.headers)
                 && let Some(session) = frontend.service.cookie_session(&cookie)?
             {
-                frontend.service.end_login(&caller, &session).await?;
+                frontend.service.sso().end_login(&caller, &session).await?;
             }
             Ok(Reply::LoggedOut)
         }

@@ -81,7 +81,7 @@ impl<'a> LoginForms<'a> {
     }
 
     fn password_page(&self, name: &str, stays: bool) -> Page {
-        let passkey = self.frontend.service.passkey_login_prompt();
+        let passkey = self.frontend.service.factors().passkey_login_prompt();
         let mut form = PageForm {
             fields: vec![
                 HtmlFormField {
@@ -105,7 +105,7 @@ impl<'a> LoginForms<'a> {
             passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
             ..self.form()
         };
-        if self.frontend.service.stay_ms().is_some() {
+        if self.frontend.service.factors().stay_ms().is_some() {
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: stays },
                 ..HtmlFormField::new(STAY, "Stay logged in", "yes")
@@ -125,7 +125,11 @@ impl<'a> LoginForms<'a> {
         verified: &str,
         browser: &BrowserStateAtLogin,
     ) -> Result<Page, SecondFactorError> {
-        let prompt = self.frontend.service.second_factor_prompt(verified)?;
+        let prompt = self
+            .frontend
+            .service
+            .factors()
+            .second_factor_prompt(verified)?;
         let (label, help) = match prompt.has_totp {
             true => (
                 "Code",
@@ -260,7 +264,11 @@ impl<'a> LoginForms<'a> {
             principal: None,
             ..caller.clone()
         };
-        match service.begin_session(&by_password, browser).await? {
+        match service
+            .factors()
+            .begin_session(&by_password, browser)
+            .await?
+        {
             PasswordLoginOutcome::LoggedIn(session) => {
                 Ok(self.logged_in(caller, browser, session).await)
             }
@@ -290,11 +298,13 @@ impl<'a> LoginForms<'a> {
         let session = match form.get("verified") {
             "" => {
                 service
+                    .factors()
                     .log_in_by_passkey(caller, challenge, response, browser)
                     .await
             }
             verified => {
                 service
+                    .factors()
                     .finish_login(caller, verified, answer, browser)
                     .await
             }
@@ -315,7 +325,7 @@ impl<'a> LoginForms<'a> {
         if let Some(earlier) = browser.session
             && let Ok(Some(earlier)) = service.cookie_session(&earlier)
         {
-            let _ = service.end_login(caller, &earlier).await;
+            let _ = service.sso().end_login(caller, &earlier).await;
         }
         LoginFormOutcome::LoggedIn(session)
     }

@@ -361,7 +361,7 @@ async fn respond(
     let caller = remote.map(quorid_frontend::caller_without_certificate);
     let no_connection = || Fault::new("reading a request", "it came without its connection").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
-    let known = caller.and_then(|caller| Ok((caller, frontend.service.sso()?)));
+    let known = caller.and_then(|caller| Ok((caller, frontend.service.sso().availability()?)));
     let (caller, sso) = match known {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && frontend.console => {

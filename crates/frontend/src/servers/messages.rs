@@ -15,7 +15,7 @@ impl Frontend {
     /// Converts the status of this server to a gRPC message.
     pub fn status(&self, report: ServerStatusWithChecksums) -> ServerStatus {
         let status = report.status;
-        let cluster = Arc::clone(&self.service.cluster().borrow());
+        let cluster = Arc::clone(&self.service.cluster().watch().borrow());
         let own = cluster
             .servers
             .iter()

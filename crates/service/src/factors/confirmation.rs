@@ -8,15 +8,18 @@ use quorid_directory::{
 };
 use zeroize::Zeroizing;
 
-use super::sealed::{SecondFactorStep, SecondFactorStepState};
-use crate::{DirectoryService, PasswordResetLinkAccount, ServiceError, SsoApp};
+use super::{
+    Factors,
+    sealed::{SecondFactorStep, SecondFactorStepState},
+};
+use crate::{PasswordResetLinkAccount, ServiceError, SsoApp};
 
-impl DirectoryService {
+impl Factors<'_> {
     /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor for
     /// the app has chosen to let people add it with their password, so unconfirmed ones count there. The requirement of
     /// a group must not weaken the step-ups of all apps.
-    pub fn factors_count(&self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
-        let view = self.node.read()?;
+    pub fn count_as_mfa(self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
         let Some(app) = view.object(&app.id)? else {
             return Ok(false);
         };
@@ -28,7 +31,7 @@ impl DirectoryService {
     /// made itself, or without single sign-on.
     #[must_use]
     pub fn link_receipt(
-        &self,
+        self,
         link: &PasswordResetLinkAccount,
         revision: Revision,
     ) -> Option<String> {
@@ -44,11 +47,12 @@ impl DirectoryService {
     }
 
     /// Whether a receipt is recent, and for the current password of this person.
-    pub fn is_receipt_of(&self, receipt: &str, person: &ObjectId) -> Result<bool, ServiceError> {
+    pub fn is_receipt_of(self, receipt: &str, person: &ObjectId) -> Result<bool, ServiceError> {
         let Ok(state) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
             return Ok(false);
         };
         let password = self
+            .service
             .node
             .read()?
             .object(person)?

@@ -9,11 +9,11 @@ use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
 use zeroize::Zeroizing;
 
 use super::{
-    PasskeyPrompt, SecondFactorError,
+    Factors, PasskeyPrompt, SecondFactorError,
     login::passkey_verifiers,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{Caller, DirectoryService, SessionUser};
+use crate::{Caller, SessionUser};
 
 /// Purpose under which the seeds of authenticator apps are encrypted with the cluster secret.
 pub(super) const TOTP_SEED: &str = "totp seed";
@@ -34,29 +34,29 @@ pub struct TotpEnrolment {
     pub sealed: String,
 }
 
-impl DirectoryService {
+impl Factors<'_> {
     /// Whether the person's login is recent and strong enough to begin a change of their second factors.
     #[must_use]
-    pub fn may_begin_factor_change(&self, user: &SessionUser) -> bool {
-        let ends = self.clock.now().after(ENROLMENT_MS);
+    pub fn may_begin_factor_change(self, user: &SessionUser) -> bool {
+        let ends = self.service.clock.now().after(ENROLMENT_MS);
         check_factor_change(&user.account, (user.logged_in, user.login), ends).is_ok()
     }
 
     /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that seed again, because the
     /// person's app may have it already.
     pub fn begin_totp_enrolment(
-        &self,
+        self,
         user: &SessionUser,
         sealed: Option<&str>,
     ) -> Result<TotpEnrolment, SecondFactorError> {
         let earlier = sealed.and_then(|sealed| self.open_seed(user, sealed).ok());
-        let seed = earlier.unwrap_or_else(|| TotpSeed::new(self.random_bytes()));
+        let seed = earlier.unwrap_or_else(|| TotpSeed::new(self.service.random_bytes()));
         let state = SecondFactorStepState {
             account: Some(user.account.id),
-            revision: self.node.applied(),
+            revision: self.service.node.applied(),
             data: Zeroizing::new(seed.expose().to_vec()),
         };
-        let sso = self.issuer_for_factors()?;
+        let sso = self.issuer()?;
         Ok(TotpEnrolment {
             uri: seed.uri(sso.organisation(), user.account.login_name()),
             text: seed.text(),
@@ -64,14 +64,14 @@ impl DirectoryService {
         })
     }
 
-    fn open_seed(&self, user: &SessionUser, sealed: &str) -> Result<TotpSeed, SecondFactorError> {
+    fn open_seed(self, user: &SessionUser, sealed: &str) -> Result<TotpSeed, SecondFactorError> {
         let seed = self.open_enrolment(SecondFactorStep::TotpEnrolment, user, sealed)?;
         let seed = seed.as_slice().try_into();
         Ok(TotpSeed::new(seed.or(Err(SecondFactorError::Expired))?))
     }
 
     fn open_enrolment(
-        &self,
+        self,
         step: SecondFactorStep,
         user: &SessionUser,
         sealed: &str,
@@ -85,7 +85,7 @@ impl DirectoryService {
 
     /// Adds an authenticator app if `code` is its current code. Returns recovery codes if it is the first second factor.
     pub async fn add_totp(
-        &self,
+        self,
         caller: &Caller,
         user: &SessionUser,
         sealed: &str,
@@ -93,16 +93,16 @@ impl DirectoryService {
         receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let seed = self.open_seed(user, sealed)?;
-        let step = seed.matching_step(code, self.clock.now().0);
+        let step = seed.matching_step(code, self.service.clock.now().0);
         let step = step.ok_or(SecondFactorError::WrongCode)?;
-        let secret = &self.issuer_for_factors()?.secret;
+        let secret = &self.issuer()?.secret;
         let factor = NewSecondFactor {
-            id: TokenId::from_bytes(self.random_bytes()),
+            id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::Totp,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(*secret.derive(TOTP_SEED, seed.expose())),
             credential: FactorCredential {
-                verifier: secret.wrap(TOTP_SEED, self.random_bytes(), seed.expose()),
+                verifier: secret.wrap(TOTP_SEED, self.service.random_bytes(), seed.expose()),
                 next_step: step + 1,
                 is_unconfirmed: self.lacks_receipt(user, receipt)?,
                 ..FactorCredential::default()
@@ -113,7 +113,7 @@ impl DirectoryService {
 
     /// Creates the request to a browser to make a passkey for the person. Also returns the address at which it works.
     pub fn begin_passkey_enrolment(
-        &self,
+        self,
         user: &SessionUser,
     ) -> Result<(PasskeyPrompt, String), SecondFactorError> {
         let account = &user.account;
@@ -122,12 +122,14 @@ impl DirectoryService {
             login_name: account.login_name(),
             display_name: account.text(REAL_NAME),
         };
-        let tokens = self.node.read()?.tokens_of(&account.id)?;
-        let sso = self.issuer_for_factors()?;
+        let tokens = self.service.node.read()?.tokens_of(&account.id)?;
+        let sso = self.issuer()?;
         let existing = passkey_verifiers(&tokens);
-        let challenge =
-            sso.relying_party()?
-                .begin_registration(&owner, &existing, self.random_bytes())?;
+        let challenge = sso.relying_party()?.begin_registration(
+            &owner,
+            &existing,
+            self.service.random_bytes(),
+        )?;
         let step = SecondFactorStep::PasskeyEnrolment;
         let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
         Ok((prompt, sso.issuer.to_string()))
@@ -135,7 +137,7 @@ impl DirectoryService {
 
     /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second factor.
     pub async fn add_passkey(
-        &self,
+        self,
         caller: &Caller,
         user: &SessionUser,
         label: TokenLabel,
@@ -143,10 +145,10 @@ impl DirectoryService {
         receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let state = self.open_enrolment(SecondFactorStep::PasskeyEnrolment, user, challenge)?;
-        let sso = self.issuer_for_factors()?;
+        let sso = self.issuer()?;
         let passkey = sso.relying_party()?.finish_registration(&state, response)?;
         let factor = NewSecondFactor {
-            id: TokenId::from_bytes(self.random_bytes()),
+            id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::Passkey,
             label,
             digest: TokenSecretDigest::from_bytes(passkey.id_digest),
@@ -162,15 +164,15 @@ impl DirectoryService {
     }
 
     /// Whether a new factor must be marked as added without a password link.
-    fn lacks_receipt(&self, user: &SessionUser, receipt: &str) -> Result<bool, SecondFactorError> {
-        let level = self.node.read()?.level()?;
+    fn lacks_receipt(self, user: &SessionUser, receipt: &str) -> Result<bool, SecondFactorError> {
+        let level = self.service.node.read()?.level()?;
         Ok(level >= FeatureLevel::CONFIRMED_FACTORS
             && !self.is_receipt_of(receipt, &user.account.id)?)
     }
 
     /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.
     pub async fn renew_recovery_codes(
-        &self,
+        self,
         caller: &Caller,
         user: &SessionUser,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
@@ -179,7 +181,7 @@ impl DirectoryService {
 
     /// Adds a second factor. New recovery codes come with the first factor, or alone if `factor` is `None`.
     async fn add_factor(
-        &self,
+        self,
         caller: &Caller,
         user: &SessionUser,
         factor: Option<NewSecondFactor>,
@@ -189,18 +191,21 @@ impl DirectoryService {
             false => RECOVERY_CODES,
         };
         let codes: Vec<_> = (0..count)
-            .map(|_| RecoveryCode::new(self.random_bytes()))
+            .map(|_| RecoveryCode::new(self.service.random_bytes()))
             .collect();
         let stored = codes.iter().map(|code| NewSecondFactor {
-            id: TokenId::from_bytes(self.random_bytes()),
+            id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::RecoveryCode,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(code.digest(user.account.id.as_bytes())),
             credential: FactorCredential::default(),
         });
         let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
-        let principal = self.authenticate(caller).await?;
-        let added = self.propose_any(caller, principal, None, operation).await?;
+        let principal = self.service.authenticate(caller).await?;
+        let added = self
+            .service
+            .propose_any(caller, principal, None, operation)
+            .await?;
         // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
         let is_stored =
             matches!(added.effect, Effect::Object(change) if change.version == added.revision);

@@ -11,11 +11,11 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::{
-    SecondFactorError,
+    Factors, SecondFactorError,
     enrolment::TOTP_SEED,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{Caller, DirectoryService, ReadConsistency, ServiceError};
+use crate::{Caller, ReadConsistency, ServiceError};
 
 /// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -92,11 +92,11 @@ pub enum SecondFactorAnswer<'a> {
     },
 }
 
-impl DirectoryService {
+impl Factors<'_> {
     /// Checks the password of a person in a browser. Begins a session, unless the account has a second factor and the
     /// browser is not remembered.
     pub async fn begin_session(
-        &self,
+        self,
         caller: &Caller,
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
@@ -105,9 +105,10 @@ impl DirectoryService {
             ..caller.clone()
         };
         let (account, principal) = self
+            .service
             .verify_login(caller, ReadConsistency::Linearizable)
             .await?;
-        let found = self.node.read()?.object(&account)?;
+        let found = self.service.node.read()?.object(&account)?;
         let has_factor = found.as_ref().is_some_and(has_second_factor);
         if let (true, Principal::Account { password, .. }) = (has_factor, &principal) {
             let Some(proof) = self.remembered_device(&account, &browser.devices)? else {
@@ -127,7 +128,9 @@ impl DirectoryService {
             account: ObjectSelector::AccountId(account),
             token: session,
         };
-        self.propose_any(caller, principal, None, operation).await?;
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
@@ -138,24 +141,26 @@ impl DirectoryService {
 
     /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
     #[must_use]
-    pub fn stay_ms(&self) -> Option<u64> {
-        let limits = self.session_time_limits().ok()?;
+    pub fn stay_ms(self) -> Option<u64> {
+        let limits = self.service.session_time_limits().ok()?;
         (limits.idle_ms.min(limits.lifetime_ms) >= STAY_MIN_MS).then_some(limits.lifetime_ms)
     }
 
     /// Finds a valid remembered device of the account among the tokens in a browser's cookies.
     fn remembered_device(
-        &self,
+        self,
         account: &ObjectId,
         presented: &[PresentedToken],
     ) -> Result<Option<SecondFactorProof>, ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         if LoginRequirement::FreshLogin.applies_to(&view, account)? {
             return Ok(None);
         }
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         for given in presented {
-            let found = self.good_token(&view, None, given, TokenPurpose::RememberedDevice)?;
+            let found =
+                self.service
+                    .good_token(&view, None, given, TokenPurpose::RememberedDevice)?;
             if let Some((token, owner)) = found
                 && owner.id == *account
                 && self.is_remembered(&token, remembered_ms)
@@ -168,31 +173,31 @@ impl DirectoryService {
 
     /// Creates the request for a login with a passkey alone. Returns none if this server cannot use passkeys.
     #[must_use]
-    pub fn passkey_login_prompt(&self) -> Option<PasskeyPrompt> {
+    pub fn passkey_login_prompt(self) -> Option<PasskeyPrompt> {
         self.passkey_prompt(None, &[]).ok()
     }
 
     fn passkey_prompt(
-        &self,
+        self,
         account: Option<ObjectId>,
         allowed: &[&[u8]],
     ) -> Result<PasskeyPrompt, SecondFactorError> {
         let challenge = self
-            .issuer_for_factors()?
+            .issuer()?
             .relying_party()?
-            .begin_login(allowed, self.random_bytes())?;
+            .begin_login(allowed, self.service.random_bytes())?;
         self.sealed_prompt(SecondFactorStep::PasskeyLogin, account, challenge)
     }
 
     pub(super) fn sealed_prompt(
-        &self,
+        self,
         step: SecondFactorStep,
         account: Option<ObjectId>,
         PasskeyChallenge { options, state }: PasskeyChallenge,
     ) -> Result<PasskeyPrompt, SecondFactorError> {
         let state = SecondFactorStepState {
             account,
-            revision: self.node.applied(),
+            revision: self.service.node.applied(),
             data: Zeroizing::new(state),
         };
         let challenge = self.seal_step(step, &state)?;
@@ -201,11 +206,11 @@ impl DirectoryService {
 
     /// Returns the second factors to offer. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
     pub fn second_factor_prompt(
-        &self,
+        self,
         verified: &str,
     ) -> Result<SecondFactorPrompt, SecondFactorError> {
         let (account, _) = self.verified_account(verified)?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let tokens = view.tokens_of(&account.id)?;
         let passkeys = passkey_verifiers(&tokens);
         Ok(SecondFactorPrompt {
@@ -224,14 +229,16 @@ impl DirectoryService {
 
     /// Returns the account whose password was right at the first step of a login, and its principal.
     fn verified_account(
-        &self,
+        self,
         verified: &str,
     ) -> Result<(DirectoryObject, Principal), SecondFactorError> {
         let state = self.open_step(SecondFactorStep::PasswordVerified, verified)?;
         let id = state.account.ok_or(SecondFactorError::Expired)?;
         let password = state.revision;
-        let account = self.node.read()?.object(&id)?.filter(|it| {
-            it.password_version == Some(password) && self.may_log_in(it) && has_second_factor(it)
+        let account = self.service.node.read()?.object(&id)?.filter(|it| {
+            it.password_version == Some(password)
+                && self.service.may_log_in(it)
+                && has_second_factor(it)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
         Ok((account, Principal::Account { id, password }))
@@ -239,15 +246,15 @@ impl DirectoryService {
 
     /// Completes a login by a second factor. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
     pub async fn finish_login(
-        &self,
+        self,
         caller: &Caller,
         verified: &str,
         answer: SecondFactorAnswer<'_>,
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
-        self.read_barrier(caller).await?;
+        self.service.read_barrier(caller).await?;
         let (account, principal) = self.verified_account(verified)?;
-        let tokens = self.node.read()?.tokens_of(&account.id)?;
+        let tokens = self.service.node.read()?.tokens_of(&account.id)?;
         let proof = match answer {
             SecondFactorAnswer::Code(code) if is_totp_code(code) => {
                 self.verify_totp(caller, &principal, &tokens, code).await
@@ -266,8 +273,11 @@ impl DirectoryService {
             | SecondFactorError::Passkey(_)),
         ) = &proof
         {
-            self.guard.report(caller, account.login_name(), None);
-            self.login_refused(caller, &account, &error.to_string());
+            self.service
+                .guard
+                .report(caller, account.login_name(), None);
+            self.service
+                .login_refused(caller, &account, &error.to_string());
         }
         let session = self.log_in_with(caller, principal, account.id, proof?, browser);
         Ok(session.await?)
@@ -275,7 +285,7 @@ impl DirectoryService {
 
     /// Logs a person in by a passkey alone, which must have verified the person.
     pub async fn log_in_by_passkey(
-        &self,
+        self,
         caller: &Caller,
         challenge: &str,
         response: &str,
@@ -284,19 +294,21 @@ impl DirectoryService {
         let assertion = PasskeyAssertion::parse(response)?;
         let account = assertion.user().map(ObjectId::from_bytes);
         let account = account.ok_or(SecondFactorError::UnknownPasskey)?;
-        self.read_barrier(caller).await?;
+        self.service.read_barrier(caller).await?;
         let found = self
+            .service
             .node
             .read()?
             .object(&account)?
-            .filter(|it| self.may_log_in(it));
+            .filter(|it| self.service.may_log_in(it));
         let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
-        let tokens = self.node.read()?.tokens_of(&account)?;
+        let tokens = self.service.node.read()?.tokens_of(&account)?;
         let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
         // Anybody can name an account, so only failures of passkeys that the account has are logged.
         if let Err(SecondFactorError::Passkey(error)) = &proof {
-            self.guard.report(caller, person.login_name(), None);
-            self.login_refused(caller, &person, &error.to_string());
+            self.service.guard.report(caller, person.login_name(), None);
+            self.service
+                .login_refused(caller, &person, &error.to_string());
         }
         let proof = proof?;
         let id = proof.token;
@@ -308,7 +320,7 @@ impl DirectoryService {
     /// Verifies the signature of a passkey. `after_password_of` is the account whose password was right, if there is
     /// one: only a challenge that was made after a password accepts a passkey that has not verified its user.
     fn verify_passkey(
-        &self,
+        self,
         after_password_of: Option<ObjectId>,
         tokens: &[AccountToken],
         challenge: &str,
@@ -321,7 +333,7 @@ impl DirectoryService {
         let (passkey, verifier) = of_kind(tokens, SecondFactorKind::Passkey)
             .find(|(token, _)| *token.digest.as_bytes() == assertion.id_digest())
             .ok_or(SecondFactorError::UnknownPasskey)?;
-        let sso = self.issuer_for_factors()?;
+        let sso = self.issuer()?;
         let verified = sso
             .relying_party()?
             .finish_login(&state.data, assertion, verifier)?;
@@ -334,7 +346,7 @@ impl DirectoryService {
     /// Verifies a code of an authenticator app. The client learns that a code is wrong only after the cluster has
     /// counted it, so neither simultaneous guesses nor a new leader give an attacker more tries.
     async fn verify_totp(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
         tokens: &[AccountToken],
@@ -342,27 +354,28 @@ impl DirectoryService {
     ) -> Result<SecondFactorProof, SecondFactorError> {
         let found = of_kind(tokens, SecondFactorKind::Totp).next();
         let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         if let Some(until) = app.credential.as_ref().and_then(|it| it.active_lock(now)) {
-            self.guard.count_refusal();
+            self.service.guard.count_refusal();
             let locked = Rejection::CodesLocked { until };
-            return Err(ServiceError::rejected(locked, self.node.applied()).into());
+            return Err(ServiceError::rejected(locked, self.service.node.applied()).into());
         }
-        let seed = self.issuer_for_factors()?.decrypt(TOTP_SEED, encrypted);
+        let seed = self.issuer()?.decrypt(TOTP_SEED, encrypted);
         let seed = seed.and_then(|seed| Some(TotpSeed::new(seed.as_slice().try_into().ok()?)));
         let seed = seed.ok_or(SecondFactorError::SeedLost)?;
         if let Some(step) = seed.matching_step(code, now.0) {
             return Ok(proof(app, step));
         }
         let count = Operation::CountWrongCode { factor: app.id };
-        self.propose_any(caller, principal.clone(), None, count)
+        self.service
+            .propose_any(caller, principal.clone(), None, count)
             .await?;
         Err(SecondFactorError::WrongCode)
     }
 
     /// Proposes the one command of a login with a verified second factor or remembered device.
     async fn log_in_with(
-        &self,
+        self,
         caller: &Caller,
         principal: Principal,
         account: ObjectId,
@@ -371,6 +384,7 @@ impl DirectoryService {
     ) -> Result<NewBrowserSession, ServiceError> {
         let (session, token) = self.new_session_token(&account, browser)?;
         let remembered_ms = self
+            .service
             .node
             .read()?
             .setting(DirectorySetting::RememberedDevices)?;
@@ -378,7 +392,7 @@ impl DirectoryService {
             self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
         });
         let (device, device_text) = device.unzip();
-        let level = self.node.read()?.level()?;
+        let level = self.service.node.read()?.level()?;
         let operation = Operation::LogIn(Box::new(SecondFactorLogin {
             account,
             proof,
@@ -387,7 +401,9 @@ impl DirectoryService {
             confirms: level >= FeatureLevel::CONFIRMED_FACTORS
                 && self.is_receipt_of(&browser.receipt, &account)?,
         }));
-        self.propose_any(caller, principal, None, operation).await?;
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
         Ok(NewBrowserSession {
             account,
             token,
@@ -397,13 +413,13 @@ impl DirectoryService {
     }
 
     fn new_session_token(
-        &self,
+        self,
         account: &ObjectId,
         browser: &BrowserStateAtLogin,
     ) -> Result<(NewTokenSpec, Zeroizing<String>), ServiceError> {
-        let lifetime_ms = self.session_time_limits()?.lifetime_ms;
+        let lifetime_ms = self.service.session_time_limits()?.lifetime_ms;
         let id = match &browser.session {
-            Some(cookie) => self.continued_session(account, cookie)?,
+            Some(cookie) => self.service.continued_session(account, cookie)?,
             None => None,
         };
         Ok(self.new_browser_token(id, TokenPurpose::Session, browser, lifetime_ms))
@@ -412,13 +428,13 @@ impl DirectoryService {
     /// Creates a token for a cookie, with a random id unless one is given. Returns its description for the command, and
     /// its text for the browser.
     fn new_browser_token(
-        &self,
+        self,
         id: Option<TokenId>,
         purpose: TokenPurpose,
         browser: &BrowserStateAtLogin,
         lifetime_ms: u64,
     ) -> (NewTokenSpec, Zeroizing<String>) {
-        let (random_id, secret) = self.new_token();
+        let (random_id, secret) = self.service.new_token();
         let id = id.unwrap_or(random_id);
         let token = NewTokenSpec {
             id,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use quorid_directory::{ObjectId, Revision, Time};
 use zeroize::Zeroizing;
 
-use super::SecondFactorError;
-use crate::{DirectoryService, Issuer, SsoAvailability};
+use super::{Factors, SecondFactorError};
+use crate::{Issuer, SsoAvailability};
 
 /// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own step only.
 #[derive(Debug, Clone, Copy)]
@@ -51,10 +51,10 @@ pub(super) struct SecondFactorStepState {
     pub(super) data: Zeroizing<Vec<u8>>,
 }
 
-impl DirectoryService {
+impl Factors<'_> {
     /// Returns the issuer, whose cluster secret and host name second factors need.
-    pub(super) fn issuer_for_factors(&self) -> Result<Arc<Issuer>, SecondFactorError> {
-        match self.sso()? {
+    pub(super) fn issuer(self) -> Result<Arc<Issuer>, SecondFactorError> {
+        match self.service.sso().availability()? {
             SsoAvailability::Ready(sso) => Ok(sso),
             SsoAvailability::Off => Err(SecondFactorError::NotSetUp),
             SsoAvailability::SecretMissing => Err(SecondFactorError::SecretMissing),
@@ -62,11 +62,11 @@ impl DirectoryService {
     }
 
     pub(super) fn seal_step(
-        &self,
+        self,
         step: SecondFactorStep,
         state: &SecondFactorStepState,
     ) -> Result<String, SecondFactorError> {
-        let expires = self.clock.now().after(step.lifetime_ms());
+        let expires = self.service.clock.now().after(step.lifetime_ms());
         let account = state.account.map_or([0; 16], |id| *id.as_bytes());
         let parts: [&[u8]; 4] = [
             &expires.0.to_be_bytes(),
@@ -75,22 +75,22 @@ impl DirectoryService {
             &state.data,
         ];
         let content = Zeroizing::new(parts.concat());
-        let secret = &self.issuer_for_factors()?.secret;
-        Ok(secret.seal(step.purpose(), self.random_bytes(), &content))
+        let secret = &self.issuer()?.secret;
+        Ok(secret.seal(step.purpose(), self.service.random_bytes(), &content))
     }
 
     pub(super) fn open_step(
-        &self,
+        self,
         step: SecondFactorStep,
         sealed: &str,
     ) -> Result<SecondFactorStepState, SecondFactorError> {
-        let sso = self.issuer_for_factors()?;
+        let sso = self.issuer()?;
         let open = || {
             let content = sso.secret.open(step.purpose(), sealed)?;
             let (expires, rest) = content.split_first_chunk()?;
             let (revision, rest) = rest.split_first_chunk()?;
             let (account, data) = rest.split_first_chunk()?;
-            let is_valid = self.clock.now() < Time(u64::from_be_bytes(*expires));
+            let is_valid = self.service.clock.now() < Time(u64::from_be_bytes(*expires));
             is_valid.then(|| SecondFactorStepState {
                 account: (*account != [0; 16]).then(|| ObjectId::from_bytes(*account)),
                 revision: Revision(u64::from_be_bytes(*revision)),

@@ -11,7 +11,8 @@ use quorid_oidc::{JwtSigningAlgorithm, OidcAppRegistration};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use crate::{Caller, DirectoryService, ReadConsistency, Reader, ServiceError};
+use super::Sso;
+use crate::{Caller, ReadConsistency, Reader, ServiceError};
 
 /// App that uses single sign-on, with its service account.
 #[derive(Debug, Clone)]
@@ -91,20 +92,26 @@ impl Reader {
     }
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Finds an app by its client id, which is the login name of its service account.
-    pub fn app(&self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
+    pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
         let Ok(name) = LoginName::parse(client_id) else {
             return Ok(None);
         };
-        let found = self.node.read()?.find(&ObjectSelector::LoginName(name))?;
-        let app = found.ok().filter(|it| is_app(it) && self.may_log_in(it));
+        let found = self
+            .service
+            .node
+            .read()?
+            .find(&ObjectSelector::LoginName(name))?;
+        let app = found
+            .ok()
+            .filter(|it| is_app(it) && self.service.may_log_in(it));
         Ok(app.map(|app| to_sso_app(&app)))
     }
 
     /// Whether an app has proved its identity with one of its client secrets.
     pub async fn is_client_secret(
-        &self,
+        self,
         caller: &Caller,
         app: &SsoApp,
         secret: &str,
@@ -112,24 +119,24 @@ impl DirectoryService {
         let Some(presented) = PresentedToken::parse(secret) else {
             return Ok(false);
         };
-        let good = self.good_token(
-            &self.node.read()?,
+        let good = self.service.good_token(
+            &self.service.node.read()?,
             None,
             &presented,
             TokenPurpose::ClientSecret,
         )?;
         let Some((token, account)) = good.filter(|(_, account)| account.id == app.id) else {
             // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-            self.refuse_token(caller, &presented).await;
+            self.service.refuse_token(caller, &presented).await;
             return Ok(false);
         };
-        self.token_used(caller, &token, &account)?;
+        self.service.token_used(caller, &token, &account)?;
         Ok(true)
     }
 
     /// Whether a person may log in to an app. Reads this server's own state, which may be stale.
-    pub fn may_open(&self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
-        let view = self.node.read()?;
+    pub fn may_open(self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
         let Some(account) = view.object(person)? else {
             return Ok(false);
         };
@@ -139,22 +146,22 @@ impl DirectoryService {
     /// Whether the directory is open and a stranger may hold the account. The rules know only the accounts that were
     /// marked since feature level 13.
     pub(super) fn distrusts(
-        &self,
+        self,
         view: &ReadView,
         account: &DirectoryObject,
     ) -> Result<bool, Fault> {
-        Ok(self.access.anonymous_can_write() && is_held_by_stranger(view, account)?)
+        Ok(self.service.access.anonymous_can_write() && is_held_by_stranger(view, account)?)
     }
 
     /// Returns the apps that have a start page and that a person may log in to now, sorted by name.
     /// Examines at most `limit` apps.
     pub async fn apps_to_open(
-        &self,
+        self,
         caller: &Caller,
         person: &ObjectId,
         limit: usize,
     ) -> Result<Vec<SsoApp>, ServiceError> {
-        let reading = self.reading(caller, ReadConsistency::Stale).await?;
+        let reading = self.service.reading(caller, ReadConsistency::Stale).await?;
         let mut apps = Vec::new();
         for SsoAppListItem { app, is_active } in reading.apps(limit).await? {
             if is_active && !app.address.is_empty() && self.may_open(&app, person)? {

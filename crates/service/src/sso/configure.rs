@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use super::{
     super::{AtRevision, Caller, DirectoryService, ServiceError},
-    LoginPageAppearanceChange, SsoAvailability,
+    LoginPageAppearanceChange, Sso, SsoAvailability,
     issuer::{EARLIER_SECRET, PRIVATE_KEY},
 };
 
@@ -83,41 +83,63 @@ pub struct SsoConfigurationOverview {
 }
 
 impl DirectoryService {
+    /// Starts a task that rotates the signing keys whenever this server is the Raft leader. The
+    /// task ends when the server stops.
+    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn Executor>) {
+        // The key rotation task holds only a weak reference to the service, so that it does not
+        // keep a stopped server alive.
+        let service: Weak<Self> = Arc::downgrade(self);
+        tokio::spawn(async move {
+            loop {
+                sleep(ROTATION_INTERVAL).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                service.sso().rotate_signing_keys_or_warn(&threads).await;
+            }
+        });
+    }
+}
+
+impl Sso<'_> {
     /// Returns the configuration of single sign-on.
-    pub async fn sso_overview(
-        &self,
+    pub async fn overview(
+        self,
         caller: &Caller,
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
-        self.authorize_cluster_change(caller).await?;
-        self.read_barrier(caller).await?;
-        self.overview()
+        self.service.authorize_cluster_change(caller).await?;
+        self.service.read_barrier(caller).await?;
+        self.read_overview()
     }
 
     /// Sets up single sign-on or changes its configuration. Returns the new one.
-    pub async fn change_sso(
-        &self,
+    pub async fn configure(
+        self,
         caller: &Caller,
         change: SsoUpdate,
         threads: &Arc<dyn Executor>,
     ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
         // Only the leader can share a new cluster secret. The appearance needs none.
         let principal = match change.issuer.is_some() || change.renews_keys {
-            true => self.authorize_cluster_change(caller).await?,
-            false => self.operator(caller, "changing the cluster").await?,
+            true => self.service.authorize_cluster_change(caller).await?,
+            false => {
+                self.service
+                    .operator(caller, "changing the cluster")
+                    .await?
+            }
         };
         for _ in 0..TRIES {
-            self.read_barrier(caller).await?;
-            let stored = self.node.read()?.sso_configuration()?;
-            let new = self
-                .apply_sso_update(stored.clone(), &change, threads)
-                .await?;
+            self.service.read_barrier(caller).await?;
+            let stored = self.service.node.read()?.sso_configuration()?;
+            let new = self.apply_update(stored.clone(), &change, threads).await?;
             if stored.as_ref() == Some(&new) {
-                return Ok(self.overview()?);
+                return Ok(self.read_overview()?);
             }
             let operation = Operation::ConfigureSso(new.clone());
-            self.propose_any(caller, principal.clone(), None, operation)
+            self.service
+                .propose_any(caller, principal.clone(), None, operation)
                 .await?;
-            let now = self.node.read()?.sso_configuration()?;
+            let now = self.service.node.read()?.sso_configuration()?;
             let expected = (&new.issuer, &new.keys, &new.appearance);
             if now.is_some_and(|now| (&now.issuer, &now.keys, &now.appearance) == expected) {
                 info!(
@@ -126,7 +148,7 @@ impl DirectoryService {
                     "single sign-on: {}",
                     new.issuer
                 );
-                return Ok(self.overview()?);
+                return Ok(self.read_overview()?);
             }
         }
         Err(SsoUpdateError::ChangedMeanwhile)
@@ -134,8 +156,8 @@ impl DirectoryService {
 
     /// Computes the configuration that a change leads to. A new issuer gets signing keys at once, because no app knows
     /// earlier ones.
-    async fn apply_sso_update(
-        &self,
+    async fn apply_update(
+        self,
         stored: Option<SsoConfiguration>,
         change: &SsoUpdate,
         threads: &Arc<dyn Executor>,
@@ -161,7 +183,7 @@ impl DirectoryService {
         change.appearance.apply(&mut appearance);
         if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
             // Without the present secret, the seeds of authenticator apps are lost.
-            self.node.obtain_secret(stored.secret).await?;
+            self.service.node.obtain_secret(stored.secret).await?;
         }
         let kept = stored.filter(|_| !change.renews_keys);
         if let Some(kept) = kept {
@@ -172,7 +194,7 @@ impl DirectoryService {
             });
         }
         let mut random = Zeroizing::new([0; 32]);
-        self.entropy.fill(random.as_mut_slice());
+        self.service.entropy.fill(random.as_mut_slice());
         let secret = ClusterSecret::new(*random);
         let mut new = SsoConfiguration {
             issuer,
@@ -185,7 +207,8 @@ impl DirectoryService {
         for algorithm in self.signing_algorithms()? {
             new.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
         }
-        self.node
+        self.service
+            .node
             .share_secret(secret)
             .await
             .map_err(ServiceError::from)?;
@@ -193,8 +216,8 @@ impl DirectoryService {
     }
 
     /// Returns the algorithms for which the feature level of the directory allows keys.
-    fn signing_algorithms(&self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
-        let level = self.node.read()?.level()?;
+    fn signing_algorithms(self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
+        let level = self.service.node.read()?.level()?;
         let is_allowed =
             |it: &JwtSigningAlgorithm| FeatureLevel::of_signing_algorithm(it.as_str()) <= level;
         Ok(JwtSigningAlgorithm::ALL
@@ -204,51 +227,51 @@ impl DirectoryService {
     }
 
     /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
-    fn earlier_secrets(&self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
-        let SsoAvailability::Ready(sso) = self.sso()? else {
+    fn earlier_secrets(self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
+        let SsoAvailability::Ready(sso) = self.availability()? else {
             return Ok(Vec::new());
         };
-        if self.node.read()?.level()? < FeatureLevel::SECOND_FACTORS {
+        if self.service.node.read()?.level()? < FeatureLevel::SECOND_FACTORS {
             return Ok(Vec::new());
         }
         let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
         let surplus =
             (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
         let encrypt =
-            |it: &ClusterSecret| new.wrap(EARLIER_SECRET, self.random_bytes(), it.expose());
+            |it: &ClusterSecret| new.wrap(EARLIER_SECRET, self.service.random_bytes(), it.expose());
         Ok(all.skip(surplus).map(encrypt).collect())
     }
 
     /// Generates a key for signing tokens. This needs up to a second of processor time, so it runs
     /// in the thread pool.
     async fn new_signing_key(
-        &self,
+        self,
         algorithm: JwtSigningAlgorithm,
         secret: &ClusterSecret,
         threads: &Arc<dyn Executor>,
     ) -> Result<SsoSigningKey, Fault> {
         const GENERATING: &str = "generating a signing key";
-        let entropy = Arc::clone(&self.entropy);
+        let entropy = Arc::clone(&self.service.entropy);
         let generate = move || generate_key(algorithm, &mut |bytes| entropy.fill(bytes));
         let private = threads.run_in_pool(generate).await?;
         let key = JwtSigningKey::from_pkcs8(algorithm, &private).or_fault(GENERATING)?;
-        let salt = self.random_bytes();
+        let salt = self.service.random_bytes();
         Ok(SsoSigningKey {
             algorithm: algorithm.as_str().to_owned(),
             public: key.public().to_bytes(),
             private: secret.wrap(PRIVATE_KEY, salt, &private),
-            published: self.clock.now(),
+            published: self.service.clock.now(),
             signs_from: None,
             replaced: None,
         })
     }
 
-    fn overview(&self) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
-        let view = self.node.read()?;
+    fn read_overview(self) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
+        let view = self.service.node.read()?;
         let configuration = view.sso_configuration()?;
         let secret = configuration
             .as_ref()
-            .and_then(|it| self.node.secret(it.secret));
+            .and_then(|it| self.service.node.secret(it.secret));
         Ok(AtRevision {
             value: SsoConfigurationOverview {
                 has_secret: secret.is_some(),
@@ -259,21 +282,21 @@ impl DirectoryService {
     }
 
     /// Whether an operator has replaced the keys within this time, in ms.
-    pub fn has_keys_younger_than(&self, age_ms: u64) -> bool {
+    pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
         let replaced = || {
-            let view = self.node.read().ok()?;
+            let view = self.service.node.read().ok()?;
             view.login_epoch().ok().filter(|it| *it > Revision(0))?;
             Some(view.sso_configuration().ok()??.keys.first()?.published)
         };
-        replaced().is_some_and(|time| self.clock.now() < time.after(age_ms))
+        replaced().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
     }
 
     /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.
     pub async fn rotate_signing_keys(
-        &self,
+        self,
         threads: &Arc<dyn Executor>,
     ) -> Result<(), ServiceError> {
-        if self.node.check_leader().is_err() {
+        if self.service.node.check_leader().is_err() {
             return Ok(());
         }
         for algorithm in self.signing_algorithms()? {
@@ -283,7 +306,7 @@ impl DirectoryService {
     }
 
     /// Does the changes of the signing keys that are due, and logs a failure. The leader tries again later.
-    pub async fn rotate_signing_keys_or_warn(&self, threads: &Arc<dyn Executor>) {
+    pub async fn rotate_signing_keys_or_warn(self, threads: &Arc<dyn Executor>) {
         if let Err(error) = self.rotate_signing_keys(threads).await {
             warn!(
                 event = "signing_keys_failed",
@@ -293,17 +316,17 @@ impl DirectoryService {
     }
 
     async fn rotate_keys_of(
-        &self,
+        self,
         algorithm: JwtSigningAlgorithm,
         threads: &Arc<dyn Executor>,
     ) -> Result<(), ServiceError> {
-        let (name, now) = (algorithm.as_str(), self.clock.now());
-        let Some(mut sso) = self.node.read()?.sso_configuration()? else {
+        let (name, now) = (algorithm.as_str(), self.service.clock.now());
+        let Some(mut sso) = self.service.node.read()?.sso_configuration()? else {
             return Ok(());
         };
         let (Some(step), Some(secret)) = (
             sso.next_rotation_step(name, now),
-            self.node.secret(sso.secret),
+            self.service.node.secret(sso.secret),
         ) else {
             return Ok(());
         };
@@ -321,28 +344,13 @@ impl DirectoryService {
                 "removed the previous one"
             }
         };
-        self.propose_own(Operation::ConfigureSso(sso)).await?;
+        self.service
+            .propose_own(Operation::ConfigureSso(sso))
+            .await?;
         info!(
             event = "signing_keys",
             "signing keys of single sign-on for {name}: {what}"
         );
         Ok(())
-    }
-
-    /// Starts a task that rotates the signing keys whenever this server is the Raft leader. The
-    /// task ends when the server stops.
-    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn Executor>) {
-        // The key rotation task holds only a weak reference to the service, so that it does not
-        // keep a stopped server alive.
-        let service: Weak<Self> = Arc::downgrade(self);
-        tokio::spawn(async move {
-            loop {
-                sleep(ROTATION_INTERVAL).await;
-                let Some(service) = service.upgrade() else {
-                    return;
-                };
-                service.rotate_signing_keys_or_warn(&threads).await;
-            }
-        });
     }
 }

@@ -13,8 +13,8 @@ use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{SsoApp, apps::to_sso_app};
-use crate::{Caller, DirectoryService, ServiceError};
+use super::{Sso, SsoApp, apps::to_sso_app};
+use crate::{Caller, ServiceError};
 
 /// Valid OAuth grant of an app, with the current data of the person who logged in.
 #[derive(Debug)]
@@ -27,22 +27,22 @@ pub struct ActiveGrant {
     pub user: OidcUserClaims,
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Finds an OAuth grant by its id. Returns none if the grant has ended, or if the person or the
     /// app may no longer log in. The caller must have passed a read barrier.
-    pub fn grant(&self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
-        self.active_grant(&self.node.read()?, id)
+    pub fn grant(self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
+        self.active_grant(&self.service.node.read()?, id)
     }
 
     /// Records that an app has used its OAuth grant. This counts as activity of the person's
     /// session, so that the session does not expire while the app is in use.
-    pub fn grant_used(&self, caller: &Caller, active: &ActiveGrant) -> Result<(), Fault> {
-        let session = self.node.read()?.token(&active.grant.session)?;
+    pub fn grant_used(self, caller: &Caller, active: &ActiveGrant) -> Result<(), Fault> {
+        let session = self.service.node.read()?.token(&active.grant.session)?;
         let used = [Some(&active.token), session.as_ref()];
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         for token in used.into_iter().flatten() {
             if token.should_store_use(now) && !token.is_expired(now) {
-                self.propose_use(caller, token.id);
+                self.service.propose_use(caller, token.id);
             }
         }
         Ok(())
@@ -50,13 +50,13 @@ impl DirectoryService {
 
     /// Whether the app has access to all of these scopes already, so that the person need not consent again.
     pub fn has_consented(
-        &self,
+        self,
         app: &SsoApp,
         person: &ObjectId,
         wants: impl Fn(&str) -> bool,
     ) -> Result<bool, ServiceError> {
-        let view = self.node.read()?;
-        let now = self.clock.now();
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         for token in view.tokens_of(person)? {
             let grant = token.grant.as_ref().filter(|it| it.app == app.id);
             if grant.is_some_and(|it| wants(&it.scopes)) && is_grant_valid(&view, &token, now)? {
@@ -68,12 +68,12 @@ impl DirectoryService {
 
     /// Returns the apps that have access to the data of the requesting person, each with its grants.
     pub async fn connected_apps(
-        &self,
+        self,
         caller: &Caller,
     ) -> Result<Vec<(SsoApp, Vec<ActiveGrant>)>, ServiceError> {
-        let principal = self.authenticate(caller).await?;
+        let principal = self.service.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let mut apps: Vec<(SsoApp, Vec<ActiveGrant>)> = Vec::new();
         for token in view.tokens_of(&account)? {
             let Some(active) = self.active_grant(&view, &token.id)? else {
@@ -91,12 +91,12 @@ impl DirectoryService {
         Ok(apps)
     }
 
-    pub(super) fn has_grant_states(&self) -> Result<bool, Fault> {
-        Ok(self.node.read()?.level()? >= FeatureLevel::GRANT_STATES)
+    pub(super) fn has_grant_states(self) -> Result<bool, Fault> {
+        Ok(self.service.node.read()?.level()? >= FeatureLevel::GRANT_STATES)
     }
 
     fn active_grant(
-        &self,
+        self,
         view: &ReadView,
         id: &TokenId,
     ) -> Result<Option<ActiveGrant>, ServiceError> {
@@ -107,7 +107,9 @@ impl DirectoryService {
         let (Some(grant), Some(person)) = (token.grant.clone(), person) else {
             return Ok(None);
         };
-        if !is_grant_valid(view, &token, self.clock.now())? || self.distrusts(view, &person)? {
+        if !is_grant_valid(view, &token, self.service.clock.now())?
+            || self.distrusts(view, &person)?
+        {
             return Ok(None);
         }
         let user = self.user_claims(view, &person)?;
@@ -116,7 +118,7 @@ impl DirectoryService {
 
     /// Returns the data of a person for the claims in tokens.
     fn user_claims(
-        &self,
+        self,
         view: &ReadView,
         person: &DirectoryObject,
     ) -> Result<OidcUserClaims, Fault> {

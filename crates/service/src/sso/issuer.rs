@@ -11,7 +11,8 @@ use quorid_oidc::{
 use quorid_storage::IntoStorageFault as _;
 use zeroize::Zeroizing;
 
-use crate::{DirectoryService, ServiceError};
+use super::Sso;
+use crate::ServiceError;
 
 /// Context label with which private signing keys are encrypted by the cluster secret.
 pub(super) const PRIVATE_KEY: &str = "signing key";
@@ -90,18 +91,18 @@ pub enum SsoAvailability {
     Ready(Arc<Issuer>),
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Returns the OpenID Connect issuer with its keys if single sign-on is available. Reads this
     /// server's own state, which may be stale.
-    pub fn sso(&self) -> Result<SsoAvailability, ServiceError> {
-        let Some(stored) = self.node.read()?.sso_configuration()? else {
+    pub fn availability(self) -> Result<SsoAvailability, ServiceError> {
+        let Some(stored) = self.service.node.read()?.sso_configuration()? else {
             return Ok(SsoAvailability::Off);
         };
-        let mut cached = self.sso.0.lock();
+        let mut cached = self.service.sso.issuer.0.lock();
         if let Some(issuer) = cached.as_ref().filter(|it| it.version == stored.version) {
             return Ok(SsoAvailability::Ready(Arc::clone(issuer)));
         }
-        let Some(secret) = self.node.secret(stored.secret) else {
+        let Some(secret) = self.service.node.secret(stored.secret) else {
             return Ok(SsoAvailability::SecretMissing);
         };
         let issuer = Arc::new(decrypt_issuer(stored, secret).or_fault("reading the signing keys")?);

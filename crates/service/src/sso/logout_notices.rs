@@ -1,14 +1,13 @@
 //! Notices that tell apps of the end of a session (OpenID Connect Back-Channel Logout).
 
 use quorid_directory::{
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LogoutNotice, ObjectId, ObjectView as _, Operation,
-    StateView as _, TokenId,
+    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LogoutNotice, ObjectId, ObjectView as _, Operation, TokenId,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 use quorid_runtime::hex;
 
-use super::{SsoAvailability, apps::signing_algorithm};
-use crate::{DirectoryService, ServiceError};
+use super::{Sso, SsoAvailability, apps::signing_algorithm};
+use crate::ServiceError;
 
 /// Back-channel logout notice, signed and ready for sending. It tells an app that a person's
 /// session has ended.
@@ -24,48 +23,50 @@ pub struct SignedLogoutNotice {
     pub token: String,
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Returns up to `limit` pending logout notices that follow the session and app `after`.
     /// Fails unless this server is the Raft leader, which alone sends them.
     pub fn logout_notices(
-        &self,
+        self,
         after: Option<(TokenId, ObjectId)>,
         limit: usize,
     ) -> Result<Vec<LogoutNotice>, ServiceError> {
-        self.node.check_leader()?;
-        Ok(self.node.read()?.logout_notices(after, limit)?)
+        self.service.node.check_leader()?;
+        Ok(self.service.node.read()?.logout_notices(after, limit)?)
     }
 
     /// Signs a back-channel logout notice. Returns none if single sign-on is not available at this
     /// server yet.
     pub fn signed_logout_notice(
-        &self,
+        self,
         notice: LogoutNotice,
     ) -> Result<Option<SignedLogoutNotice>, ServiceError> {
-        let SsoAvailability::Ready(sso) = self.sso()? else {
+        let SsoAvailability::Ready(sso) = self.availability()? else {
             return Ok(None);
         };
         // If the app was deleted or no longer has a logout URL, the notice gets an empty URL, so
         // its delivery fails.
-        let app = self.node.read()?.object(&notice.app)?;
+        let app = self.service.node.read()?.object(&notice.app)?;
         let text = |attribute| {
             let value = app.as_ref()?.values(attribute).first()?;
             Some(value.to_string())
         };
         let client_id = text(LOGIN_NAME).unwrap_or_default();
-        let random: [u8; 16] = self.random_bytes();
+        let random: [u8; 16] = self.service.random_bytes();
         let claims = logout_token_claims(
             &sso.issuer,
             &client_id,
             &notice.account.to_string(),
             &notice.session.to_string(),
             &hex::encode(&random),
-            self.clock.now().0,
+            self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();
-        let token =
-            sso.signing_key(algorithm)
-                .sign(LOGOUT_TOKEN_TYPE, &claims, self.random_bytes());
+        let token = sso.signing_key(algorithm).sign(
+            LOGOUT_TOKEN_TYPE,
+            &claims,
+            self.service.random_bytes(),
+        );
         Ok(Some(SignedLogoutNotice {
             address: text(LOGOUT_NOTICE_ADDRESS).unwrap_or_default(),
             token,
@@ -77,10 +78,11 @@ impl DirectoryService {
     /// Removes back-channel logout notices that were delivered to their apps or cannot be
     /// delivered.
     pub async fn forget_logout_notices(
-        &self,
+        self,
         notices: Vec<(TokenId, ObjectId)>,
     ) -> Result<(), ServiceError> {
-        self.propose_own(Operation::ForgetLogoutNotices(notices))
+        self.service
+            .propose_own(Operation::ForgetLogoutNotices(notices))
             .await
     }
 }

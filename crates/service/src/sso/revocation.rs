@@ -3,12 +3,13 @@
 use quorid_directory::{AccountToken, Operation, Principal, Rejection, TokenSelector};
 use quorid_runtime::access::AccessDenied;
 
-use crate::{Caller, DirectoryService, ServiceError};
+use super::Sso;
+use crate::{Caller, ServiceError};
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Revokes a grant at the request of its app. Succeeds if the grant has ended already.
     pub async fn release_grant(
-        &self,
+        self,
         caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
@@ -22,7 +23,7 @@ impl DirectoryService {
     /// Revokes a session or a grant, also after its time-out, and tells the apps. The client must have proved that it
     /// holds the token.
     pub async fn end_login(
-        &self,
+        self,
         caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
@@ -33,7 +34,7 @@ impl DirectoryService {
 
     /// Proposes an operation by which a token ends itself. Succeeds if it has ended already.
     async fn end_by(
-        &self,
+        self,
         caller: &Caller,
         token: &AccountToken,
         operation: Operation,
@@ -42,7 +43,11 @@ impl DirectoryService {
             id: token.id,
             account: token.account,
         };
-        match self.propose_any(caller, principal, None, operation).await {
+        match self
+            .service
+            .propose_any(caller, principal, None, operation)
+            .await
+        {
             Ok(_)
             | Err(
                 ServiceError::Denied(AccessDenied::WrongToken)

@@ -14,6 +14,7 @@ use quorid_storage::Fault;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
+use super::Sso;
 use crate::{DirectoryService, ServiceError};
 
 /// Interval at which the leader looks for changes.
@@ -38,20 +39,23 @@ impl DirectoryService {
                 };
                 if service.node.check_leader().is_err() {
                     sweep = Sweep::default();
-                } else if let Err(error) = service.sweep_step(&mut sweep).await {
+                } else if let Err(error) = service.sso().sweep_step(&mut sweep).await {
                     debug!("stale logins are ended by the next pass: {error}");
                 }
             }
         }
     }
+}
 
-    async fn sweep_step(&self, sweep: &mut Sweep) -> Result<(), ServiceError> {
+impl Sso<'_> {
+    async fn sweep_step(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
         if !self.has_grant_states()? {
             return Ok(());
         }
-        let stale = sweep.step(&self.node.read()?, self.clock.now())?;
+        let stale = sweep.step(&self.service.node.read()?, self.service.clock.now())?;
         let end = |account| async move {
-            self.propose_own(Operation::EndStaleLogins { account })
+            self.service
+                .propose_own(Operation::EndStaleLogins { account })
                 .await?;
             info!(event = "logins_ended", %account, "ended logins of account {account} that have timed out or lost their access");
             Ok(())

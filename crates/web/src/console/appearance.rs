@@ -40,8 +40,8 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if !visit.has(Role::Operator) {
         return Ok(for_operators_only(page));
     }
-    let sso = visit.service().sso()?;
-    let cluster = visit.service().cluster().borrow().clone();
+    let sso = visit.service().sso().availability()?;
+    let cluster = visit.service().cluster().watch().borrow().clone();
     if let (SsoAvailability::Off, false, Some(leader)) =
         (&sso, cluster.leads(), cluster.leader_member())
     {
@@ -135,7 +135,8 @@ pub(super) async fn change(frontend: &Arc<Web>, head: &Parts, body: Body) -> Res
     };
     match visit
         .service()
-        .change_sso(&visit.caller, request, &frontend.threads)
+        .sso()
+        .configure(&visit.caller, request, &frontend.threads)
         .await
     {
         Ok(_) => respond_to(

@@ -182,7 +182,7 @@ pub(super) fn path(app: &ObjectId) -> String {
 /// Lists all apps.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("All apps");
-    if matches!(visit.service().sso()?, SsoAvailability::Off) {
+    if matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
         return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
@@ -230,7 +230,7 @@ fn how_to_set_up() -> PageSection {
 
 /// Shows the form for a new app.
 pub(super) async fn new(visit: &Visit) -> Result<Reply, ServiceError> {
-    let page = match visit.service().sso()? {
+    let page = match visit.service().sso().availability()? {
         SsoAvailability::Off => Page::new("New app").section(how_to_set_up()),
         SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
             new_page(visit, &visit.reading().await?, &FormFieldErrors::new())
@@ -400,7 +400,7 @@ fn settings(
     secret: Option<&str>,
 ) -> Result<[PageSection; 2], ServiceError> {
     let section = PageSection::new("Settings for the app");
-    let sso = match visit.service().sso()? {
+    let sso = match visit.service().sso().availability()? {
         SsoAvailability::Ready(sso) => sso,
         SsoAvailability::Off => return Ok([how_to_set_up(), PageSection::default()]),
         SsoAvailability::SecretMissing => {

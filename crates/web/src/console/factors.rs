@@ -59,7 +59,7 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
     );
     if changes_factors
         && !(is_enrolment && visit.is_form())
-        && !service.may_begin_factor_change(&visit.visitor)
+        && !service.factors().may_begin_factor_change(&visit.visitor)
     {
         let back = match is_enrolment {
             true => with_next(&format!("/console/{}", visit.path), next(visit)),
@@ -72,13 +72,16 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
         (SecondFactorRoute::AddTotp, _) => add_totp(visit).await,
         (SecondFactorRoute::AddPasskey, _) => add_passkey(visit).await,
         (SecondFactorRoute::RenewRecoveryCodes, _) => {
-            let codes = service.renew_recovery_codes(caller, &visit.visitor).await;
+            let codes = service
+                .factors()
+                .renew_recovery_codes(caller, &visit.visitor)
+                .await;
             codes.map(|codes| {
                 added_response(visit, &codes, "Your earlier recovery codes no longer work.")
             })
         }
         (SecondFactorRoute::Remove, Ok(factor)) => {
-            service.remove_own_factor(caller, factor).await?;
+            service.factors().remove_own(caller, factor).await?;
             Ok(Reply::To(format!("{OVERVIEW}?done=removed")))
         }
         (SecondFactorRoute::ForgetDevice, Ok(device)) => {
@@ -101,7 +104,8 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
     let listed = visit
         .service()
-        .second_factors(&visit.caller, &own, ReadConsistency::Stale);
+        .factors()
+        .list(&visit.caller, &own, ReadConsistency::Stale);
     let listed = listed.await?.value;
     let next = next(visit);
     let has_factor = has_second_factor(&visit.visitor.account);
@@ -231,6 +235,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     if let Some(sealed) = sealed {
         let code = visit.form.get("code");
         match service
+            .factors()
             .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
             .await
         {
@@ -245,7 +250,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
             Err(error) => return Err(error),
         }
     }
-    let enrolment = service.begin_totp_enrolment(user, sealed)?;
+    let enrolment = service.factors().begin_totp_enrolment(user, sealed)?;
     let mut scan = PageSection::new("1. Scan this QR code")
         .lead(
             "Use any authenticator app, such as Aegis, Google Authenticator or your password manager. If it cannot scan \
@@ -288,14 +293,17 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         let name = form.get("label").trim();
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
-        let codes = service.add_passkey(&visit.caller, user, label, response, &visit.receipt);
+        let codes =
+            service
+                .factors()
+                .add_passkey(&visit.caller, user, label, response, &visit.receipt);
         return Ok(added_response(
             visit,
             &codes.await?,
             "The passkey was added.",
         ));
     }
-    let (prompt, issuer) = service.begin_passkey_enrolment(user)?;
+    let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
         to: format!("{OVERVIEW}/passkey"),
         hidden: vec![("next", next(visit).to_owned())],

@@ -176,7 +176,10 @@ pub(super) async fn follow(
     };
     match frontend.service.modify(&by_link, change).await {
         Ok(changed) => {
-            let receipt = frontend.service.link_receipt(&holder, changed.revision);
+            let receipt = frontend
+                .service
+                .factors()
+                .link_receipt(&holder, changed.revision);
             let response = log_in_after_link(frontend, caller, headers, form, true).await?;
             Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
         }

@@ -117,7 +117,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     visit.caller = visit.caller.after_request();
     let now = Instant::now();
     let follower = LivePageEventStream {
-        cluster: visit.service().cluster(),
+        cluster: visit.service().cluster().watch(),
         phase: visit.frontend.phase.clone(),
         visit,
         headers: parts.headers,

@@ -46,8 +46,8 @@ impl WebConsoleClusterAction {
         name: &'a str,
     ) -> BoxFuture<'a, Result<Arc<ObservedCluster>, ServiceError>> {
         match self {
-            Self::Lead => Box::pin(service.transfer_leadership(caller, Some(name))),
-            Self::Remove => Box::pin(service.remove_server(caller, name)),
+            Self::Lead => Box::pin(service.cluster().transfer_leadership(caller, Some(name))),
+            Self::Remove => Box::pin(service.cluster().remove_server(caller, name)),
         }
     }
 }
@@ -76,7 +76,7 @@ async fn change(
     name: &str,
     change: WebConsoleClusterAction,
 ) -> Result<Reply, ServiceError> {
-    let cluster = visit.service().cluster().borrow().clone();
+    let cluster = visit.service().cluster().watch().borrow().clone();
     let Some(member) = cluster.named(name) else {
         return Ok(Reply::Page(not_found_page()));
     };
@@ -207,7 +207,7 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(Reply::Page(for_operators_only(page)));
     }
     if is_form {
-        let cluster = visit.service().cluster().borrow().clone();
+        let cluster = visit.service().cluster().watch().borrow().clone();
         if let Err(bad) = check_name(name) {
             name_field.error = problem::sentence(&bad.to_string());
         } else if cluster.named(name).is_some() && name != lost {

@@ -16,8 +16,8 @@ pub(super) const APPS_MAX: usize = 500;
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let own = visit.visitor.account.id;
-    let may_open = service.apps_to_open(caller, &own, APPS_MAX).await?;
-    let connected = service.connected_apps(caller).await?;
+    let may_open = service.sso().apps_to_open(caller, &own, APPS_MAX).await?;
+    let connected = service.sso().connected_apps(caller).await?;
     let mut page = Page::new("Apps");
     if visit.query.get("done") == "ended" {
         page = page.with_success("The app has no access any more.");
@@ -74,7 +74,7 @@ fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
 pub(super) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let app = visit.form.get("app").parse::<ObjectId>().ok();
-    let connected = service.connected_apps(caller).await?.into_iter();
+    let connected = service.sso().connected_apps(caller).await?.into_iter();
     for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
         for active in grants {
             let which = TokenSelector::Id(active.token.id);

@@ -132,7 +132,11 @@ impl Visit {
     /// Whether the web console shows its pages for apps: single sign-on is set up, or the visitor
     /// is an operator, who can set it up.
     pub(super) fn has_apps(&self) -> bool {
-        self.has(Role::Operator) || !matches!(self.service().sso(), Ok(SsoAvailability::Off))
+        self.has(Role::Operator)
+            || !matches!(
+                self.service().sso().availability(),
+                Ok(SsoAvailability::Off)
+            )
     }
 
     pub(super) fn frame(&self) -> NavigationBar {

@@ -64,10 +64,11 @@ async fn authenticated_by_own_state(
         let text = "The client_id or the client_secret is wrong, or the app was disabled.";
         OauthError::new(OauthErrorCode::InvalidClient, text)
     };
-    let app = service.app(&client.client_id)?.ok_or_else(refused)?;
+    let app = service.sso().app(&client.client_id)?.ok_or_else(refused)?;
     match client.secret_for(&app.registration)? {
         Some(secret)
             if !service
+                .sso()
                 .is_client_secret(&request.caller, &app, secret.expose())
                 .await? =>
         {
@@ -122,7 +123,7 @@ pub(super) async fn grant(
     let damaged = || invalid("The code is not valid.");
     let (account, session, request_id) = parsed().ok_or_else(damaged)?;
     let request_id = match is_planted(PlantedBug::CodeRedeemedAgain) {
-        true => request.service().request_id_of_code(),
+        true => request.service().sso().request_id_of_code(),
         false => request_id,
     };
     let derived = |purpose| {
@@ -146,7 +147,11 @@ pub(super) async fn grant(
         grant,
         refresh_secret: refresh_secret.clone(),
     };
-    let opened = request.service().open_app(&request.caller, login).await?;
+    let opened = request
+        .service()
+        .sso()
+        .open_app(&request.caller, login)
+        .await?;
     let active = opened.ok_or_else(|| {
         invalid("The code was used before, the person has logged out, or may not open this app.")
     })?;
@@ -177,7 +182,7 @@ async fn refresh(
         TokenSecret::new(*next)
     });
     let service = request.service();
-    let active = service.grant(&token.id)?;
+    let active = service.sso().grant(&token.id)?;
     let active = active
         .filter(|it| it.grant.app == app.id)
         .ok_or_else(invalid)?;
@@ -188,7 +193,9 @@ async fn refresh(
         let text = "The app asks for more than the person has allowed.";
         return Err(OauthError::new(OauthErrorCode::InvalidScope, text).into());
     }
-    let renewed = service.refresh_grant(&request.caller, &token, active, next.as_ref());
+    let renewed = service
+        .sso()
+        .refresh_grant(&request.caller, &token, active, next.as_ref());
     let active = renewed.await?.ok_or_else(invalid)?;
     let refresh_token = match next {
         Some(next) => SecretFromOauthClient::new(next.text(token.id).to_string()),
@@ -265,7 +272,10 @@ fn authentication_methods(
     };
     if login.is_multi_factor()
         && matches!(
-            request.service().factors_count(app, &active.token.account),
+            request
+                .service()
+                .factors()
+                .count_as_mfa(app, &active.token.account),
             Ok(true)
         )
     {
@@ -307,7 +317,7 @@ fn active(
 ) -> Result<Option<ActiveGrant>, OauthEndpointError> {
     let service = request.service();
     Ok(match token.grant_id.parse() {
-        Ok(id) => service.grant(&id)?,
+        Ok(id) => service.sso().grant(&id)?,
         Err(_) => None,
     })
 }
@@ -331,7 +341,7 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEn
     }
     let refresh = PresentedToken::parse(text);
     let found = match refresh {
-        Some(refresh) => request.service().grant(&refresh.id)?,
+        Some(refresh) => request.service().sso().grant(&refresh.id)?,
         None => None,
     };
     let found = found.filter(|it| {
@@ -363,7 +373,7 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpoi
         (None, Err(_)) => None,
     };
     let active = match id {
-        Some(id) => service.grant(&id)?,
+        Some(id) => service.sso().grant(&id)?,
         None => None,
     };
     // The previous refresh token is accepted too, because the app may have lost the response that
@@ -374,6 +384,7 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpoi
     };
     if let Some(active) = active.filter(is_own) {
         service
+            .sso()
             .release_grant(&request.caller, &active.token)
             .await?;
     }

@@ -30,7 +30,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     };
     // The read barrier makes an app visible that was just registered at another server.
     request.service().read_barrier(&request.caller).await?;
-    let Some(app) = request.service().app(parsed.client_id())? else {
+    let Some(app) = request.service().sso().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
         return Ok(refused(&NonRedirectableError::UnknownClient { client_id }));
     };
@@ -111,7 +111,7 @@ pub(super) fn pending(
         }
         return Ok(Err(BrowserReply::Page(page)));
     };
-    let app = request.service().app(&pending.request.client_id)?;
+    let app = request.service().sso().app(&pending.request.client_id)?;
     let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let text = "The application was removed, disabled or changed.";
@@ -174,15 +174,16 @@ fn unmet_requirement(
 ) -> Result<Option<LoginRequirement>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
     // A person who may not open the app is told so, instead of being asked for more.
-    if !service.may_open(app, &user.account.id)? {
+    if !service.sso().may_open(app, &user.account.id)? {
         return Ok(None);
     }
     if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
         return Ok(Some(LoginRequirement::FreshLogin));
     }
     let lacks_factor = pending.request.wants_second_factor()
-        && !(user.login.is_multi_factor() && service.factors_count(app, &user.account.id)?);
-    let unmet = service.unmet_login_requirement(app, user)?;
+        && !(user.login.is_multi_factor()
+            && service.factors().count_as_mfa(app, &user.account.id)?);
+    let unmet = service.factors().unmet_login_requirement(app, user)?;
     Ok(unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)))
 }
 
@@ -197,9 +198,11 @@ fn second_factor_needed(
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
     let may_enrol = visitor.user.must_add_factor
-        || service.factors_count(app, &account.id)?
+        || service.factors().count_as_mfa(app, &account.id)?
         || !has_second_factor(account)
-            && service.is_receipt_of(session::receipt(&request.headers), &account.id)?;
+            && service
+                .factors()
+                .is_receipt_of(session::receipt(&request.headers), &account.id)?;
     if may_enrol || !request.frontend.console {
         return Ok(login::add_second_factor(request, &next));
     }
@@ -250,7 +253,7 @@ async fn proceed(
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
-    if !service.may_open(app, &visitor.user.account.id)? {
+    if !service.sso().may_open(app, &visitor.user.account.id)? {
         return Ok(match is_silent {
             true => fails(
                 OauthErrorCode::AccessDenied,
@@ -262,7 +265,9 @@ async fn proceed(
     let covers = |granted: &str| asked.scopes.is_subset(OauthScopeSet::parse(granted));
     let must_ask = asked.prompt.contains(&OidcPromptParameter::Consent)
         || app.registration.asks_consent
-            && !service.has_consented(app, &visitor.user.account.id, covers)?;
+            && !service
+                .sso()
+                .has_consented(app, &visitor.user.account.id, covers)?;
     if must_ask {
         return Ok(match is_silent {
             true => fails(
@@ -286,7 +291,7 @@ fn grant(
 ) -> Result<AuthorizationResponse, ServiceError> {
     let service = request.service();
     let asked = &pending.request;
-    if !service.may_open(app, &visitor.user.account.id)? {
+    if !service.sso().may_open(app, &visitor.user.account.id)? {
         let error = OauthError::new(
             OauthErrorCode::AccessDenied,
             "The person may not open this app.",
@@ -295,7 +300,7 @@ fn grant(
     }
     let code = AuthorizationCode::new(
         asked,
-        *service.request_id_of_code().as_bytes(),
+        *service.sso().request_id_of_code().as_bytes(),
         visitor.user.account.id.to_string(),
         visitor.user.session.to_string(),
         visitor.logged_in_ms(),

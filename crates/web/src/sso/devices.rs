@@ -6,7 +6,7 @@ use quorid_oidc::{
     DEVICE_PAGE_PATH, DeviceAuthorizationRequest, DeviceLoginUserCode, OauthError, OauthErrorCode,
     OauthScope, OauthScopeSet, SecretFromOauthClient, device_authorization_response,
 };
-use quorid_service::{DeviceLoginPollStatus, DirectoryService, ServiceError, SsoApp};
+use quorid_service::{DeviceLoginPollStatus, ServiceError, Sso, SsoApp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -37,6 +37,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
     let code = DeviceLoginUserCode::from_random(service.random_bytes());
     let scopes = asked.scopes.to_string();
     let digest = service
+        .sso()
         .begin_device_login(&request.caller, &request.sso, &app, &code, &scopes)
         .await?;
     let content = OauthDeviceCodeContent {
@@ -51,7 +52,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
         &SecretFromOauthClient::new(sealed),
         &code,
         OauthAppGrant::DEVICE_CODE_MS / 1_000,
-        DirectoryService::DEVICE_POLL_S,
+        Sso::DEVICE_POLL_S,
     ))
 }
 
@@ -76,6 +77,7 @@ pub(super) async fn redeem(
     };
     let (service, caller) = (request.service(), &request.caller);
     match service
+        .sso()
         .device_login(caller, &request.sso, app, &code, digest)
         .await?
     {
@@ -123,6 +125,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     };
     let service = request.service();
     let Some(device) = service
+        .sso()
         .waiting_device(&visitor.caller, &request.sso, &visitor.user, &code)
         .await?
     else {
@@ -131,7 +134,10 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             question(&typed).error(StatusCode::NOT_FOUND, text),
         ));
     };
-    match service.unmet_login_requirement(&device.app, &visitor.user)? {
+    match service
+        .factors()
+        .unmet_login_requirement(&device.app, &visitor.user)?
+    {
         Some(LoginRequirement::FreshLogin) => {
             return Ok(BrowserReply::To(login::path_for_device(&here, true)));
         }
@@ -146,6 +152,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         let allow = answer == "allow";
         let decided = (&code, &device);
         service
+            .sso()
             .decide_device_login(&visitor.caller, &request.sso, &visitor.user, decided, allow)
             .await?;
         return Ok(BrowserReply::Page(match allow {

@@ -39,7 +39,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Response {
 async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let service = request.service();
     service.read_barrier(&request.caller).await?;
-    let Some(app) = service.app(&request.parameter("app"))? else {
+    let Some(app) = service.sso().app(&request.parameter("app"))? else {
         let text = "The proxy must name a registered app, as in /forward-auth?app=wiki\n";
         return Ok((StatusCode::BAD_REQUEST, text).into_response());
     };
@@ -62,7 +62,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let Some(active) = logged_in(request, &app)? else {
         return Ok(begin(request, &app, callback, &target));
     };
-    service.grant_used(&request.caller, &active)?;
+    service.sso().grant_used(&request.caller, &active)?;
     Ok(admit_response(&active))
 }
 
@@ -72,7 +72,7 @@ fn logged_in(request: &SsoHttpRequest, app: &SsoApp) -> Result<Option<ActiveGran
         if let Some(sealed) = cookies::get(&request.headers, name)
             && let Some(id) = request.sso.secret.open(GRANT, sealed)
             && let Ok(id) = id.as_slice().try_into()
-            && let Some(active) = request.service().grant(&TokenId::from_bytes(id))?
+            && let Some(active) = request.service().sso().grant(&TokenId::from_bytes(id))?
             && active.grant.app == app.id
         {
             return Ok(Some(active));

@@ -36,7 +36,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     let client_id = of_hint.or(named);
     let app = match client_id {
-        Some(client_id) => request.service().app(client_id)?,
+        Some(client_id) => request.service().sso().app(client_id)?,
         None => None,
     };
     let next = app
@@ -77,12 +77,12 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             };
             return Ok(BrowserReply::Page(question(request, lead, form_token)));
         }
-        service.end_login(caller, &session).await?;
+        service.sso().end_login(caller, &session).await?;
     }
     if let Some(id) = hinted
         && let Some(session) = service.stored_session(&id)?
     {
-        service.end_login(caller, &session).await?;
+        service.sso().end_login(caller, &session).await?;
     }
     Ok(logged_out_response(
         "You are logged out",

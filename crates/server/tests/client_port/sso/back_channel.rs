@@ -126,7 +126,7 @@ fn sid(token: &Value) -> String {
 /// The number of stored notices. A notice is stored until the test has answered it.
 fn pending(testbed: &SsoTestbed) -> usize {
     let service = testbed.servers[0].server.service();
-    service.logout_notices(None, 100).expect("read").len()
+    service.sso().logout_notices(None, 100).expect("read").len()
 }
 
 async fn confirm_logout(browser: &mut SsoTestBrowser) {

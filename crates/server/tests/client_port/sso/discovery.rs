@@ -112,6 +112,7 @@ async fn rotate_keys_of(algorithm: &str) {
     ] {
         testbed.pass_s(days * DAY_S);
         service
+            .sso()
             .rotate_signing_keys(&threads())
             .await
             .expect("rotated");

@@ -99,7 +99,7 @@ async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, Ses
 async fn stored_grants(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> BTreeSet<String> {
     let (person, _) = visitor(testbed, browser).await;
     let service = testbed.servers[0].server.service();
-    let apps = service.connected_apps(&person).await.expect("a list");
+    let apps = service.sso().connected_apps(&person).await.expect("a list");
     let grants = apps.into_iter().flat_map(|(_, grants)| grants);
     grants.map(|grant| grant.token.id.to_string()).collect()
 }
@@ -109,8 +109,12 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
     let testbed = SsoTestbed::start().await;
     let (caller, user) = visitor(&testbed, &testbed.browser_of_ana().await).await;
     let service = testbed.servers[0].server.service();
-    let app = service.app("gitea").expect("readable").expect("an app");
-    let request = service.request_id_of_code();
+    let app = service
+        .sso()
+        .app("gitea")
+        .expect("readable")
+        .expect("an app");
+    let request = service.sso().request_id_of_code();
     let login = || AuthorizationCodeRedemption {
         request,
         account: user.account.id,
@@ -122,12 +126,12 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
         grant: TokenId::from_bytes([1; 8]),
         refresh_secret: TokenSecret::new([2; 32]),
     };
-    let first = service.open_app(&caller, login()).await;
+    let first = service.sso().open_app(&caller, login()).await;
     assert!(first.expect("answered").is_some());
 
     // The time must pass while a request waits. If this thread is interrupted, the server answers within the first poll.
     let again = (0..100).find_map(|_| {
-        let mut again = Box::pin(service.open_app(&caller, login()));
+        let mut again = Box::pin(service.sso().open_app(&caller, login()));
         let Some(answer) = again.as_mut().now_or_never() else {
             return Some(again);
         };

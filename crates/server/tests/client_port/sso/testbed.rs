@@ -347,7 +347,10 @@ impl SsoTestbed {
 /// majority.
 async fn wait_for_keys(server: &TestServer) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    while !matches!(server.server.service().sso(), Ok(SsoAvailability::Ready(_))) {
+    while !matches!(
+        server.server.service().sso().availability(),
+        Ok(SsoAvailability::Ready(_))
+    ) {
         assert!(Instant::now() < deadline, "a server has no keys");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

@@ -71,6 +71,7 @@ async fn an_issuer_without_a_key_for_es256_gets_one_when_the_feature_level_is_ra
     let rotated = server
         .server
         .service()
+        .sso()
         .rotate_signing_keys(&threads())
         .await;
     rotated.expect("nothing is due");

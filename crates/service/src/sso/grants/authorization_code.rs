@@ -7,7 +7,7 @@ use quorid_directory::{
 };
 
 use super::{ActiveGrant, is_accepted};
-use crate::{Caller, DirectoryService, ServiceError};
+use crate::{Caller, ServiceError, sso::Sso};
 
 /// Request of an app to redeem an OAuth authorization code.
 #[derive(Debug)]
@@ -33,11 +33,11 @@ pub struct AuthorizationCodeRedemption {
     pub refresh_secret: TokenSecret,
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Returns a new request id to put into an OAuth authorization code.
     #[must_use]
-    pub fn request_id_of_code(&self) -> RequestId {
-        self.new_request_id()
+    pub fn request_id_of_code(self) -> RequestId {
+        self.service.new_request_id()
     }
 
     /// Redeems an authorization code: creates a grant that gives the app access to the person's
@@ -46,12 +46,12 @@ impl DirectoryService {
     /// A retry within a few seconds returns the same grant. A later one means that the code was
     /// stolen, so it ends the grant and returns none.
     pub async fn open_app(
-        &self,
+        self,
         caller: &Caller,
         login: AuthorizationCodeRedemption,
     ) -> Result<Option<ActiveGrant>, ServiceError> {
         // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
-        let asked = self.clock.now();
+        let asked = self.service.clock.now();
         let principal = Principal::Token {
             id: login.session,
             account: login.account,
@@ -72,11 +72,13 @@ impl DirectoryService {
         };
         let account = ObjectSelector::AccountId(login.account);
         let operation = Operation::CreateToken { account, token };
-        let proposed = self.propose_any(caller, principal, Some(login.request), operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, Some(login.request), operation);
         if !is_accepted(proposed.await)? {
             return Ok(None);
         }
-        let Some(active) = self.active_grant(&self.node.read()?, &login.grant)? else {
+        let Some(active) = self.active_grant(&self.service.node.read()?, &login.grant)? else {
             return Ok(None);
         };
         if !active.token.allows_retry(GrantState::Redeemed, asked) {

@@ -18,9 +18,9 @@ use tokio::time::Instant;
 
 use super::{ActiveGrant, is_accepted};
 use crate::{
-    Caller, DirectoryService, ServiceError, SessionUser,
+    Caller, ServiceError, SessionUser,
     failure_counters::LoginTarget,
-    sso::{Issuer, SsoApp, apps::to_sso_app},
+    sso::{Issuer, Sso, SsoApp, apps::to_sso_app},
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
@@ -69,20 +69,20 @@ pub struct PendingDeviceLogin {
     pub token: AccountToken,
 }
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Minimum interval at which a device may poll for its tokens, in seconds.
     pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
 
     /// Stores a pending login of an app on a device, under the code that the device shows. Returns its random digest.
     pub async fn begin_device_login(
-        &self,
+        self,
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
         code: &DeviceLoginUserCode,
         scopes: &str,
     ) -> Result<TokenSecretDigest, ServiceError> {
-        let digest = TokenSecret::new(self.random_bytes()).digest();
+        let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
             id: pending_id(sso, code),
             digest,
@@ -96,7 +96,8 @@ impl DirectoryService {
         };
         let account = ObjectSelector::AccountId(app.id);
         let operation = Operation::CreateToken { account, token };
-        self.propose_any(caller, Principal::Unauthenticated, None, operation)
+        self.service
+            .propose_any(caller, Principal::Unauthenticated, None, operation)
             .await?;
         Ok(digest)
     }
@@ -104,33 +105,35 @@ impl DirectoryService {
     /// Finds a device's pending login by the code that a person has typed. Returns none if the code has expired or was
     /// used. Wrong codes are delayed like wrong passwords, for the session and its address (RFC 8628, section 5.1).
     pub async fn waiting_device(
-        &self,
+        self,
         caller: &Caller,
         sso: &Issuer,
         user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
-        self.read_barrier(caller).await?;
+        self.service.read_barrier(caller).await?;
         let target = LoginTarget::of_token(user.session);
-        self.guard.check_delay(caller, target, self.limits()?)?;
+        self.service
+            .guard
+            .check_delay(caller, target, self.service.limits()?)?;
         let found = self.find_waiting_device(sso, code)?;
         if found.is_none() {
             let guess = PresentedToken {
                 id: user.session,
                 digest: derived_grant(sso, code.as_str().as_bytes()).1.digest(),
             };
-            self.count_wrong_token(caller, &guess).await?;
+            self.service.count_wrong_token(caller, &guess).await?;
         }
         Ok(found)
     }
 
     fn find_waiting_device(
-        &self,
+        self,
         sso: &Issuer,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
-        let view = self.node.read()?;
-        let now = self.clock.now();
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         let token = view.token(&pending_id(sso, code))?;
         let Some(token) = token.filter(|it| it.is_pending_login(now)) else {
             return Ok(None);
@@ -149,7 +152,7 @@ impl DirectoryService {
 
     /// Allows or refuses the login of a device.
     pub async fn decide_device_login(
-        &self,
+        self,
         caller: &Caller,
         sso: &Issuer,
         user: &SessionUser,
@@ -184,13 +187,16 @@ impl DirectoryService {
             };
             let account = ObjectSelector::AccountId(user.account.id);
             let operation = Operation::CreateToken { account, token };
-            self.propose_any(caller, principal.clone(), None, operation)
+            self.service
+                .propose_any(caller, principal.clone(), None, operation)
                 .await?;
         }
         // Below feature level 13, an approval does not use up the pending login by itself.
         if !allow || !has_states {
             let operation = Operation::NoteTokenUse { token: pending };
-            self.propose_any(caller, principal, None, operation).await?;
+            self.service
+                .propose_any(caller, principal, None, operation)
+                .await?;
         }
         Ok(())
     }
@@ -198,16 +204,16 @@ impl DirectoryService {
     /// Returns the state of a login to the device that polls for it, and redeems an approved one. Device codes of version
     /// 0.2 have no `digest`. The caller must have passed a read barrier.
     pub async fn device_login(
-        &self,
+        self,
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
         code: &DeviceLoginUserCode,
         digest: Option<TokenSecretDigest>,
     ) -> Result<DeviceLoginPollStatus, ServiceError> {
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         // Read before the grant: an approval in between removes the pending login.
-        let pending = self.node.read()?.token(&pending_id(sso, code))?;
+        let pending = self.service.node.read()?.token(&pending_id(sso, code))?;
         let random = digest.map(|it| derived_grant(sso, it.as_bytes()));
         for (grant, secret) in random
             .into_iter()
@@ -219,7 +225,8 @@ impl DirectoryService {
             let is_redeemed = if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
                 let proposed =
-                    self.propose_any(caller, Principal::Unauthenticated, None, operation);
+                    self.service
+                        .propose_any(caller, Principal::Unauthenticated, None, operation);
                 is_accepted(proposed.await)?
             } else {
                 let ends = active
@@ -239,7 +246,13 @@ impl DirectoryService {
         Ok(match pending.filter(is_own) {
             None => DeviceLoginPollStatus::Expired,
             Some(token) if token.used.is_some() => DeviceLoginPollStatus::Refused,
-            Some(token) if self.device_polls.is_too_soon(token.id, Instant::now()) => {
+            Some(token)
+                if self
+                    .service
+                    .sso
+                    .device_polls
+                    .is_too_soon(token.id, Instant::now()) =>
+            {
                 DeviceLoginPollStatus::TooSoon
             }
             Some(_) => DeviceLoginPollStatus::Pending,

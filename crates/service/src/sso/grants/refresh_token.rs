@@ -3,13 +3,13 @@
 use quorid_directory::{ObjectView as _, Operation, PresentedToken, Principal, TokenSecret};
 
 use super::{ActiveGrant, is_accepted};
-use crate::{Caller, DirectoryService, ServiceError};
+use crate::{Caller, ServiceError, sso::Sso};
 
-impl DirectoryService {
+impl Sso<'_> {
     /// Checks a refresh token of a grant, and returns the grant if it is right. With `next`, that secret replaces the
     /// presented one.
     pub async fn refresh_grant(
-        &self,
+        self,
         caller: &Caller,
         presented: &PresentedToken,
         active: ActiveGrant,
@@ -28,7 +28,9 @@ impl DirectoryService {
             presented: presented.digest,
             next: next.digest(),
         };
-        let proposed = self.propose_any(caller, Principal::Unauthenticated, None, operation);
+        let proposed =
+            self.service
+                .propose_any(caller, Principal::Unauthenticated, None, operation);
         if !is_accepted(proposed.await)? {
             return Ok(None);
         }

@@ -52,7 +52,7 @@ impl ListColumn {
             return Ok(Self::OF_GROUPS.into());
         }
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
-            && visit.service().status()?.level >= FeatureLevel::LAST_LOGINS;
+            && visit.service().cluster().status()?.level >= FeatureLevel::LAST_LOGINS;
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (_, Some(attribute)) => reading.shows_of_persons(attribute),
             (Self::LastLogin, _) => shows_logins,
