@@ -50,7 +50,7 @@ mod write_path;
 use std::sync::{Arc, atomic::AtomicUsize};
 
 use parking_lot::Mutex;
-use quorid_directory::{StateView as _, Time};
+use quorid_directory::Time;
 use quorid_node::RaftNode;
 
 use self::{
@@ -92,10 +92,10 @@ pub use self::{
     },
     sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
     sso::{
-        ActiveGrant, AuthorizationCodeRedemption, DeviceLoginPollStatus,
+        ActiveGrant, ActiveToken, ForwardAuth, GrantError, GrantRefusal,
         InvalidLoginPageAppearance, Issuer, LoginPageAppearanceChange, PendingDeviceLogin,
-        SignedLogoutNotice, Sso, SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationOverview,
-        SsoUpdate, SsoUpdateError,
+        Redeemed, SignedLogoutNotice, Sso, SsoApp, SsoAppListItem, SsoAvailability,
+        SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };

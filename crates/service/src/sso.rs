@@ -1,29 +1,36 @@
 //! Single sign-on: the configuration with its signing keys, and the access of apps to the data of
 //! people who logged in.
 //!
-//! The front end implements OpenID Connect. This module decides which apps exist, who may log in to
-//! them, and which data they get.
+//! The front end parses the requests of OpenID Connect and shows the pages. This module decides which apps exist, who may
+//! log in to them, and which data they get. It also makes all codes and tokens: no front end has the cluster secret or a
+//! signing key.
 
 mod appearance;
 mod apps;
 mod configure;
+mod forward_auth;
 mod grants;
+mod introspection;
 mod issuer;
 mod logout_notices;
 mod revocation;
 mod stale_logins;
+mod tokens;
 
 pub use self::{
     appearance::{InvalidLoginPageAppearance, LoginPageAppearanceChange},
     apps::{SsoApp, SsoAppListItem},
     configure::{SsoConfigurationOverview, SsoUpdate, SsoUpdateError},
+    forward_auth::ForwardAuth,
     grants::{
         ActiveGrant,
-        authorization_code::AuthorizationCodeRedemption,
-        device::{DeviceLoginPollStatus, PendingDeviceLogin},
+        device::PendingDeviceLogin,
+        error::{GrantError, GrantRefusal},
     },
+    introspection::ActiveToken,
     issuer::{Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,
+    tokens::Redeemed,
 };
 use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache};
 use crate::DirectoryService;

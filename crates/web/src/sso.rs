@@ -1,11 +1,12 @@
 //! Single sign-on: OpenID Connect and OAuth 2.0 endpoints, and the login page, on the client port of every server.
 //!
-//! `quorid_oidc` parses requests and builds tokens, and the service decides who may open an app. A login in progress is
-//! stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
+//! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and tokens. A login in progress
+//! is stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
 
 mod apps;
 mod authorize;
 mod devices;
+mod errors;
 mod forward_auth;
 mod login;
 mod logout;
@@ -27,14 +28,18 @@ use quorid_frontend::{
     route_table::{HttpRouteError, HttpRouteTable},
 };
 use quorid_net::ports::{Remote, until_taken};
-use quorid_oidc::{AuthorizationCode, OauthAccessTokenClaims, OauthError, discovery, key_set};
+use quorid_oidc::{
+    AuthorizationCode, OauthAccessTokenClaims, OauthError, PendingAuthorization, discovery, key_set,
+};
 use quorid_runtime::traces;
 use quorid_service::{
-    Caller, DirectoryService, Fault, Issuer, ServerUnavailable, ServiceError, SsoAvailability,
+    Caller, DirectoryService, Fault, ForwardAuth, Issuer, ServerUnavailable, ServiceError,
+    SsoAvailability,
 };
 use serde_json::{Value as Json, json};
 use tonic::Code;
 
+use self::errors::{OauthEndpointError, for_app};
 use crate::{Web, html::problem};
 
 /// Time-out for a request to a single sign-on endpoint.
@@ -211,44 +216,13 @@ impl SsoHttpRequest {
         self.service().time().0
     }
 
-    /// Encrypts content that a browser or an app will send back, with the cluster secret.
-    fn seal(&self, purpose: &str, content: &[u8]) -> String {
-        let salt = self.service().random_bytes();
-        self.sso.secret.seal(purpose, salt, content)
+    /// Encrypts an authorization request for a URL or a form.
+    fn seal(&self, pending: &PendingAuthorization) -> String {
+        self.service().sso().seal_authorization(&self.sso, pending)
     }
 
-    /// Checks the signature and the lifetime of an access token, and returns its claims.
-    fn verify_access_token(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
-        OauthAccessTokenClaims::verify(text, &self.sso.issuer, &self.sso.public_keys, self.now_ms())
-    }
-
-    /// Decrypts an authorization code. Fails if it has expired.
-    fn open_code(&self, text: &str) -> Result<AuthorizationCode, OauthError> {
-        Ok(AuthorizationCode::open(
-            &self.sso.secret,
-            text,
-            self.now_ms(),
-        )?)
-    }
-}
-
-/// Reason why an endpoint for apps refuses a request.
-enum OauthEndpointError {
-    /// The app's request is invalid or not allowed, and gets this OAuth error.
-    Oauth(OauthError),
-    /// The server could not execute the request.
-    Failed(ServiceError),
-}
-
-impl From<OauthError> for OauthEndpointError {
-    fn from(error: OauthError) -> Self {
-        Self::Oauth(error)
-    }
-}
-
-impl From<ServiceError> for OauthEndpointError {
-    fn from(error: ServiceError) -> Self {
-        Self::Failed(error)
+    fn forward_auth(&self) -> ForwardAuth<'_> {
+        self.service().sso().forward_auth(&self.sso)
     }
 }
 
@@ -426,53 +400,6 @@ fn cacheable_response(document: Json) -> Response {
     (
         [(header::CACHE_CONTROL, CACHED)],
         document_response(StatusCode::OK, &document),
-    )
-        .into_response()
-}
-
-/// Converts the result of an endpoint that apps call to an HTTP response with JSON.
-fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
-    let (status, text) = match answer {
-        // RFC 7009: a successful revocation has no content.
-        Ok(Json::Null) => return StatusCode::OK.into_response(),
-        Ok(document) => return document_response(StatusCode::OK, &document),
-        Err(OauthEndpointError::Oauth(error)) => {
-            let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
-            let mut response = document_response(status, &error.to_json());
-            let challenge = error.www_authenticate();
-            let challenge = challenge.and_then(|it| HeaderValue::from_str(&it).ok());
-            if let Some(challenge) = challenge {
-                response
-                    .headers_mut()
-                    .insert(header::WWW_AUTHENTICATE, challenge);
-            }
-            return response;
-        }
-        Err(OauthEndpointError::Failed(error)) => {
-            // An app can safely repeat a request with an unknown outcome: the request id is derived
-            // from the authorization code, so the retry returns the first outcome.
-            let is_unknown = matches!(
-                error,
-                ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
-            );
-            let text = match is_unknown {
-                true => "The outcome is not known yet. Send the same request again to learn it."
-                    .to_owned(),
-                false => error.to_string(),
-            };
-            (problem::status(&error), text)
-        }
-    };
-    // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is
-    // borrowed from the authorization endpoint.
-    let error = match status.is_server_error() {
-        true => "temporarily_unavailable",
-        false => "invalid_request",
-    };
-    let document = json!({ "error": error, "error_description": text });
-    (
-        [(header::RETRY_AFTER, "1")],
-        document_response(status, &document),
     )
         .into_response()
 }

@@ -1,19 +1,22 @@
 //! Grants: the access of an app to a person's data. Each way to get tokens for one has a module.
 
-pub(super) mod authorization_code;
+mod authorization_code;
 pub(super) mod device;
+pub(super) mod error;
 mod refresh_token;
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, FeatureLevel, OauthAppGrant, ObjectId, ObjectView as _,
-    StateView as _, TokenId, is_grant_valid,
+    AccountToken, DirectoryObject, FeatureLevel, NewTokenSpec, OauthAppGrant, ObjectId,
+    ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId, TokenLabel, TokenPurpose,
+    TokenScope, TokenSecret, is_grant_valid,
 };
-use quorid_oidc::OidcUserClaims;
+use quorid_oidc::{OauthGrantToRedeem, OauthTokenResponse, OidcUserClaims};
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{Sso, SsoApp, apps::to_sso_app};
+use self::error::GrantError;
+use super::{Issuer, Sso, SsoApp, apps::to_sso_app};
 use crate::{Caller, ServiceError};
 
 /// Valid OAuth grant of an app, with the current data of the person who logged in.
@@ -28,9 +31,44 @@ pub struct ActiveGrant {
 }
 
 impl Sso<'_> {
+    /// Exchanges a code or a refresh token for new tokens. The caller must have passed a read barrier, and authenticated
+    /// the app.
+    pub async fn issue_tokens(
+        self,
+        caller: &Caller,
+        sso: &Issuer,
+        app: &SsoApp,
+        grant: OauthGrantToRedeem,
+    ) -> Result<OauthTokenResponse, GrantError> {
+        let redeemed = match grant {
+            OauthGrantToRedeem::AuthorizationCode {
+                code,
+                redirect_uri,
+                verifier,
+            } => {
+                let code = self.verify_code(
+                    sso,
+                    app,
+                    code.expose(),
+                    redirect_uri.as_deref(),
+                    verifier.as_ref(),
+                )?;
+                self.redeem_code(caller, sso, app, &code).await?
+            }
+            OauthGrantToRedeem::RefreshToken { token, scopes } => {
+                self.redeem_refresh_token(caller, sso, app, token, scopes)
+                    .await?
+            }
+            OauthGrantToRedeem::DeviceCode { code } => {
+                self.redeem_device_code(caller, sso, app, &code).await?
+            }
+        };
+        Ok(self.sign_tokens(sso, app, redeemed))
+    }
+
     /// Finds an OAuth grant by its id. Returns none if the grant has ended, or if the person or the
     /// app may no longer log in. The caller must have passed a read barrier.
-    pub fn grant(self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
+    pub(super) fn grant(self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
         self.active_grant(&self.service.node.read()?, id)
     }
 
@@ -142,11 +180,23 @@ impl Sso<'_> {
     }
 }
 
-/// Whether the rules have accepted a step of a grant. OAuth has one error for all their refusals.
-fn is_accepted<T>(proposed: Result<T, ServiceError>) -> Result<bool, ServiceError> {
-    match proposed {
-        Ok(_) => Ok(true),
-        Err(ServiceError::Rejected { .. } | ServiceError::Denied(_)) => Ok(false),
-        Err(error) => Err(error),
-    }
+/// Returns the operation that stores a new grant. `secret` is that of its refresh token.
+fn create_grant(
+    account: ObjectId,
+    app: &SsoApp,
+    id: TokenId,
+    secret: &TokenSecret,
+    grant: OauthAppGrant,
+) -> Operation {
+    let token = NewTokenSpec {
+        id,
+        digest: secret.digest(),
+        purpose: TokenPurpose::Grant,
+        scope: TokenScope::Read,
+        label: TokenLabel::parse(&app.registration.client_id).unwrap_or_default(),
+        lifetime_ms: None,
+        grant: Some(grant),
+    };
+    let account = ObjectSelector::AccountId(account);
+    Operation::CreateToken { account, token }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorid_directory::{LoginPageAppearance, Revision, SsoConfiguration, StateView as _};
+use quorid_directory::{
+    LoginPageAppearance, Revision, SsoConfiguration, StateView as _, TokenId, TokenSecret,
+};
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OidcIssuerUrl,
@@ -26,7 +28,7 @@ pub struct Issuer {
     pub issuer: OidcIssuerUrl,
     /// Cluster secret. It encrypts authorization requests and authorization codes, which pass
     /// through the browser.
-    pub secret: Arc<ClusterSecret>,
+    pub(crate) secret: Arc<ClusterSecret>,
     /// Key that signs new tokens by RS256.
     rs256_key: JwtSigningKey,
     /// Key that signs new tokens by ES256. There is none below feature level 9.
@@ -42,8 +44,7 @@ pub struct Issuer {
 impl Issuer {
     /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for RS256, which OpenID
     /// Connect requires of every issuer.
-    #[must_use]
-    pub fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &JwtSigningKey {
+    pub(super) fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &JwtSigningKey {
         match algorithm {
             JwtSigningAlgorithm::Rs256 => &self.rs256_key,
             JwtSigningAlgorithm::Es256 => self.es256_key.as_ref().unwrap_or(&self.rs256_key),
@@ -66,6 +67,17 @@ impl Issuer {
     /// Returns the verifier of passkeys, which are bound to the issuer's host.
     pub(crate) fn relying_party(&self) -> Result<RelyingParty, PasskeyError> {
         RelyingParty::new(self.issuer.as_str(), self.organisation())
+    }
+
+    /// Derives the id of a token. Every server gets the same one.
+    pub(super) fn derive_id(&self, purpose: &str, seed: &[u8]) -> TokenId {
+        let bytes = self.secret.derive(purpose, seed);
+        TokenId::from_bytes(std::array::from_fn(|at| bytes[at]))
+    }
+
+    /// Derives the secret of a token. Every server gets the same one.
+    pub(super) fn derive_secret(&self, purpose: &str, seed: &[u8]) -> TokenSecret {
+        TokenSecret::new(*self.secret.derive(purpose, seed))
     }
 
     /// Decrypts stored bytes with the current cluster secret or an earlier one.
@@ -108,6 +120,12 @@ impl Sso<'_> {
         let issuer = Arc::new(decrypt_issuer(stored, secret).or_fault("reading the signing keys")?);
         *cached = Some(Arc::clone(&issuer));
         Ok(SsoAvailability::Ready(issuer))
+    }
+
+    /// Encrypts content that a browser or an app will send back.
+    pub(super) fn seal(self, sso: &Issuer, purpose: &str, content: &[u8]) -> String {
+        sso.secret
+            .seal(purpose, self.service.random_bytes(), content)
     }
 }
 

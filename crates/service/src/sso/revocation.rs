@@ -1,14 +1,44 @@
 //! Ends grants and sessions at the request of their holders.
 
-use quorid_directory::{AccountToken, Operation, Principal, Rejection, TokenSelector};
+use quorid_directory::{
+    AccountToken, Operation, PresentedToken, Principal, Rejection, TokenSelector,
+};
 use quorid_runtime::access::AccessDenied;
 
-use super::Sso;
+use super::{ActiveGrant, Issuer, Sso, SsoApp};
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
+    /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too (RFC 7009). The caller
+    /// must have passed a read barrier.
+    pub async fn revoke(
+        self,
+        caller: &Caller,
+        sso: &Issuer,
+        app: &SsoApp,
+        text: &str,
+    ) -> Result<(), ServiceError> {
+        let refresh = PresentedToken::parse(text);
+        let active = match (refresh, self.verify_access_token(sso, text)) {
+            (Some(token), _) => self.grant(&token.id)?,
+            (None, Ok(claims)) => self.grant_of(&claims)?,
+            (None, Err(_)) => None,
+        };
+        // The previous refresh token is accepted too, because the app may have lost the response that
+        // replaced it.
+        let is_own = |it: &ActiveGrant| {
+            let digests = [Some(it.token.digest), it.grant.previous];
+            it.grant.app == app.id
+                && refresh.is_none_or(|token| digests.contains(&Some(token.digest)))
+        };
+        if let Some(active) = active.filter(is_own) {
+            self.release_grant(caller, &active.token).await?;
+        }
+        Ok(())
+    }
+
     /// Revokes a grant at the request of its app. Succeeds if the grant has ended already.
-    pub async fn release_grant(
+    async fn release_grant(
         self,
         caller: &Caller,
         token: &AccountToken,

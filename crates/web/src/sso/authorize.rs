@@ -3,9 +3,9 @@
 use http::StatusCode;
 use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
-    AuthorizationCode, AuthorizationResponse, IdTokenHintClaims, NonRedirectableError,
-    OauthAuthorizationError, OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScopeSet,
-    OidcPromptParameter, PendingAuthorization,
+    AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
+    OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScopeSet, OidcPromptParameter,
+    PendingAuthorization,
 };
 use quorid_service::{ServiceError, SsoApp};
 
@@ -92,7 +92,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
 /// Returns the URL path that resumes an authorization request, with the encrypted request as its
 /// query.
 pub(super) fn resume_path(request: &SsoHttpRequest, pending: &PendingAuthorization) -> String {
-    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
+    let sealed = request.seal(pending);
     format!("/oauth2/resume?request={sealed}")
 }
 
@@ -102,8 +102,8 @@ pub(super) fn pending(
     request: &SsoHttpRequest,
 ) -> Result<Result<(PendingAuthorization, SsoApp), BrowserReply>, ServiceError> {
     let sealed = request.parameter("request");
-    let opened = PendingAuthorization::open(&request.sso.secret, &sealed, request.now_ms());
-    let Ok(pending) = opened else {
+    let sso = request.service().sso();
+    let Some(pending) = sso.open_authorization(&request.sso, &sealed) else {
         let text = "This login can no longer be continued. Open the application again.";
         let mut page = Page::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
         if request.frontend.console {
@@ -111,7 +111,7 @@ pub(super) fn pending(
         }
         return Ok(Err(BrowserReply::Page(page)));
     };
-    let app = request.service().sso().app(&pending.request.client_id)?;
+    let app = sso.app(&pending.request.client_id)?;
     let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let text = "The application was removed, disabled or changed.";
@@ -234,7 +234,7 @@ fn is_expected(
     let Some(text) = &pending.request.id_token_hint else {
         return true;
     };
-    match IdTokenHintClaims::verify(text, &request.sso.issuer, &request.sso.public_keys) {
+    match request.sso.verify_id_token_hint(text) {
         Some(hint) => hint.account_id == visitor.user.account.id.to_string(),
         None => !pending.request.prompt.contains(&OidcPromptParameter::None),
     }
@@ -298,15 +298,7 @@ fn grant(
         );
         return Ok(asked.target.failure(&request.sso.issuer, &error));
     }
-    let code = AuthorizationCode::new(
-        asked,
-        *service.sso().request_id_of_code().as_bytes(),
-        visitor.user.account.id.to_string(),
-        visitor.user.session.to_string(),
-        visitor.logged_in_ms(),
-        request.now_ms(),
-    );
-    let code = code.seal(&request.sso.secret, service.random_bytes());
+    let code = service.sso().issue_code(&request.sso, asked, &visitor.user);
     Ok(asked.target.success(&request.sso.issuer, &code))
 }
 
@@ -327,10 +319,7 @@ fn consent_page(
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("answer", answer.to_owned()),
-            (
-                "request",
-                pending.seal(&request.sso.secret, request.service().random_bytes()),
-            ),
+            ("request", request.seal(pending)),
         ],
         submit,
         is_quiet,

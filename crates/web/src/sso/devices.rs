@@ -1,13 +1,12 @@
 //! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the person.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, OauthAppGrant, TokenSecretDigest};
+use quorid_directory::{LoginRequirement, OauthAppGrant};
 use quorid_oidc::{
-    DEVICE_PAGE_PATH, DeviceAuthorizationRequest, DeviceLoginUserCode, OauthError, OauthErrorCode,
-    OauthScope, OauthScopeSet, SecretFromOauthClient, device_authorization_response,
+    DEVICE_PAGE_PATH, DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
+    device_authorization_response,
 };
-use quorid_service::{DeviceLoginPollStatus, ServiceError, Sso, SsoApp};
-use serde::{Deserialize, Serialize};
+use quorid_service::{ServiceError, Sso};
 use serde_json::Value as Json;
 
 use super::{OauthEndpointError, SsoHttpRequest, apps, login, pages::BrowserReply};
@@ -16,94 +15,22 @@ use crate::html::{
     scopes,
 };
 
-/// Label for deriving the key that encrypts OAuth device codes.
-const DEVICE_CODE: &str = "device code";
-
-/// Content of a device code, with which the device asks for its tokens.
-#[derive(Serialize, Deserialize)]
-struct OauthDeviceCodeContent {
-    client_id: String,
-    user_code: String,
-    /// Random digest of the pending login.
-    digest: Option<[u8; 32]>,
-}
-
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
 /// device code with which it polls for tokens.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
     let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters())?;
     let app = apps::authenticate_app(request, &asked.client).await?;
-    let service = request.service();
-    let code = DeviceLoginUserCode::from_random(service.random_bytes());
-    let scopes = asked.scopes.to_string();
-    let digest = service
-        .sso()
-        .begin_device_login(&request.caller, &request.sso, &app, &code, &scopes)
+    let (sso, scopes) = (request.service().sso(), asked.scopes.to_string());
+    let (user_code, device_code) = sso
+        .begin_device_login(&request.caller, &request.sso, &app, &scopes)
         .await?;
-    let content = OauthDeviceCodeContent {
-        client_id: app.registration.client_id,
-        user_code: code.as_str().to_owned(),
-        digest: Some(*digest.as_bytes()),
-    };
-    let content = serde_json::to_vec(&content).unwrap_or_default();
-    let sealed = request.seal(DEVICE_CODE, &content);
     Ok(device_authorization_response(
         &request.sso.issuer,
-        &SecretFromOauthClient::new(sealed),
-        &code,
+        &device_code,
+        &user_code,
         OauthAppGrant::DEVICE_CODE_MS / 1_000,
         Sso::DEVICE_POLL_S,
     ))
-}
-
-/// Answers a device that asks for its tokens.
-pub(super) async fn redeem(
-    request: &SsoHttpRequest,
-    app: &SsoApp,
-    sealed: &SecretFromOauthClient,
-) -> Result<Json, OauthEndpointError> {
-    let refused = |code, text: &str| Err(OauthError::new(code, text).into());
-    let content = request.sso.secret.open(DEVICE_CODE, sealed.expose());
-    let content = content.and_then(|it| serde_json::from_slice::<OauthDeviceCodeContent>(&it).ok());
-    let content = content.filter(|it| it.client_id == app.registration.client_id);
-    let digest = content
-        .as_ref()
-        .and_then(|it| it.digest.map(TokenSecretDigest::from_bytes));
-    let Some(code) = content.and_then(|it| DeviceLoginUserCode::parse(&it.user_code).ok()) else {
-        return refused(
-            OauthErrorCode::InvalidGrant,
-            "The device code is not valid.",
-        );
-    };
-    let (service, caller) = (request.service(), &request.caller);
-    match service
-        .sso()
-        .device_login(caller, &request.sso, app, &code, digest)
-        .await?
-    {
-        DeviceLoginPollStatus::Allowed(active, secret) => {
-            let refresh = secret.text(active.token.id);
-            let scopes = OauthScopeSet::parse(&active.grant.scopes);
-            let refresh = SecretFromOauthClient::new(refresh.to_string());
-            Ok(apps::tokens(request, app, &active, scopes, None, Some(refresh)).to_json())
-        }
-        DeviceLoginPollStatus::Pending => refused(
-            OauthErrorCode::AuthorizationPending,
-            "Nobody has allowed the login yet.",
-        ),
-        DeviceLoginPollStatus::TooSoon => refused(
-            OauthErrorCode::SlowDown,
-            "Wait five seconds between requests.",
-        ),
-        DeviceLoginPollStatus::Refused => refused(
-            OauthErrorCode::AccessDenied,
-            "The person has refused the login.",
-        ),
-        DeviceLoginPollStatus::Expired => refused(
-            OauthErrorCode::ExpiredToken,
-            "The code has expired or was used. Ask for another one.",
-        ),
-    }
 }
 
 /// Page on which a person enters the code of a device, and allows or refuses its login.

@@ -4,18 +4,16 @@
 //! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address with status 401. The
 //! browser logs in like at any other app, and returns to a path of the application that the proxy sends here too.
 
-mod state;
 mod target;
 
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use quorid_directory::TokenId;
 use quorid_oidc::AUTHORIZE_PATH;
 use quorid_runtime::hex;
 use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use self::target::Target;
-use super::{OauthEndpointError, SsoHttpRequest, apps};
+use super::{OauthEndpointError, SsoHttpRequest};
 use crate::html::{cookies, problem};
 
 /// Cookie on the application's host with the encrypted id of the latest grant. Servers of version 0.2 know only this
@@ -24,8 +22,6 @@ const HOST_COOKIE: &str = "__Host-quorid-app";
 /// Cookie with a random secret of the browser, to which its logins are bound.
 const LOGIN_COOKIE: &str = "__Host-quorid-login";
 const SECRET_BYTES: usize = 16;
-/// Label of the key that encrypts the id of a grant.
-const GRANT: &str = "forward authentication";
 
 /// Handles a reverse proxy's forward authentication request. Responds with status 200 and the
 /// user's identity in headers, or with the URL of the login.
@@ -70,10 +66,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
 fn logged_in(request: &SsoHttpRequest, app: &SsoApp) -> Result<Option<ActiveGrant>, ServiceError> {
     for name in [app_cookie(app).as_str(), HOST_COOKIE] {
         if let Some(sealed) = cookies::get(&request.headers, name)
-            && let Some(id) = request.sso.secret.open(GRANT, sealed)
-            && let Ok(id) = id.as_slice().try_into()
-            && let Some(active) = request.service().sso().grant(&TokenId::from_bytes(id))?
-            && active.grant.app == app.id
+            && let Some(active) = request.forward_auth().open_grant(app, sealed)?
         {
             return Ok(Some(active));
         }
@@ -128,14 +121,17 @@ fn begin(request: &SsoHttpRequest, app: &SsoApp, callback: &str, target: &Target
         || hex::encode(&request.service().random_bytes::<SECRET_BYTES>()),
         str::to_owned,
     );
+    let forward_auth = request.forward_auth();
     // Without a state, the login ends at the app's start page.
-    let state = state::seal(request, target.url(), &browser).unwrap_or_default();
+    let state = forward_auth
+        .seal_state(target.url(), &browser)
+        .unwrap_or_default();
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("client_id", &app.registration.client_id)
         .append_pair("response_type", "code")
         .append_pair("scope", "openid profile email groups")
         .append_pair("redirect_uri", callback)
-        .append_pair("nonce", &nonce(request, &browser, &state))
+        .append_pair("nonce", &forward_auth.nonce(&browser, &state))
         .append_pair("state", &state)
         .finish();
     let location = format!("{}?{query}", request.sso.issuer.url(AUTHORIZE_PATH));
@@ -180,22 +176,22 @@ async fn finish(
             "This login was started in another browser, or cookies are blocked. Open the application again.",
         ));
     };
+    let (sso, forward_auth) = (request.service().sso(), request.forward_auth());
     let state = target.parameter("state");
-    let address = state::open(request, &state).unwrap_or_else(|| target::home(callback));
+    let address = forward_auth
+        .open_state(&state)
+        .unwrap_or_else(|| target::home(callback));
     let onward = (StatusCode::FOUND, [(header::LOCATION, address)]);
-    let client_id = &app.registration.client_id;
     let expected =
-        (!state::is_legacy(request, &state, browser)).then(|| nonce(request, browser, &state));
-    let code = request
-        .open_code(&target.parameter("code"))
-        .ok()
-        .filter(|code| {
-            code.nonce == expected
-                && code
-                    .check_redemption(client_id, Some(callback), None)
-                    .is_ok()
-        });
-    let Some(code) = code else {
+        (!forward_auth.is_legacy(&state, browser)).then(|| forward_auth.nonce(browser, &state));
+    let code = sso.verify_code(
+        &request.sso,
+        app,
+        &target.parameter("code"),
+        Some(callback),
+        None,
+    );
+    let Some(code) = code.ok().filter(|code| code.nonce == expected) else {
         // The page begins a new login. Tabs that open at the same moment get here, since each is given another secret.
         return Ok(onward.into_response());
     };
@@ -203,12 +199,12 @@ async fn finish(
     if logged_in(request, app)?.is_some_and(|it| it.grant.session.to_string() == code.session_id) {
         return Ok(onward.into_response());
     }
-    let active = match apps::grant(request, app, &code).await {
-        Ok((active, _)) => active,
+    let redeemed = sso.redeem_code(&request.caller, &request.sso, app, &code);
+    let sealed = match redeemed.await.map_err(OauthEndpointError::from) {
+        Ok(redeemed) => forward_auth.seal_grant(&redeemed),
         Err(OauthEndpointError::Oauth(error)) => return Ok(refused(error.description())),
         Err(OauthEndpointError::Failed(error)) => return Err(error),
     };
-    let sealed = request.seal(GRANT, active.token.id.as_bytes());
     let headers = [app_cookie(app).as_str(), HOST_COOKIE]
         .map(|name| (header::SET_COOKIE, cookies::set(name, &sealed)));
     Ok((AppendHeaders(headers), onward).into_response())
@@ -216,14 +212,6 @@ async fn finish(
 
 fn browser_secret(headers: &HeaderMap) -> Option<&str> {
     cookies::get(headers, LOGIN_COOKIE).filter(|it| it.len() == 2 * SECRET_BYTES)
-}
-
-/// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2). PKCE would do the
-/// same, but servers of version 0.2 could not complete the login during an upgrade.
-fn nonce(request: &SsoHttpRequest, browser: &str, state: &str) -> String {
-    let login = format!("{browser}{state}");
-    let secret = &request.sso.secret;
-    hex::encode(&secret.derive("forward authentication nonce", login.as_bytes())[..16])
 }
 
 fn refused(text: &str) -> Response {

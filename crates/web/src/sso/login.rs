@@ -65,7 +65,7 @@ pub(super) fn path(
     pending: &PendingAuthorization,
     again: bool,
 ) -> String {
-    let sealed = pending.seal(&request.sso.secret, request.service().random_bytes());
+    let sealed = request.seal(pending);
     let path = format!("/login?request={sealed}");
     if again {
         format!("{path}&{AGAIN}=")

@@ -1,7 +1,7 @@
 //! Logout that an app begins (OpenID Connect RP-Initiated Logout).
 
 use quorid_directory::TokenId;
-use quorid_oidc::{IdTokenHintClaims, LOGOUT_PATH, OidcLogoutRequest};
+use quorid_oidc::{LOGOUT_PATH, OidcLogoutRequest};
 use quorid_service::{ServiceError, SsoApp};
 
 use super::{SsoHttpRequest, login, pages::BrowserReply};
@@ -24,9 +24,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         Ok(asked) => asked,
         Err(error) => return Ok(refused(error.description())),
     };
-    let hint = asked.id_token_hint.as_ref().and_then(|text| {
-        IdTokenHintClaims::verify(text, &request.sso.issuer, &request.sso.public_keys)
-    });
+    let hint = asked
+        .id_token_hint
+        .as_ref()
+        .and_then(|text| request.sso.verify_id_token_hint(text));
     let of_hint = hint.as_ref().map(|hint| hint.client_id.as_str());
     let named = asked.client_id.as_deref();
     if of_hint.is_some() && named.is_some() && of_hint != named {

@@ -8,8 +8,8 @@ use futures_util::{
     future::{join, join_all},
     stream,
 };
-use quorid_directory::{ClientAddress, PresentedToken, TokenId, TokenSecret};
-use quorid_service::{AuthorizationCodeRedemption, Caller, IfNotLeader, SessionUser};
+use quorid_directory::{ClientAddress, PresentedToken};
+use quorid_service::{Caller, IfNotLeader, SessionUser, SsoAvailability};
 use serde_json::{Value, json};
 
 use super::{
@@ -107,40 +107,31 @@ async fn stored_grants(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> BTreeS
 #[tokio::test(flavor = "multi_thread")]
 async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_servers_are() {
     let testbed = SsoTestbed::start().await;
-    let (caller, user) = visitor(&testbed, &testbed.browser_of_ana().await).await;
+    let mut browser = testbed.browser_of_ana().await;
+    let code = browser.open(&testbed.gitea.authorization(&[])).await.code();
+    let (caller, _) = visitor(&testbed, &browser).await;
     let service = testbed.servers[0].server.service();
-    let app = service
-        .sso()
-        .app("gitea")
-        .expect("readable")
-        .expect("an app");
-    let request = service.sso().request_id_of_code();
-    let login = || AuthorizationCodeRedemption {
-        request,
-        account: user.account.id,
-        app: app.id,
-        client_id: "gitea".to_owned(),
-        session: user.session,
-        scopes: "openid".to_owned(),
-        logged_in: user.logged_in,
-        grant: TokenId::from_bytes([1; 8]),
-        refresh_secret: TokenSecret::new([2; 32]),
+    let sso = service.sso();
+    let Ok(SsoAvailability::Ready(issuer)) = sso.availability() else {
+        panic!("single sign-on is not ready");
     };
-    let first = service.sso().open_app(&caller, login()).await;
-    assert!(first.expect("answered").is_some());
+    let app = sso.app("gitea").expect("readable").expect("an app");
+    let code = sso.open_code(&issuer, &code).expect("a code");
+    let redeem = || sso.redeem_code(&caller, &issuer, &app, &code);
+    redeem().await.expect("a grant");
 
     // The time must pass while a request waits. If this thread is interrupted, the server answers within the first poll.
     let again = (0..100).find_map(|_| {
-        let mut again = Box::pin(service.sso().open_app(&caller, login()));
+        let mut again = Box::pin(redeem());
         let Some(answer) = again.as_mut().now_or_never() else {
             return Some(again);
         };
-        assert!(answer.expect("answered").is_some());
+        answer.expect("the same grant");
         None
     });
     let again = again.expect("it waits for its command");
     testbed.pass_s(11);
-    assert!(again.await.expect("answered").is_some());
+    again.await.expect("the same grant");
 }
 
 /// Event that ends all OAuth grants of a person.

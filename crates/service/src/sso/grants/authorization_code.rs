@@ -1,90 +1,128 @@
 //! The authorization code grant (RFC 6749, section 4.1).
+//!
+//! No server stores a request or a code: the browser carries them, encrypted with the cluster secret.
 
 use quorid_directory::{
-    GrantState, NewTokenSpec, OauthAppGrant, ObjectId, ObjectSelector, ObjectView as _, Operation,
-    Principal, RequestId, StateView as _, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecret,
+    GrantState, OauthAppGrant, ObjectId, PlantedBug, Principal, RequestId, Time, TokenId,
+    is_planted,
+};
+use quorid_oidc::{
+    AuthorizationCode, AuthorizationRequest, PendingAuthorization, SecretFromOauthClient,
 };
 
-use super::{ActiveGrant, is_accepted};
-use crate::{Caller, ServiceError, sso::Sso};
-
-/// Request of an app to redeem an OAuth authorization code.
-#[derive(Debug)]
-pub struct AuthorizationCodeRedemption {
-    /// Request id from the authorization code. If two servers redeem the same code, this id makes
-    /// them create only one grant.
-    pub request: RequestId,
-    /// Id of the person who logged in.
-    pub account: ObjectId,
-    /// Id of the app that gets access to the person's data.
-    pub app: ObjectId,
-    /// OAuth client id of the app. It is shown in the list of the person's logins.
-    pub client_id: String,
-    /// Browser session in which the person logged in to the app.
-    pub session: TokenId,
-    /// Names of the granted scopes, separated by spaces.
-    pub scopes: String,
-    /// Time at which the person logged in.
-    pub logged_in: Time,
-    /// Id of the new OAuth grant. It is derived from the authorization code.
-    pub grant: TokenId,
-    /// Secret of the refresh token. It is derived from the authorization code.
-    pub refresh_secret: TokenSecret,
-}
+use super::{
+    create_grant,
+    error::{GrantError, GrantRefusal},
+};
+use crate::{
+    Caller, SessionUser,
+    sso::{Issuer, Sso, SsoApp, tokens::Redeemed},
+};
 
 impl Sso<'_> {
-    /// Returns a new request id to put into an OAuth authorization code.
+    /// Encrypts an authorization request for the time in which the person logs in.
     #[must_use]
-    pub fn request_id_of_code(self) -> RequestId {
-        self.service.new_request_id()
+    pub fn seal_authorization(self, sso: &Issuer, pending: &PendingAuthorization) -> String {
+        pending.seal(&sso.secret, self.service.random_bytes())
     }
 
-    /// Redeems an authorization code: creates a grant that gives the app access to the person's
-    /// data.
+    /// Decrypts an authorization request. Returns none unless the current cluster secret has encrypted it.
+    #[must_use]
+    pub fn open_authorization(self, sso: &Issuer, sealed: &str) -> Option<PendingAuthorization> {
+        PendingAuthorization::open(&sso.secret, sealed, self.service.clock.now().0).ok()
+    }
+
+    /// Returns a code for a person who is logged in. The rules check the person's access when it is redeemed.
+    #[must_use]
+    pub fn issue_code(
+        self,
+        sso: &Issuer,
+        request: &AuthorizationRequest,
+        user: &SessionUser,
+    ) -> String {
+        let code = AuthorizationCode::new(
+            request,
+            *self.service.new_request_id().as_bytes(),
+            user.account.id.to_string(),
+            user.session.to_string(),
+            user.logged_in.0,
+            self.service.clock.now().0,
+        );
+        code.seal(&sso.secret, self.service.random_bytes())
+    }
+
+    /// Decrypts a code. Fails if it has expired.
+    pub fn open_code(self, sso: &Issuer, text: &str) -> Result<AuthorizationCode, GrantError> {
+        AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
+            .map_err(|reason| GrantError::InvalidCode(reason.into()))
+    }
+
+    /// Decrypts a code, and checks that it was issued for this app, redirect URI and PKCE verifier.
+    pub fn verify_code(
+        self,
+        sso: &Issuer,
+        app: &SsoApp,
+        text: &str,
+        redirect_uri: Option<&str>,
+        verifier: Option<&SecretFromOauthClient>,
+    ) -> Result<AuthorizationCode, GrantError> {
+        let code = self.open_code(sso, text)?;
+        code.check_redemption(&app.registration.client_id, redirect_uri, verifier)
+            .map_err(GrantError::InvalidCode)?;
+        Ok(code)
+    }
+
+    /// Redeems a verified code: creates a grant that gives the app access to the person's data.
     ///
-    /// A retry within a few seconds returns the same grant. A later one means that the code was
-    /// stolen, so it ends the grant and returns none.
-    pub async fn open_app(
+    /// Ids and secrets are derived from the code, so two servers that get it create only one grant. A retry within a few
+    /// seconds returns the same grant. A later one means that the code was stolen, so it ends the grant.
+    pub async fn redeem_code(
         self,
         caller: &Caller,
-        login: AuthorizationCodeRedemption,
-    ) -> Result<Option<ActiveGrant>, ServiceError> {
+        sso: &Issuer,
+        app: &SsoApp,
+        code: &AuthorizationCode,
+    ) -> Result<Redeemed, GrantError> {
+        let (account, session, mut request) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
+        if is_planted(PlantedBug::CodeRedeemedAgain) {
+            request = self.service.new_request_id();
+        }
+        let id = sso.derive_id("grant id", request.as_bytes());
+        let secret = sso.derive_secret("refresh token", request.as_bytes());
         // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
         let asked = self.service.clock.now();
         let principal = Principal::Token {
-            id: login.session,
-            account: login.account,
+            id: session,
+            account,
         };
-        let token = NewTokenSpec {
-            id: login.grant,
-            digest: login.refresh_secret.digest(),
-            purpose: TokenPurpose::Grant,
-            scope: TokenScope::Read,
-            label: TokenLabel::parse(&login.client_id).unwrap_or_default(),
-            lifetime_ms: None,
-            grant: Some(OauthAppGrant::new(
-                login.app,
-                login.session,
-                login.scopes,
-                login.logged_in,
-            )),
-        };
-        let account = ObjectSelector::AccountId(login.account);
-        let operation = Operation::CreateToken { account, token };
-        let proposed = self
-            .service
-            .propose_any(caller, principal, Some(login.request), operation);
-        if !is_accepted(proposed.await)? {
-            return Ok(None);
-        }
-        let Some(active) = self.active_grant(&self.service.node.read()?, &login.grant)? else {
-            return Ok(None);
-        };
+        let logged_in = Time(code.authenticated_at_ms);
+        let grant = OauthAppGrant::new(app.id, session, code.scopes.to_string(), logged_in);
+        let operation = create_grant(account, app, id, &secret, grant);
+        self.service
+            .propose_any(caller, principal, Some(request), operation)
+            .await
+            .map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let active = self
+            .grant(&id)?
+            .ok_or(GrantError::Code(GrantRefusal::Ended))?;
         if !active.token.allows_retry(GrantState::Redeemed, asked) {
             self.end_login(caller, &active.token).await?;
-            return Ok(None);
+            return Err(GrantError::Code(GrantRefusal::Reused));
         }
-        Ok(Some(active))
+        Ok(Redeemed {
+            active,
+            scopes: code.scopes,
+            nonce: code.nonce.clone(),
+            refresh_token: SecretFromOauthClient::new(secret.text(id).to_string()),
+        })
     }
+}
+
+/// Returns the account, the session and the request id of a code.
+fn parse_ids(code: &AuthorizationCode) -> Option<(ObjectId, TokenId, RequestId)> {
+    Some((
+        code.account_id.parse().ok()?,
+        code.session_id.parse().ok()?,
+        RequestId::from_bytes(code.request_id).ok()?,
+    ))
 }

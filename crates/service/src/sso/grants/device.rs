@@ -13,14 +13,18 @@ use quorid_directory::{
     PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
     TokenSecretDigest,
 };
-use quorid_oidc::DeviceLoginUserCode;
+use quorid_oidc::{DeviceLoginUserCode, OauthScopeSet, SecretFromOauthClient};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::{ActiveGrant, is_accepted};
+use super::{
+    create_grant,
+    error::{GrantError, GrantRefusal},
+};
 use crate::{
     Caller, ServiceError, SessionUser,
     failure_counters::LoginTarget,
-    sso::{Issuer, Sso, SsoApp, apps::to_sso_app},
+    sso::{Issuer, Sso, SsoApp, apps::to_sso_app, tokens::Redeemed},
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
@@ -28,6 +32,17 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Time by which a poll may be early, because the network has delayed the one before.
 const POLL_SLACK: Duration = Duration::from_secs(1);
 const REMEMBERED_MAX: usize = 16_384;
+/// Label for deriving the key that encrypts OAuth device codes.
+const DEVICE_CODE: &str = "device code";
+
+/// Content of a device code, with which the device asks for its tokens.
+#[derive(Serialize, Deserialize)]
+struct DeviceCode {
+    client_id: String,
+    user_code: String,
+    /// Random digest of the pending login.
+    digest: Option<[u8; 32]>,
+}
 
 /// Time at which each device with a pending login last polled this server.
 #[derive(Default)]
@@ -46,20 +61,6 @@ impl DeviceLoginPollTimes {
     }
 }
 
-/// State of a device that waits for its login.
-pub enum DeviceLoginPollStatus {
-    /// Nobody has approved or refused the device's login yet.
-    Pending,
-    /// The device polls for its tokens more often than allowed.
-    TooSoon,
-    /// A person has refused the device's login.
-    Refused,
-    /// The device code was never issued, has expired or is used up.
-    Expired,
-    /// A person has approved the device's login. The secret is that of its refresh token.
-    Allowed(Box<ActiveGrant>, TokenSecret),
-}
-
 /// Pending login of a device, for the page on which a person approves or refuses it.
 pub struct PendingDeviceLogin {
     /// App that requests the login on the device.
@@ -73,18 +74,19 @@ impl Sso<'_> {
     /// Minimum interval at which a device may poll for its tokens, in seconds.
     pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
 
-    /// Stores a pending login of an app on a device, under the code that the device shows. Returns its random digest.
+    /// Stores a pending login of an app on a device. Returns the user code, which the device shows, and the device code,
+    /// with which it polls.
     pub async fn begin_device_login(
         self,
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
-        code: &DeviceLoginUserCode,
         scopes: &str,
-    ) -> Result<TokenSecretDigest, ServiceError> {
+    ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), ServiceError> {
+        let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
-            id: pending_id(sso, code),
+            id: pending_id(sso, &code),
             digest,
             purpose: TokenPurpose::DeviceLogin,
             scope: TokenScope::Read,
@@ -99,7 +101,14 @@ impl Sso<'_> {
         self.service
             .propose_any(caller, Principal::Unauthenticated, None, operation)
             .await?;
-        Ok(digest)
+        let content = DeviceCode {
+            client_id: app.registration.client_id.clone(),
+            user_code: code.as_str().to_owned(),
+            digest: Some(*digest.as_bytes()),
+        };
+        let content = serde_json::to_vec(&content).unwrap_or_default();
+        let sealed = self.seal(sso, DEVICE_CODE, &content);
+        Ok((code, SecretFromOauthClient::new(sealed)))
     }
 
     /// Finds a device's pending login by the code that a person has typed. Returns none if the code has expired or was
@@ -176,17 +185,7 @@ impl Sso<'_> {
                 (grant, code.as_str().as_bytes())
             };
             let (id, secret) = derived_grant(sso, seed);
-            let token = NewTokenSpec {
-                id,
-                digest: secret.digest(),
-                purpose: TokenPurpose::Grant,
-                scope: TokenScope::Read,
-                label: TokenLabel::parse(&device.app.registration.client_id).unwrap_or_default(),
-                lifetime_ms: None,
-                grant: Some(grant),
-            };
-            let account = ObjectSelector::AccountId(user.account.id);
-            let operation = Operation::CreateToken { account, token };
+            let operation = create_grant(user.account.id, &device.app, id, &secret, grant);
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;
@@ -201,19 +200,19 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Returns the state of a login to the device that polls for it, and redeems an approved one. Device codes of version
-    /// 0.2 have no `digest`. The caller must have passed a read barrier.
-    pub async fn device_login(
+    /// Redeems an approved login for the device that polls for it.
+    pub(super) async fn redeem_device_code(
         self,
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
-        code: &DeviceLoginUserCode,
-        digest: Option<TokenSecretDigest>,
-    ) -> Result<DeviceLoginPollStatus, ServiceError> {
+        sealed: &SecretFromOauthClient,
+    ) -> Result<Redeemed, GrantError> {
+        let (code, digest) =
+            open_device_code(sso, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
         let now = self.service.clock.now();
         // Read before the grant: an approval in between removes the pending login.
-        let pending = self.service.node.read()?.token(&pending_id(sso, code))?;
+        let pending = self.service.node.read()?.token(&pending_id(sso, &code))?;
         let random = digest.map(|it| derived_grant(sso, it.as_bytes()));
         for (grant, secret) in random
             .into_iter()
@@ -222,58 +221,62 @@ impl Sso<'_> {
             let Some(active) = self.grant(&grant)?.filter(|it| it.grant.app == app.id) else {
                 continue;
             };
-            let is_redeemed = if active.grant.device.is_some() {
+            if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
-                let proposed =
-                    self.service
-                        .propose_any(caller, Principal::Unauthenticated, None, operation);
-                is_accepted(proposed.await)?
+                self.service
+                    .propose_any(caller, Principal::Unauthenticated, None, operation)
+                    .await
+                    .map_err(|error| GrantError::of_proposal(error, GrantError::DeviceCode))?;
             } else {
-                let ends = active
-                    .token
-                    .created
-                    .time
-                    .after(OauthAppGrant::DEVICE_CODE_MS);
-                now < ends && active.grant.previous.is_none()
-            };
-            return Ok(if is_redeemed {
-                DeviceLoginPollStatus::Allowed(Box::new(active), secret)
-            } else {
-                DeviceLoginPollStatus::Expired
+                let approved = active.token.created.time;
+                if now >= approved.after(OauthAppGrant::DEVICE_CODE_MS)
+                    || active.grant.previous.is_some()
+                {
+                    return Err(GrantError::DeviceCode(GrantRefusal::Expired));
+                }
+            }
+            return Ok(Redeemed {
+                scopes: OauthScopeSet::parse(&active.grant.scopes),
+                nonce: None,
+                refresh_token: SecretFromOauthClient::new(secret.text(active.token.id).to_string()),
+                active,
             });
         }
         let is_own = |it: &AccountToken| it.account == app.id && !it.is_expired(now);
-        Ok(match pending.filter(is_own) {
-            None => DeviceLoginPollStatus::Expired,
-            Some(token) if token.used.is_some() => DeviceLoginPollStatus::Refused,
-            Some(token)
-                if self
-                    .service
-                    .sso
-                    .device_polls
-                    .is_too_soon(token.id, Instant::now()) =>
-            {
-                DeviceLoginPollStatus::TooSoon
-            }
-            Some(_) => DeviceLoginPollStatus::Pending,
+        let polls = &self.service.sso.device_polls;
+        Err(match pending.filter(is_own) {
+            None => GrantError::DeviceCode(GrantRefusal::Expired),
+            Some(token) if token.used.is_some() => GrantError::Denied,
+            Some(token) if polls.is_too_soon(token.id, Instant::now()) => GrantError::TooSoon,
+            Some(_) => GrantError::Pending,
         })
     }
+}
+
+/// Decrypts a device code of this app. Those of version 0.2 have no digest.
+fn open_device_code(
+    sso: &Issuer,
+    app: &SsoApp,
+    sealed: &SecretFromOauthClient,
+) -> Option<(DeviceLoginUserCode, Option<TokenSecretDigest>)> {
+    let content = sso.secret.open(DEVICE_CODE, sealed.expose())?;
+    let content: DeviceCode = serde_json::from_slice(&content).ok()?;
+    if content.client_id != app.registration.client_id {
+        return None;
+    }
+    let code = DeviceLoginUserCode::parse(&content.user_code).ok()?;
+    Some((code, content.digest.map(TokenSecretDigest::from_bytes)))
 }
 
 /// Derives the id and the refresh token of a device's grant. Below feature level 13, `seed` is the code that the device
 /// shows, because servers of version 0.2 look for the grant there.
 fn derived_grant(sso: &Issuer, seed: &[u8]) -> (TokenId, TokenSecret) {
-    let secret = TokenSecret::new(*sso.secret.derive("device refresh token", seed));
-    (derived_id(sso, "device grant", seed), secret)
+    let secret = sso.derive_secret("device refresh token", seed);
+    (sso.derive_id("device grant", seed), secret)
 }
 
 fn pending_id(sso: &Issuer, code: &DeviceLoginUserCode) -> TokenId {
-    derived_id(sso, "device code", code.as_str().as_bytes())
-}
-
-fn derived_id(sso: &Issuer, purpose: &str, seed: &[u8]) -> TokenId {
-    let bytes = sso.secret.derive(purpose, seed);
-    TokenId::from_bytes(std::array::from_fn(|at| bytes[at]))
+    sso.derive_id("device code", code.as_str().as_bytes())
 }
 
 #[cfg(test)]

@@ -1,0 +1,147 @@
+//! The values that a browser carries for an app behind a reverse proxy.
+//!
+//! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a cookie has the encrypted
+//! id of the grant.
+
+use quorid_directory::TokenId;
+use quorid_oidc::STATE_BYTES_MAX;
+use quorid_runtime::hex;
+use serde::{Deserialize, Serialize};
+
+use super::{ActiveGrant, Issuer, Redeemed, Sso, SsoApp};
+use crate::ServiceError;
+
+/// Label of the key that encrypts the id of a grant.
+const GRANT: &str = "forward authentication";
+/// Labels of the keys for the two formats of a state.
+const PLAIN: &str = "forward authentication login";
+const COMPRESSED: &str = "forward authentication address";
+/// Longer addresses are compressed. The state grows on its way through the login, and nginx has 4 KiB for headers.
+const PLAIN_BYTES_MAX: usize = 1024;
+/// Time in which a login must end that a server of version 0.2 has begun, as at such a server.
+const LEGACY_LOGIN_MS: u64 = 60 * 60 * 1_000;
+
+/// The service's operations for forward authentication.
+#[derive(Clone, Copy)]
+pub struct ForwardAuth<'a> {
+    sso: Sso<'a>,
+    issuer: &'a Issuer,
+}
+
+impl<'a> Sso<'a> {
+    /// Returns the operations for forward authentication.
+    #[must_use]
+    pub fn forward_auth(self, issuer: &'a Issuer) -> ForwardAuth<'a> {
+        ForwardAuth { sso: self, issuer }
+    }
+}
+
+impl ForwardAuth<'_> {
+    /// Returns the state for an address, or `None` if the address is too long.
+    #[must_use]
+    pub fn seal_state(self, address: String, browser: &str) -> Option<String> {
+        let state = if address.len() > PLAIN_BYTES_MAX {
+            self.sso.seal(
+                self.issuer,
+                COMPRESSED,
+                &zstd::bulk::compress(address.as_bytes(), 1).ok()?,
+            )
+        } else {
+            let plain = Plain {
+                address,
+                browser: browser.to_owned(),
+                since_ms: self.sso.service.clock.now().0,
+                has_nonce: true,
+            };
+            self.sso
+                .seal(self.issuer, PLAIN, &serde_json::to_vec(&plain).ok()?)
+        };
+        (state.len() <= STATE_BYTES_MAX).then_some(state)
+    }
+
+    /// Returns the address in a state that a server of this cluster has sealed.
+    #[must_use]
+    pub fn open_state(self, state: &str) -> Option<String> {
+        let secret = &self.issuer.secret;
+        if let Some(compressed) = secret.open(COMPRESSED, state) {
+            return String::from_utf8(zstd::decode_all(compressed.as_slice()).ok()?).ok();
+        }
+        Some(Plain::open(self.issuer, state)?.address)
+    }
+
+    /// Whether a server of version 0.2 has recently begun this login, for this browser. Its code has no nonce.
+    ///
+    /// Beginning such a login again would never end behind a balancer that sends each beginning to that version.
+    #[must_use]
+    pub fn is_legacy(self, state: &str, browser: &str) -> bool {
+        Plain::open(self.issuer, state)
+            .is_some_and(|it| it.is_legacy(browser, self.sso.service.clock.now().0))
+    }
+
+    /// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2). PKCE would do the
+    /// same, but servers of version 0.2 could not complete the login during an upgrade.
+    #[must_use]
+    pub fn nonce(self, browser: &str, state: &str) -> String {
+        let login = format!("{browser}{state}");
+        let secret = &self.issuer.secret;
+        hex::encode(&secret.derive("forward authentication nonce", login.as_bytes())[..16])
+    }
+
+    /// Returns the value of the cookie for a new grant.
+    #[must_use]
+    pub fn seal_grant(self, redeemed: &Redeemed) -> String {
+        self.sso
+            .seal(self.issuer, GRANT, redeemed.active.token.id.as_bytes())
+    }
+
+    /// Finds the app's active grant that a cookie refers to. The caller must have passed a read barrier.
+    pub fn open_grant(
+        self,
+        app: &SsoApp,
+        sealed: &str,
+    ) -> Result<Option<ActiveGrant>, ServiceError> {
+        let id = self.issuer.secret.open(GRANT, sealed);
+        let Some(id) = id.and_then(|id| id.as_slice().try_into().ok()) else {
+            return Ok(None);
+        };
+        let active = self.sso.grant(&TokenId::from_bytes(id))?;
+        Ok(active.filter(|it| it.grant.app == app.id))
+    }
+}
+
+/// State with a short address. Servers of version 0.2 need `browser` and `since_ms` to complete the login.
+#[derive(Serialize, Deserialize)]
+struct Plain {
+    address: String,
+    browser: String,
+    since_ms: u64,
+    /// False if a server of version 0.2 has begun the login.
+    #[serde(default)]
+    has_nonce: bool,
+}
+
+impl Plain {
+    fn open(issuer: &Issuer, state: &str) -> Option<Self> {
+        serde_json::from_slice(&issuer.secret.open(PLAIN, state)?).ok()
+    }
+
+    fn is_legacy(&self, browser: &str, now_ms: u64) -> bool {
+        !self.has_nonce && self.browser == browser && now_ms < self.since_ms + LEGACY_LOGIN_MS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recent_login_of_version_0_2_in_its_own_browser_needs_no_nonce() {
+        let sealed = r#"{"address":"/","browser":"a","since_ms":0}"#;
+        let mut state: Plain = serde_json::from_str(sealed).unwrap();
+        assert!(state.is_legacy("a", 1));
+        assert!(!state.is_legacy("b", 1));
+        assert!(!state.is_legacy("a", LEGACY_LOGIN_MS));
+        state.has_nonce = true;
+        assert!(!state.is_legacy("a", 1));
+    }
+}

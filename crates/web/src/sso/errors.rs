@@ -1,0 +1,122 @@
+//! Converts the results of endpoints for apps to OAuth errors and HTTP responses.
+
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderValue, StatusCode, header};
+use quorid_oidc::{OauthError, OauthErrorCode};
+use quorid_service::{GrantError, ServerUnavailable, ServiceError};
+use serde_json::{Value as Json, json};
+use tracing::debug;
+
+use super::document_response;
+use crate::html::problem;
+
+/// Reason why an endpoint for apps refuses a request.
+pub(super) enum OauthEndpointError {
+    /// The app's request is invalid or not allowed, and gets this OAuth error.
+    Oauth(OauthError),
+    /// The server could not execute the request.
+    Failed(ServiceError),
+}
+
+impl From<OauthError> for OauthEndpointError {
+    fn from(error: OauthError) -> Self {
+        Self::Oauth(error)
+    }
+}
+
+impl From<ServiceError> for OauthEndpointError {
+    fn from(error: ServiceError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<GrantError> for OauthEndpointError {
+    fn from(error: GrantError) -> Self {
+        debug!("an app gets no tokens: {error}");
+        let (code, text) = match error {
+            GrantError::Failed(error) => return Self::Failed(error),
+            GrantError::InvalidCode(error) => return Self::Oauth(error),
+            GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),
+            GrantError::Code(_) => (
+                OauthErrorCode::InvalidGrant,
+                "The code was used before, the person has logged out, or may not open this app.",
+            ),
+            GrantError::RefreshToken(_) => (
+                OauthErrorCode::InvalidGrant,
+                "The refresh token is not valid any more: the person has logged out, or may not open this app.",
+            ),
+            GrantError::Scopes => (
+                OauthErrorCode::InvalidScope,
+                "The app asks for more than the person has allowed.",
+            ),
+            GrantError::InvalidDeviceCode => (
+                OauthErrorCode::InvalidGrant,
+                "The device code is not valid.",
+            ),
+            GrantError::DeviceCode(_) => (
+                OauthErrorCode::ExpiredToken,
+                "The code has expired or was used. Ask for another one.",
+            ),
+            GrantError::Pending => (
+                OauthErrorCode::AuthorizationPending,
+                "Nobody has allowed the login yet.",
+            ),
+            GrantError::TooSoon => (
+                OauthErrorCode::SlowDown,
+                "Wait five seconds between requests.",
+            ),
+            GrantError::Denied => (
+                OauthErrorCode::AccessDenied,
+                "The person has refused the login.",
+            ),
+        };
+        Self::Oauth(OauthError::new(code, text))
+    }
+}
+
+/// Converts the result of an endpoint that apps call to an HTTP response with JSON.
+pub(super) fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
+    let (status, text) = match answer {
+        // RFC 7009: a successful revocation has no content.
+        Ok(Json::Null) => return StatusCode::OK.into_response(),
+        Ok(document) => return document_response(StatusCode::OK, &document),
+        Err(OauthEndpointError::Oauth(error)) => {
+            let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
+            let mut response = document_response(status, &error.to_json());
+            let challenge = error.www_authenticate();
+            let challenge = challenge.and_then(|it| HeaderValue::from_str(&it).ok());
+            if let Some(challenge) = challenge {
+                response
+                    .headers_mut()
+                    .insert(header::WWW_AUTHENTICATE, challenge);
+            }
+            return response;
+        }
+        Err(OauthEndpointError::Failed(error)) => {
+            // An app can safely repeat a request with an unknown outcome: the request id is derived
+            // from the authorization code, so the retry returns the first outcome.
+            let is_unknown = matches!(
+                error,
+                ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
+            );
+            let text = match is_unknown {
+                true => "The outcome is not known yet. Send the same request again to learn it."
+                    .to_owned(),
+                false => error.to_string(),
+            };
+            (problem::status(&error), text)
+        }
+    };
+    // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is
+    // borrowed from the authorization endpoint.
+    let error = match status.is_server_error() {
+        true => "temporarily_unavailable",
+        false => "invalid_request",
+    };
+    let document = json!({ "error": error, "error_description": text });
+    (
+        [(header::RETRY_AFTER, "1")],
+        document_response(status, &document),
+    )
+        .into_response()
+}
