@@ -22,29 +22,18 @@ pub fn caller(remote: &Remote) -> Result<Caller, ServiceError> {
         Holder::Operator(name) => Some(CommonName::of_certificate(name)),
         Holder::Server(_) | Holder::Other => None,
     };
-    Ok(Caller {
-        address,
-        certificate: remote.certificate.clone().filter(|_| operator.is_some()),
-        operator,
-        login: None,
-        principal: None,
-        if_not_leader: IfNotLeader::Forward,
-        state_is_current: false,
-        dry_run: false,
-        checks_second_factor: false,
-        in_browser: false,
-    })
+    let mut caller = Caller::new(address);
+    caller.certificate = remote.certificate.clone().filter(|_| operator.is_some());
+    caller.operator = operator;
+    Ok(caller)
 }
 
 /// Identifies the client of a request from a browser or an app. Operators' certificates are ignored, because anybody at
 /// an unattended browser could use them.
 pub fn caller_without_certificate(remote: &Remote) -> Result<Caller, ServiceError> {
-    Ok(Caller {
-        operator: None,
-        certificate: None,
-        in_browser: true,
-        ..caller(remote)?
-    })
+    let mut caller = caller(remote)?.without_certificate();
+    caller.in_browser = true;
+    Ok(caller)
 }
 
 /// Returns the client of an HTTP request, with the login of its header `Authorization`.
@@ -60,14 +49,11 @@ pub fn caller_of(headers: &HeaderMap, extensions: &Extensions) -> Result<Caller,
         None => None,
     };
     let if_not_leader = headers.get(IF_NOT_LEADER_HEADER);
-    Ok(Caller {
-        login,
-        if_not_leader: match if_not_leader.is_some_and(|it| it == "refuse") {
-            true => IfNotLeader::Refuse,
-            false => IfNotLeader::Forward,
-        },
-        ..caller(remote)?
-    })
+    let mut caller = caller(remote)?.with_login(login);
+    if if_not_leader.is_some_and(|it| it == "refuse") {
+        caller.if_not_leader = IfNotLeader::Refuse;
+    }
+    Ok(caller)
 }
 
 /// Parses an `authorization` header: `Basic` with login name and password, or `Bearer` with an access token. `Basic`

@@ -4,7 +4,6 @@ use quorid_api::proto::{
     self, ValidateRequest, ValidateResponse, validate_request::Request as Change,
     validate_response::Result as Validated,
 };
-use quorid_service::Caller;
 
 use super::{
     RequestError,
@@ -13,11 +12,12 @@ use super::{
 
 impl GrpcCall<'_> {
     pub(super) async fn validate(self, request: ValidateRequest) -> GrpcResult<ValidateResponse> {
-        let caller = &Caller {
-            dry_run: true,
-            ..self.caller.clone()
+        let mut caller = self.caller.clone();
+        caller.dry_run = true;
+        let call = GrpcCall {
+            caller: &caller,
+            ..self
         };
-        let call = GrpcCall { caller, ..self };
         let Some(change) = request.request else {
             let what = "the request has no change that this server can validate";
             return Err(RequestError::Message(what.to_owned()).into());

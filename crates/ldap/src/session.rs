@@ -84,9 +84,8 @@ pub(super) struct LdapServerSession {
     remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
-    /// True if the current LDAP request has already passed a read barrier, so that its later reads
-    /// need no other one.
-    state_is_current: bool,
+    /// Client of the current LDAP request, if that has passed a read barrier. Its later reads need no other one.
+    current_caller: Option<Caller>,
 }
 
 /// Next step of an LDAP connection after a response.
@@ -109,7 +108,7 @@ pub(super) async fn serve(
         is_encrypted: matches!(stream, Either::Left(_)),
         remote,
         identity: LdapBindIdentity::Anonymous,
-        state_is_current: false,
+        current_caller: None,
     };
     let all = session.ldap.frontend.long_answers.clone();
     let mut wire = LdapMessageStream::new(stream, session.remote.clone(), all);
@@ -303,11 +302,11 @@ impl LdapServerSession {
                 | LdapOp::ModifyDNRequest(_)
                 | LdapOp::DelRequest(_)
         );
-        self.state_is_current = false;
+        self.current_caller = None;
         if changes {
             let service = &self.ldap.frontend.service;
-            service.read_barrier(&self.caller()?).await?;
-            self.state_is_current = true;
+            // `begin_change` would also authenticate, and so report a changed password before an invalid request.
+            self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
         let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
         match asked {
@@ -418,10 +417,7 @@ impl LdapServerSession {
                 let password = ClearTextPassword::parse(&password).map_err(|_| wrong())?;
                 let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
-                let caller = Caller {
-                    login: Some(login),
-                    ..caller(&self.remote)?
-                };
+                let caller = caller(&self.remote)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
                 let verified =
                     self.with_current_state(|consistency| service.log_in(&caller, consistency));
@@ -462,23 +458,17 @@ impl LdapServerSession {
 
     /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.
     pub(super) fn caller(&self) -> Result<Caller, ServiceError> {
-        let caller = Caller {
-            state_is_current: self.state_is_current,
-            ..caller(&self.remote)?
-        };
+        // This comes first, because it refuses a certificate that was revoked meanwhile.
+        let caller = caller(&self.remote)?;
+        if let Some(current) = &self.current_caller {
+            return Ok(current.clone());
+        }
         Ok(match &self.identity {
             LdapBindIdentity::Operator(_) => caller,
-            LdapBindIdentity::Anonymous => Caller {
-                operator: None,
-                certificate: None,
-                ..caller
-            },
-            LdapBindIdentity::Account(_, login) => Caller {
-                operator: None,
-                certificate: None,
-                login: Some(login.clone()),
-                ..caller
-            },
+            LdapBindIdentity::Anonymous => caller.without_certificate(),
+            LdapBindIdentity::Account(_, login) => {
+                caller.without_certificate().with_login(Some(login.clone()))
+            }
         })
     }
 

@@ -73,11 +73,7 @@ impl DirectoryService {
     /// server becomes current, and the client is authenticated, once for the whole request. The login
     /// of the returned client contains no password.
     pub async fn begin_change(&self, caller: &Caller) -> Result<Caller, ServiceError> {
-        self.read_barrier(caller).await?;
-        let mut caller = Caller {
-            state_is_current: true,
-            ..caller.clone()
-        };
+        let mut caller = self.after_read_barrier(caller).await?;
         // A client with an operator's certificate is already authenticated, so a login that it also
         // sends is not verified.
         if let Some(login) = caller.login.as_ref().filter(|_| caller.operator.is_none()) {

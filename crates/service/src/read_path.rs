@@ -68,6 +68,15 @@ impl DirectoryService {
         }
     }
 
+    /// Passes a read barrier, and returns a client whose later steps in the same request need no other one.
+    pub async fn after_read_barrier(&self, caller: &Caller) -> Result<Caller, ServiceError> {
+        self.read_barrier(caller).await?;
+        Ok(Caller {
+            state_is_current: true,
+            ..caller.clone()
+        })
+    }
+
     /// Waits like [`read_barrier`](Self::read_barrier) if a leader answers. Without one, the client
     /// reads this server's own state, which may lack acknowledged changes.
     pub async fn read_barrier_if_leader_answers(

@@ -27,12 +27,12 @@ pub struct Caller {
     /// Login that the client sent. The server has verified it if `principal` is set.
     pub login: Option<LoginCredentials>,
     /// Principal of the client, if an earlier step of the same request has authenticated it.
-    pub principal: Option<Principal>,
+    pub(crate) principal: Option<Principal>,
     /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
     pub if_not_leader: IfNotLeader,
     /// Whether this server's state is known to include all changes that were acknowledged before the
     /// request. If so, the request needs no other read barrier.
-    pub state_is_current: bool,
+    pub(crate) state_is_current: bool,
     /// Whether the client's changes are only validated: they get the result that they would have
     /// now, and nothing is changed.
     pub dry_run: bool,
@@ -44,6 +44,43 @@ pub struct Caller {
 }
 
 impl Caller {
+    /// Creates a client without a login or a certificate. A follower forwards its requests.
+    #[must_use]
+    pub fn new(address: ClientAddress) -> Self {
+        Self {
+            address,
+            operator: None,
+            certificate: None,
+            login: None,
+            principal: None,
+            if_not_leader: IfNotLeader::Forward,
+            state_is_current: false,
+            dry_run: false,
+            checks_second_factor: false,
+            in_browser: false,
+        }
+    }
+
+    /// Replaces the login. The service will verify the new one, even if it has authenticated the client before.
+    #[must_use]
+    pub fn with_login(self, login: Option<LoginCredentials>) -> Self {
+        Self {
+            login,
+            principal: None,
+            ..self
+        }
+    }
+
+    /// Ignores the client's operator certificate.
+    #[must_use]
+    pub fn without_certificate(self) -> Self {
+        Self {
+            operator: None,
+            certificate: None,
+            ..self
+        }
+    }
+
     /// Whether the client authenticates as an account, with a password or token, and has no
     /// operator's certificate.
     pub(super) fn has_login(&self) -> bool {

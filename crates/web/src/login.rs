@@ -259,11 +259,9 @@ impl<'a> LoginForms<'a> {
         let parsed = parsed.zip(ClearTextPassword::parse(password).ok());
         let (login_name, password) =
             parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
-        let by_password = Caller {
-            login: Some(LoginCredentials::new(login_name, password)),
-            principal: None,
-            ..caller.clone()
-        };
+        let by_password = caller
+            .clone()
+            .with_login(Some(LoginCredentials::new(login_name, password)));
         match service
             .factors()
             .begin_session(&by_password, browser)

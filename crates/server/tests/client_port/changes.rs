@@ -13,14 +13,14 @@ use quorid_api::proto::{
     changes_client::ChangesClient,
     groups_client::GroupsClient,
 };
-use quorid_directory::{Principal, Revision};
+use quorid_directory::Revision;
 use quorid_runtime::access::AccessMode;
 use quorid_service::ChangePageLimits;
 use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{
-    rights::group,
-    support::{TestServer, accounts, operator_caller, refusal, revision, with_login},
+    rights::{group, join},
+    support::{TestServer, accounts, basic, operator_caller, refusal, revision, with_login},
 };
 
 fn changes(channel: &Channel) -> ChangesClient<Channel> {
@@ -490,9 +490,19 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
 async fn a_change_is_revertible_although_others_are_made_meanwhile() {
     let server = TestServer::start(AccessMode::Closed).await;
     let operator = server.connect_as_operator().await;
+    create(&operator, "olga").await;
+    let mut groups = GroupsClient::new(operator.clone());
+    let operators = groups.create_group(group("operators", Some("operator")));
+    operators.await.expect("made");
+    let joined = groups.change_members(join("operators", "olga"));
+    joined.await.expect("joined");
+    let login = quorid_frontend::login(&basic("olga:secret")).expect("a login");
+    let caller = operator_caller()
+        .without_certificate()
+        .with_login(Some(login));
+    let service = server.server.service();
+    let caller = service.begin_change(&caller).await.expect("authenticated");
     let (_, created) = create(&operator, "ana").await;
-    let (service, mut caller) = (server.server.service(), operator_caller());
-    caller.principal = caller.operator.clone().map(Principal::Operator);
     let limits = ChangePageLimits {
         changes: 1,
         member_names: 0,

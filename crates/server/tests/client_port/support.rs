@@ -41,7 +41,7 @@ use quorid_server::{
     },
     serve::RunningServer,
 };
-use quorid_service::{Caller, IfNotLeader};
+use quorid_service::Caller;
 use quorid_storage::{DataDirError, DataDirectory};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _};
@@ -603,16 +603,7 @@ pub(crate) fn outcome(answer: ExchangeResponse) -> Result<Answered, Status> {
 
 /// An operator who calls the service directly.
 pub(crate) fn operator_caller() -> Caller {
-    Caller {
-        address: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
-        operator: Some(CommonName::of_certificate("olga")),
-        certificate: None,
-        login: None,
-        principal: None,
-        if_not_leader: IfNotLeader::Forward,
-        state_is_current: false,
-        dry_run: false,
-        checks_second_factor: false,
-        in_browser: false,
-    }
+    let mut caller = Caller::new(ClientAddress::parse("192.0.2.1:40000").expect("valid"));
+    caller.operator = Some(CommonName::of_certificate("olga"));
+    caller
 }

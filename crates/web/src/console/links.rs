@@ -166,14 +166,11 @@ pub(super) async fn follow(
         password: PasswordChange::Set(password),
         ..ChangeRequest::new(ObjectSelector::AccountId(holder.account.id), edits)
     };
-    let by_link = Caller {
-        login: Some(LoginCredentials::Token {
-            login_name: None,
-            token: given,
-            purpose: TokenPurpose::PasswordLink,
-        }),
-        ..caller.clone()
-    };
+    let by_link = caller.clone().with_login(Some(LoginCredentials::Token {
+        login_name: None,
+        token: given,
+        purpose: TokenPurpose::PasswordLink,
+    }));
     match frontend.service.modify(&by_link, change).await {
         Ok(changed) => {
             let receipt = frontend

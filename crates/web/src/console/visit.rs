@@ -112,11 +112,7 @@ impl Visit {
     /// Returns the client of this web console request with another login of the same visitor, such as a password that
     /// was entered again.
     pub(super) fn with(&self, login: Option<LoginCredentials>) -> Caller {
-        Caller {
-            login,
-            principal: None,
-            ..self.caller.clone()
-        }
+        self.caller.clone().with_login(login)
     }
 
     /// Returns the client of the request, authenticated by the visitor's password in the form instead of the session, so

@@ -88,10 +88,8 @@ struct ServiceTestClient<'s> {
 
 impl<'s> ServiceTestClient<'s> {
     fn new(server: &'s TestServer, dry_run: bool) -> Self {
-        let caller = Caller {
-            dry_run,
-            ..operator_caller()
-        };
+        let mut caller = operator_caller();
+        caller.dry_run = dry_run;
         Self {
             service: server.server.service(),
             caller,

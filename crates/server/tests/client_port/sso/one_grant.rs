@@ -9,7 +9,7 @@ use futures_util::{
     stream,
 };
 use quorid_directory::{ClientAddress, PresentedToken};
-use quorid_service::{Caller, IfNotLeader, SessionUser, SsoAvailability};
+use quorid_service::{Caller, SessionUser, SsoAvailability};
 use serde_json::{Value, json};
 
 use super::{
@@ -78,18 +78,7 @@ async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, Ses
     let cookie = browser.cookie.as_deref().expect("logged in");
     let (_, session) = cookie.split_once('=').expect("a cookie");
     let session = PresentedToken::parse(session).expect("a session");
-    let stranger = Caller {
-        address: ClientAddress::parse("127.0.0.1").expect("an address"),
-        operator: None,
-        certificate: None,
-        login: None,
-        principal: None,
-        if_not_leader: IfNotLeader::Forward,
-        state_is_current: false,
-        dry_run: false,
-        checks_second_factor: false,
-        in_browser: false,
-    };
+    let stranger = Caller::new(ClientAddress::parse("127.0.0.1").expect("an address"));
     let service = testbed.servers[0].server.service();
     let visitor = service.visitor(&stranger, session).await.expect("answered");
     visitor.expect("a session")
