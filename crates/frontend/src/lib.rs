@@ -8,6 +8,7 @@
 mod callers;
 pub mod envelope;
 pub mod factor_reset;
+pub mod http_status;
 pub mod links;
 pub mod methods;
 pub mod metrics;

@@ -8,6 +8,7 @@ use axum::{
 };
 use http::{HeaderValue, StatusCode, header};
 use quorid_directory::Rejection;
+use quorid_frontend::http_status;
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
@@ -129,22 +130,14 @@ impl ScimError {
     }
 }
 
-/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
-/// interfaces.
+/// Returns the code of an HTTP status in metrics and traces.
 pub(super) fn code(status: StatusCode) -> Code {
     match status {
-        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
-        StatusCode::FORBIDDEN => Code::PermissionDenied,
-        StatusCode::NOT_FOUND => Code::NotFound,
         StatusCode::CONFLICT => Code::AlreadyExists,
         StatusCode::PRECONDITION_FAILED => Code::Aborted,
-        StatusCode::TOO_MANY_REQUESTS | StatusCode::INSUFFICIENT_STORAGE => Code::ResourceExhausted,
-        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
-        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
-        StatusCode::INTERNAL_SERVER_ERROR => Code::Internal,
+        StatusCode::INSUFFICIENT_STORAGE => Code::ResourceExhausted,
         StatusCode::NOT_IMPLEMENTED | StatusCode::METHOD_NOT_ALLOWED => Code::Unimplemented,
-        status if status.is_client_error() => Code::InvalidArgument,
-        _ => Code::Ok,
+        status => http_status::code(status),
     }
 }
 

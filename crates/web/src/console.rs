@@ -31,6 +31,8 @@ mod visit;
 
 use std::{sync::Arc, time::Duration};
 
+use quorid_frontend::http_status;
+
 use crate::{
     html::{assets, cookies, forms, page::moving, problem},
     login::{self, LoginFormOutcome, enrolment, session},
@@ -229,19 +231,11 @@ async fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Res
     }
 }
 
-/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
-/// interfaces.
+/// Returns the code of an HTTP status in metrics and traces.
 fn code(status: StatusCode) -> Code {
     match status {
-        StatusCode::FORBIDDEN => Code::PermissionDenied,
-        StatusCode::NOT_FOUND => Code::NotFound,
         StatusCode::CONFLICT => Code::Aborted,
-        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
-        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
-        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
-        status if status.is_client_error() => Code::InvalidArgument,
-        status if status.is_server_error() => Code::Internal,
-        _ => Code::Ok,
+        status => http_status::code(status),
     }
 }
 

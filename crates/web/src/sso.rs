@@ -24,23 +24,17 @@ use axum::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
-    metrics,
+    http_status, metrics,
     route_table::{HttpRouteError, HttpRouteTable},
 };
 use quorid_net::ports::{Remote, until_taken};
-use quorid_oidc::{
-    AuthorizationCode, OauthAccessTokenClaims, OauthError, PendingAuthorization, discovery, key_set,
-};
+use quorid_oidc::{PendingAuthorization, discovery, key_set};
 use quorid_runtime::traces;
-use quorid_service::{
-    Caller, DirectoryService, Fault, ForwardAuth, Issuer, ServerUnavailable, ServiceError,
-    SsoAvailability,
-};
-use serde_json::{Value as Json, json};
-use tonic::Code;
+use quorid_service::{Caller, DirectoryService, Fault, ForwardAuth, Issuer, SsoAvailability};
+use serde_json::Value as Json;
 
 use self::errors::{OauthEndpointError, for_app};
-use crate::{Web, html::problem};
+use crate::Web;
 
 /// Time-out for a request to a single sign-on endpoint.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
@@ -267,7 +261,7 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
         }
     };
     let answer = respond(&frontend, remote.as_ref(), endpoint, request);
-    let code = |response: &Response| code(response.status());
+    let code = |response: &Response| http_status::code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     let headers = response.headers_mut();
     if endpoint.is_for_scripts() {
@@ -299,22 +293,6 @@ fn preflight(allowed: &str) -> Response {
         (header::ACCESS_CONTROL_MAX_AGE, "3600"),
     ];
     (StatusCode::NO_CONTENT, headers).into_response()
-}
-
-/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
-/// interfaces.
-fn code(status: StatusCode) -> Code {
-    match status {
-        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
-        StatusCode::FORBIDDEN => Code::PermissionDenied,
-        StatusCode::NOT_FOUND => Code::NotFound,
-        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
-        StatusCode::SERVICE_UNAVAILABLE => Code::Unavailable,
-        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
-        status if status.is_client_error() => Code::InvalidArgument,
-        status if status.is_server_error() => Code::Internal,
-        _ => Code::Ok,
-    }
 }
 
 async fn respond(
