@@ -122,12 +122,10 @@ impl Reply {
     }
 
     /// Gives a page the name, colour and logo of the organisation.
-    fn with_branding(self, frontend: &Web) -> Self {
+    fn with_branding(self, web: &Web) -> Self {
         match self {
-            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.with_branding(frontend)),
-            Self::WithCookies(inner, cookies) => {
-                inner.with_branding(frontend).with_cookies(cookies)
-            }
+            Self::Page(page) | Self::LoginPage(page) => Self::Page(page.with_branding(web)),
+            Self::WithCookies(inner, cookies) => inner.with_branding(web).with_cookies(cookies),
             Self::To(_) | Self::Text(_) | Self::Csv { .. } | Self::LoggedOut => self,
         }
     }
@@ -153,7 +151,7 @@ impl LoginFormOutcome {
 }
 
 /// Creates the HTTP routes of the web console. `/` redirects to the console.
-pub(super) fn router(frontend: &Arc<Web>) -> Router {
+pub(super) fn router(web: &Arc<Web>) -> Router {
     Router::new()
         .route(
             "/",
@@ -167,15 +165,15 @@ pub(super) fn router(frontend: &Arc<Web>) -> Router {
         )
         .route("/console", any(answer))
         .route("/console/{*path}", any(answer))
-        .with_state(Arc::clone(frontend))
+        .with_state(Arc::clone(web))
 }
 
 /// Creates the routes of the files that the login page of single sign-on needs, for servers without the web console.
-pub(super) fn files_router(frontend: &Arc<Web>) -> Router {
+pub(super) fn files_router(web: &Arc<Web>) -> Router {
     Router::new()
         .route("/console/style.css", get(answer))
         .route("/console/script.js", get(answer))
-        .with_state(Arc::clone(frontend))
+        .with_state(Arc::clone(web))
 }
 
 /// HTTP methods and paths of all pages and forms of the web console.
@@ -187,14 +185,14 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 }
 
 /// Handles a web console request: adds the security headers, and records metrics and a trace.
-async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response {
+async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let name = match *request.method() {
         Method::POST => "console/change",
         _ => "console/read",
     };
     let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
-        frontend: &frontend,
+        frontend: &web,
         method: metrics::MethodLabel::named(name),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
@@ -212,7 +210,7 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
         }
     };
     let prefix = ProxyPathPrefix::of(request.headers());
-    let answer = async { with_prefix(prefix, respond(&frontend, request).await).await };
+    let answer = async { with_prefix(prefix, respond(&web, request).await).await };
     let code = |response: &Response| code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     for (name, value) in HEADERS {
@@ -239,7 +237,7 @@ fn code(status: StatusCode) -> Code {
     }
 }
 
-async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
+async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let path = parts.uri.path().strip_prefix("/console");
     let path = path.unwrap_or_default().trim_matches('/');
@@ -252,10 +250,10 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
         return assets::script();
     }
     if route == Some(Route::Import) && file_forms::has_file(&parts) {
-        return importing::upload(frontend, &parts, body).await;
+        return importing::upload(web, &parts, body).await;
     }
     if route == Some(Route::Appearance) && file_forms::has_file(&parts) {
-        return appearance::change(frontend, &parts, body).await;
+        return appearance::change(web, &parts, body).await;
     }
     let form = match form(&parts, body).await {
         Ok(form) => form,
@@ -267,8 +265,8 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
     let logs_in = route == Some(Route::LogIn)
         && (form.is_some() || query.find(login::AGAIN).is_some())
         || route == Some(Route::PasswordLink)
-        || route == Some(Route::Forgotten) && frontend.mail.is_some();
-    let answered = match authenticate(frontend, &parts, path, found).await {
+        || route == Some(Route::Forgotten) && web.mail.is_some();
+    let answered = match authenticate(web, &parts, path, found).await {
         Ok((_, Some(mut visit))) if !logs_in => {
             visit.query = query;
             visit.form = form.unwrap_or_default();
@@ -278,12 +276,12 @@ async fn respond(frontend: &Arc<Web>, request: Request) -> Response {
             };
         }
         Ok((caller, _)) => {
-            respond_unauthenticated(frontend, caller, &parts, (route, path), &query, form).await
+            respond_unauthenticated(web, caller, &parts, (route, path), &query, form).await
         }
         Err(error) => Err(error),
     };
     let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page(&error)));
-    response(answered.with_branding(frontend), None)
+    response(answered.with_branding(web), None)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
@@ -312,7 +310,7 @@ async fn form(parts: &Parts, body: Body) -> Result<Option<FormValues>, (StatusCo
 /// Authenticates a web console request by its session cookie. Returns the client, and the logged-in visitor if the
 /// session is valid.
 async fn authenticate(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     parts: &Parts,
     path: &str,
     route: Option<(Route, &str)>,
@@ -324,16 +322,15 @@ async fn authenticate(
     let Some((token, text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };
-    let visitor = frontend.service.visitor(&caller, token).await?;
-    let visit = visitor.map(|(known, visitor)| {
-        Visit::new(frontend, known, visitor, text, &parts.headers, path, route)
-    });
+    let visitor = web.service.visitor(&caller, token).await?;
+    let visit = visitor
+        .map(|(known, visitor)| Visit::new(web, known, visitor, text, &parts.headers, path, route));
     Ok((caller, visit))
 }
 
 /// Responds to a web console request without a valid session.
 async fn respond_unauthenticated(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     caller: Caller,
     parts: &Parts,
     (route, path): (Option<Route>, &str),
@@ -342,29 +339,26 @@ async fn respond_unauthenticated(
 ) -> Result<Reply, ServiceError> {
     match (route, form) {
         (Some(Route::PasswordLink), form) => {
-            links::follow(frontend, caller, &parts.headers, path, form).await
+            links::follow(web, caller, &parts.headers, path, form).await
         }
-        (Some(Route::Forgotten), form) if frontend.mail.is_some() => Ok(password_reset::answer(
-            frontend,
-            caller,
-            query,
-            form.as_ref(),
-        )),
+        (Some(Route::Forgotten), form) if web.mail.is_some() => {
+            Ok(password_reset::answer(web, caller, query, form.as_ref()))
+        }
         (Some(Route::LogIn), Some(form)) => {
-            let forms = LoginForms::of_parameters(frontend, &form);
+            let forms = LoginForms::of_parameters(web, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;
             Ok(outcome.console_response(form.get("next")))
         }
         (Some(Route::LogIn), None) => {
-            let forms = LoginForms::of_parameters(frontend, query);
+            let forms = LoginForms::of_parameters(web, query);
             Ok(Reply::LoginPage(forms.first_page("")))
         }
         // The apps of a session that has timed out may still be open.
         (Some(Route::LogOut), Some(_)) => {
             if let Some((cookie, _)) = session::token(&parts.headers)
-                && let Some(session) = frontend.service.cookie_session(&cookie)?
+                && let Some(session) = web.service.cookie_session(&cookie)?
             {
-                frontend.service.sso().end_login(&caller, &session).await?;
+                web.service.sso().end_login(&caller, &session).await?;
             }
             Ok(Reply::LoggedOut)
         }
@@ -375,7 +369,7 @@ async fn respond_unauthenticated(
         }
         (_, Some(_)) => {
             let text = "Nothing was changed: your session has ended. Log in and repeat the change.";
-            let page = LoginForms::of_console(frontend, "/console").first_page("");
+            let page = LoginForms::of_console(web, "/console").first_page("");
             Ok(Reply::Page(page.error(StatusCode::FORBIDDEN, text)))
         }
     }
@@ -497,7 +491,7 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
     match answer {
         Reply::Page(page) | Reply::LoginPage(page) => {
             let page = match visit {
-                Some(visit) => page.with_branding(&visit.frontend),
+                Some(visit) => page.with_branding(&visit.web),
                 None => page,
             };
             match page.html(visit.filter(|_| has_navigation).map(Visit::frame)) {

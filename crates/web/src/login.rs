@@ -31,7 +31,7 @@ const STAY: &str = "stay";
 
 /// The forms of one login in a browser.
 pub(crate) struct LoginForms<'a> {
-    pub(crate) frontend: &'a Web,
+    pub(crate) web: &'a Web,
     /// URL path to which the browser sends the forms.
     pub(crate) to: &'static str,
     /// Hidden fields of each form, which say where the browser continues after the login.
@@ -53,9 +53,9 @@ pub(crate) enum LoginFormOutcome {
 
 impl<'a> LoginForms<'a> {
     /// Creates the login of the web console, after which the browser continues at `next`.
-    pub(crate) fn of_console(frontend: &'a Web, next: &str) -> Self {
+    pub(crate) fn of_console(web: &'a Web, next: &str) -> Self {
         Self {
-            frontend,
+            web,
             to: "/console/login",
             hidden: vec![("next", within(next).to_owned())],
             next: within(next).to_owned(),
@@ -65,8 +65,8 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Creates the login of the web console that a query or a form describes.
-    pub(crate) fn of_parameters(frontend: &'a Web, parameters: &FormValues) -> Self {
-        let mut forms = Self::of_console(frontend, parameters.get("next"));
+    pub(crate) fn of_parameters(web: &'a Web, parameters: &FormValues) -> Self {
+        let mut forms = Self::of_console(web, parameters.get("next"));
         if parameters.find(AGAIN).is_some() {
             forms.hidden.push((AGAIN, String::new()));
             forms.lead = "again, to confirm that it is you".to_owned();
@@ -81,7 +81,7 @@ impl<'a> LoginForms<'a> {
     }
 
     fn password_page(&self, name: &str, stays: bool) -> Page {
-        let passkey = self.frontend.service.factors().passkey_login_prompt();
+        let passkey = self.web.service.factors().passkey_login_prompt();
         let mut form = PageForm {
             fields: vec![
                 HtmlFormField {
@@ -105,7 +105,7 @@ impl<'a> LoginForms<'a> {
             passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
             ..self.form()
         };
-        if self.frontend.service.factors().stay_ms().is_some() {
+        if self.web.service.factors().stay_ms().is_some() {
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: stays },
                 ..HtmlFormField::new(STAY, "Stay logged in", "yes")
@@ -113,7 +113,7 @@ impl<'a> LoginForms<'a> {
         }
         let page = Page::new("Log in").lead(&self.lead);
         let page = page.section(PageSection::default().form(form));
-        if self.frontend.mail.is_some() && self.frontend.console {
+        if self.web.mail.is_some() && self.web.console {
             return page.link("Forgot your password?", forgotten_path(&self.next));
         }
         page
@@ -125,11 +125,7 @@ impl<'a> LoginForms<'a> {
         verified: &str,
         browser: &BrowserStateAtLogin,
     ) -> Result<Page, SecondFactorError> {
-        let prompt = self
-            .frontend
-            .service
-            .factors()
-            .second_factor_prompt(verified)?;
+        let prompt = self.web.service.factors().second_factor_prompt(verified)?;
         let (label, help) = match prompt.has_totp {
             true => (
                 "Code",
@@ -252,7 +248,7 @@ impl<'a> LoginForms<'a> {
         name: &str,
         password: &str,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
-        let service = &self.frontend.service;
+        let service = &self.web.service;
         // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
         // wrong password. Phones add a space after a word that they have completed.
         let parsed = service.resolve_login_name(caller, name.trim()).await?;
@@ -284,7 +280,7 @@ impl<'a> LoginForms<'a> {
         browser: &BrowserStateAtLogin,
         form: &FormValues,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
-        let service = &self.frontend.service;
+        let service = &self.web.service;
         let (challenge, response) = (form.get("challenge"), form.get("passkey"));
         let answer = match response {
             "" => SecondFactorAnswer::Code(form.get("code")),
@@ -319,7 +315,7 @@ impl<'a> LoginForms<'a> {
         browser: &BrowserStateAtLogin,
         session: NewBrowserSession,
     ) -> LoginFormOutcome {
-        let service = &self.frontend.service;
+        let service = &self.web.service;
         if let Some(earlier) = browser.session
             && let Ok(Some(earlier)) = service.cookie_session(&earlier)
         {

@@ -161,12 +161,12 @@ impl SsoEndpoint {
 }
 
 /// Creates the HTTP routes of single sign-on.
-pub(super) fn router(frontend: &Arc<Web>) -> Router {
+pub(super) fn router(web: &Arc<Web>) -> Router {
     let paths = ROUTES.0.iter().map(|(path, _)| format!("/{path}"));
     let router = paths.fold(Router::new(), |router, path| {
         router.route(&path, any(answer))
     });
-    router.with_state(Arc::clone(frontend))
+    router.with_state(Arc::clone(web))
 }
 
 /// HTTP methods and paths of all endpoints of single sign-on.
@@ -176,7 +176,7 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 
 /// Request to an endpoint of single sign-on.
 struct SsoHttpRequest {
-    frontend: Arc<Web>,
+    web: Arc<Web>,
     sso: Arc<Issuer>,
     caller: Caller,
     headers: HeaderMap,
@@ -203,7 +203,7 @@ impl SsoHttpRequest {
     }
 
     fn service(&self) -> &DirectoryService {
-        &self.frontend.service
+        &self.web.service
     }
 
     fn now_ms(&self) -> u64 {
@@ -221,7 +221,7 @@ impl SsoHttpRequest {
 }
 
 /// Handles a request of single sign-on: applies the limits, and records metrics and a trace.
-async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response {
+async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let steps: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
     let method = match *request.method() {
         Method::HEAD => Method::GET.as_str(),
@@ -245,7 +245,7 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
     };
     let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
-        frontend: &frontend,
+        frontend: &web,
         method: metrics::MethodLabel::named(endpoint.name()),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
@@ -260,7 +260,7 @@ async fn answer(State(frontend): State<Arc<Web>>, request: Request) -> Response 
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
     };
-    let answer = respond(&frontend, remote.as_ref(), endpoint, request);
+    let answer = respond(&web, remote.as_ref(), endpoint, request);
     let code = |response: &Response| http_status::code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     let headers = response.headers_mut();
@@ -296,7 +296,7 @@ fn preflight(allowed: &str) -> Response {
 }
 
 async fn respond(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     remote: Option<&Remote>,
     endpoint: SsoEndpoint,
     request: Request,
@@ -313,10 +313,10 @@ async fn respond(
     let caller = remote.map(quorid_frontend::caller_without_certificate);
     let no_connection = || Fault::new("reading a request", "it came without its connection").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
-    let known = caller.and_then(|caller| Ok((caller, frontend.service.sso().availability()?)));
+    let known = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
     let (caller, sso) = match known {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
-        Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && frontend.console => {
+        Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
             return pages::redirect("/console");
         }
         Ok((_, SsoAvailability::Off)) => {
@@ -329,10 +329,10 @@ async fn respond(
             let again = [(header::RETRY_AFTER, "1")];
             return (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response();
         }
-        Err(error) => return pages::failed(&error, frontend),
+        Err(error) => return pages::failed(&error, web),
     };
     let request = SsoHttpRequest {
-        frontend: Arc::clone(frontend),
+        web: Arc::clone(web),
         sso,
         caller,
         headers: parts.headers,
@@ -362,7 +362,7 @@ async fn respond(
     };
     match page {
         Ok(page) => page.into_response(&request),
-        Err(error) => pages::failed(&error, frontend),
+        Err(error) => pages::failed(&error, web),
     }
 }
 

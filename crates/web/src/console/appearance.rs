@@ -64,7 +64,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if matches!(sso, SsoAvailability::Off) {
         let help = "The appearance is stored with single sign-on, which saving sets up at this address. Apps store the \
                     address, so it should stay.";
-        let usual = format!("https://{}", visit.frontend.console_address);
+        let usual = format!("https://{}", visit.web.console_address);
         fields.push(HtmlFormField {
             help: help.to_owned(),
             is_required: true,
@@ -120,8 +120,8 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
     fields
 }
 
-pub(super) async fn change(frontend: &Arc<Web>, head: &Parts, body: Body) -> Response {
-    let (visit, logo) = match FORM.read(frontend, head, body).await {
+pub(super) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, logo) = match FORM.read(web, head, body).await {
         Ok(read) => read,
         Err(refusal) => return refusal,
     };
@@ -136,7 +136,7 @@ pub(super) async fn change(frontend: &Arc<Web>, head: &Parts, body: Body) -> Res
     match visit
         .service()
         .sso()
-        .configure(&visit.caller, request, &frontend.threads)
+        .configure(&visit.caller, request, &web.threads)
         .await
     {
         Ok(_) => respond_to(

@@ -18,8 +18,8 @@ use crate::html::{
 };
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
-    let frontend = &visit.frontend;
-    let all = frontend.all_servers().await?;
+    let web = &visit.web;
+    let all = web.all_servers().await?;
     let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
     page = page.link("Elections", "/console/elections");
     if visit.has(Role::Operator) {
@@ -29,10 +29,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     if visit.has(Role::Operator) {
         page = page.section(backups(&all));
     }
-    let minutes = frontend.metrics.last_hour(frontend.service.revision());
+    let minutes = web.metrics.last_hour(web.service.revision());
     let lead = format!(
         "Each bar is one minute. Changes are counted for the whole directory, look-ups only for {}.",
-        frontend.name
+        web.name
     );
     let hour = PageSection {
         charts: chart::of_last_hour(&minutes),
@@ -255,7 +255,7 @@ fn backups(all: &ClusterStatusReport) -> PageSection {
 
 /// Web console page with the status of one server.
 pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
-    let all = visit.frontend.all_servers().await?;
+    let all = visit.web.all_servers().await?;
     let Some(it) = all.named(name) else {
         return Ok(Reply::Page(not_found_page()));
     };
@@ -328,7 +328,7 @@ fn facts(
 
 /// Web console page with the changes of the Raft leader that this server has observed.
 pub(super) fn elections(visit: &Visit) -> Reply {
-    let reigns = visit.frontend.metrics.reigns();
+    let reigns = visit.web.metrics.reigns();
     let before = reigns.iter().skip(1).map(Some).chain([None]);
     let rows = reigns.iter().zip(before).map(|(reign, before)| {
         let without = before.filter(|it| it.leader.is_none());
@@ -348,7 +348,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     });
     let lead = format!(
         "Changes of the leader that {} has seen since it started, the latest first.",
-        visit.frontend.name
+        visit.web.name
     );
     let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);
     let page = Page::new("Elections").link("All servers", "/console/cluster");

@@ -23,9 +23,7 @@ pub(super) fn section(account: &DirectoryObject) -> PageSection {
 }
 
 pub(super) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let reset = visit
-        .frontend
-        .reset_factors(&visit.caller, named.clone(), None);
+    let reset = visit.web.reset_factors(&visit.caller, named.clone(), None);
     let (reset, mail) = reset.await?;
     let reset = reset.value;
     let text = match mail {

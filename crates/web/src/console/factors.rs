@@ -177,7 +177,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         return Ok(page);
     }
     if !has_confirmed_factor(&listed.factors) {
-        page = page.section(how_to_confirm(&visit.frontend, &visit.visitor, OVERVIEW));
+        page = page.section(how_to_confirm(&visit.web, &visit.visitor, OVERVIEW));
     }
     let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new("Recovery codes")

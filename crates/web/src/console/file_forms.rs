@@ -57,7 +57,7 @@ impl FileForm {
     /// response that refuses the form.
     pub(super) async fn read(
         &self,
-        frontend: &Arc<Web>,
+        web: &Arc<Web>,
         head: &Parts,
         body: Body,
     ) -> Result<(Visit, Option<UploadedFile>), Response> {
@@ -67,7 +67,7 @@ impl FileForm {
                 "Nothing was changed: the form came from another site.",
             ));
         }
-        let mut visit = match authenticate(frontend, head, self.path, None).await {
+        let mut visit = match authenticate(web, head, self.path, None).await {
             Ok((_, Some(visit))) => visit,
             Ok((_, None)) => return Err(response(Reply::LoggedOut, None)),
             Err(error) => {

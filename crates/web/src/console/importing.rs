@@ -189,22 +189,22 @@ impl WebConsoleImportJob {
     }
 
     /// Creates the accounts of an import while the visitor's session is valid, and then their links.
-    async fn run(&self, frontend: &Web, caller: &Caller) {
-        let phase = match self.create_all(frontend, caller).await {
+    async fn run(&self, web: &Web, caller: &Caller) {
+        let phase = match self.create_all(web, caller).await {
             Ok(()) => WebConsoleImportPhase::Done,
             Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
         };
         self.state.lock().enter(phase);
     }
 
-    async fn create_all(&self, frontend: &Web, caller: &Caller) -> Result<(), ServiceError> {
+    async fn create_all(&self, web: &Web, caller: &Caller) -> Result<(), ServiceError> {
         let left = std::mem::take(&mut self.state.lock().left);
         let imports = stream::iter(left).map(|pending| async move {
             if pending.exists {
                 return (pending, None);
             }
             loop {
-                match frontend
+                match web
                     .service
                     .import_account(caller, pending.account.clone())
                     .await
@@ -244,7 +244,7 @@ impl WebConsoleImportJob {
             );
         }
         let changes = stream::iter(links).map(|(line, name, link)| async move {
-            let changed = frontend.service.modify(caller, link.change.clone()).await;
+            let changed = web.service.modify(caller, link.change.clone()).await;
             (line, name, link, changed)
         });
         let mut changes = Box::pin(changes.buffered(IN_FLIGHT));
@@ -284,8 +284,8 @@ fn name_of(account: &CreateRequest) -> String {
 }
 
 /// Reads an import file that a visitor uploads to the web console, and shows a preview.
-pub(super) async fn upload(frontend: &Arc<Web>, head: &Parts, body: Body) -> Response {
-    let (visit, file) = match FORM.read(frontend, head, body).await {
+pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, file) = match FORM.read(web, head, body).await {
         Ok(read) => read,
         Err(refusal) => return refusal,
     };
@@ -320,7 +320,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         let mut columns = Vec::new();
         (upload.read(&schema, &mut columns), columns)
     };
-    let (read, columns) = visit.frontend.threads.run_in_pool(read).await?;
+    let (read, columns) = visit.web.threads.run_in_pool(read).await?;
     let mut state = match read.map_err(|why| format!("The file cannot be read: {why}.")) {
         Ok(state) => plan(visit, state).await?,
         Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
@@ -335,11 +335,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         file: name,
         state: Mutex::new(state),
     };
-    if !visit
-        .frontend
-        .imports
-        .keep(visit.visitor.account.id, import)
-    {
+    if !visit.web.imports.keep(visit.visitor.account.id, import) {
         let why = "Nothing was changed: your last import is still running, or this server has too many imports of \
                    others. Try again later.";
         return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
@@ -522,7 +518,7 @@ async fn plan(
 }
 
 pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
-    let imports = &visit.frontend.imports;
+    let imports = &visit.web.imports;
     let visitor = &visit.visitor.account.id;
     if !visit.is_form() || !visit.has(Role::UserManager) {
         return Ok(Reply::Page(page(visit)));
@@ -539,10 +535,10 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
                 is_new
             };
             if is_new {
-                let frontend = Arc::clone(&visit.frontend);
+                let web = Arc::clone(&visit.web);
                 let caller = visit.caller.clone().after_request();
                 tokio::spawn(async move {
-                    let run = import.run(&frontend, &caller);
+                    let run = import.run(&web, &caller);
                     import.until_end_of(run).await;
                 });
             }

@@ -38,7 +38,7 @@ pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
     let lead = "With this link, the owner can set a new password. It works once, within a day. Older links of the \
                 account become invalid.";
     let address = account.text(MAIL);
-    let may_mail = visit.frontend.mail.is_some() && !address.is_empty();
+    let may_mail = visit.web.mail.is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
         help: format!("Mails are sent to {address}."),
         input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
@@ -60,7 +60,7 @@ pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     let created = visit.service().create_token(&visit.caller, new).await?;
     let shown = &created.value.shown;
     let mut unsent = None;
-    if let Some(mail) = &visit.frontend.mail
+    if let Some(mail) = &visit.web.mail
         && visit.form.get("way") == BY_MAIL
     {
         match send(visit, mail, named, &created.value).await? {
@@ -68,7 +68,7 @@ pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             Err(why) => unsent = Some(why),
         }
     }
-    let link = visit.frontend.password_link(&created.value.text, false);
+    let link = visit.web.password_link(&created.value.text, false);
     let mut section = PageSection::default().setting("Link", link);
     if let Some(expires) = shown.token.expires {
         section = section.fact("Valid until", visit.time(expires));
@@ -110,7 +110,7 @@ async fn send(
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
     };
-    let sent = password_reset::post(&visit.frontend, mail, &link).await;
+    let sent = password_reset::post(&visit.web, mail, &link).await;
     Ok(sent.map(|()| {
         let text = format!("The link is on its way to {}.", link.address);
         let to = path(named.kind(), token.account);
@@ -122,7 +122,7 @@ async fn send(
 /// Responds to a request with a password link. The response is the form for a new password, or the result of sending
 /// that form.
 pub(super) async fn follow(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     caller: Caller,
     headers: &HeaderMap,
     path: &str,
@@ -133,7 +133,7 @@ pub(super) async fn follow(
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
         Some(given) => {
-            let holder = frontend.service.link_holder(&caller, &given).await?;
+            let holder = web.service.link_holder(&caller, &given).await?;
             holder.map(|holder| (given, holder))
         }
         None => None,
@@ -141,7 +141,7 @@ pub(super) async fn follow(
     let Some(form) = &form else {
         return Ok(Reply::Page(match holder {
             Some((_, holder)) => form_page(
-                &frontend.service,
+                &web.service,
                 &holder,
                 code,
                 with_names,
@@ -151,13 +151,13 @@ pub(super) async fn follow(
         }));
     };
     let Some((given, holder)) = holder else {
-        return log_in_after_link(frontend, caller, headers, form, false).await;
+        return log_in_after_link(web, caller, headers, form, false).await;
     };
     let again = |status, text: String| {
-        let page = form_page(&frontend.service, &holder, code, with_names, form)?;
+        let page = form_page(&web.service, &holder, code, with_names, form)?;
         Ok(Reply::Page(page.error(status, text)))
     };
-    let password = new_password::parse(&frontend.service, Some(&holder.account), form)?;
+    let password = new_password::parse(&web.service, Some(&holder.account), form)?;
     let (password, edits) = match filled_in(&holder, with_names, form, password) {
         Ok(filled_in) => filled_in,
         Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
@@ -171,18 +171,18 @@ pub(super) async fn follow(
         token: given,
         purpose: TokenPurpose::PasswordLink,
     }));
-    match frontend.service.modify(&by_link, change).await {
+    match web.service.modify(&by_link, change).await {
         Ok(changed) => {
-            let receipt = frontend
+            let receipt = web
                 .service
                 .factors()
                 .link_receipt(&holder, changed.revision);
-            let response = log_in_after_link(frontend, caller, headers, form, true).await?;
+            let response = log_in_after_link(web, caller, headers, form, true).await?;
             Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
         }
         // The password link is no longer valid, because an earlier form has already used it.
         Err(error) if problem::is_session_ended(&error) => {
-            log_in_after_link(frontend, caller, headers, form, false).await
+            log_in_after_link(web, caller, headers, form, false).await
         }
         Err(ServiceError::Unavailable(why)) => again(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -221,7 +221,7 @@ fn filled_in(
 /// request has set the password. If not, an earlier request may have set it, and a wrong password means that the link
 /// was already used or has expired.
 async fn log_in_after_link(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     caller: Caller,
     headers: &HeaderMap,
     form: &FormValues,
@@ -229,7 +229,7 @@ async fn log_in_after_link(
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
     let back = session::return_path(headers);
-    let forms = LoginForms::of_console(frontend, back.unwrap_or(own::PASSWORD_CHANGED));
+    let forms = LoginForms::of_console(web, back.unwrap_or(own::PASSWORD_CHANGED));
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
         Ok(outcome) => outcome

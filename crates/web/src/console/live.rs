@@ -110,7 +110,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let Some(remote) = parts.extensions.get::<Remote>() else {
         return response(Reply::Page(page), Some(&visit));
     };
-    let Some(followed) = visit.frontend.live_pages.begin(visit.visitor.account.id) else {
+    let Some(followed) = visit.web.live_pages.begin(visit.visitor.account.id) else {
         let text = "Too many pages with live updates are open. Close some, or reload this page to see changes.";
         return plain(StatusCode::TOO_MANY_REQUESTS, text);
     };
@@ -118,7 +118,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let now = Instant::now();
     let follower = LivePageEventStream {
         cluster: visit.service().cluster().watch(),
-        phase: visit.frontend.phase.clone(),
+        phase: visit.web.phase.clone(),
         visit,
         headers: parts.headers,
         until: now + LASTS,

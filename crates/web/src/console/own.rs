@@ -81,7 +81,7 @@ pub(super) async fn change_password(
             page.error(problem::status(&error), problem::text(&error)),
         ));
     }
-    let forms = LoginForms::of_console(&visit.frontend, PASSWORD_CHANGED);
+    let forms = LoginForms::of_console(&visit.web, PASSWORD_CHANGED);
     let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
     Ok(match begun.await {
         Ok(outcome) => outcome.console_response(PASSWORD_CHANGED),

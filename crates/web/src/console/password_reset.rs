@@ -20,7 +20,7 @@ use crate::{
 
 /// Creates the page for forgotten passwords with its form, or the response to the sent form.
 pub(super) fn answer(
-    frontend: &Arc<Web>,
+    web: &Arc<Web>,
     caller: Caller,
     query: &FormValues,
     form: Option<&FormValues>,
@@ -42,9 +42,9 @@ pub(super) fn answer(
         return Reply::Page(Page::new("Forgot your password?").section(section));
     };
     let named = form.get("name").trim().to_owned();
-    let login = LoginForms::of_console(frontend, next).first_page("");
-    let frontend = Arc::clone(frontend);
-    tokio::spawn(async move { send(&frontend, &caller, &named).await });
+    let login = LoginForms::of_console(web, next).first_page("");
+    let web = Arc::clone(web);
+    tokio::spawn(async move { send(&web, &caller, &named).await });
     let page = login.with_success(
         "If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get \
          none, ask your administrator.",
@@ -55,8 +55,8 @@ pub(super) fn answer(
     )])
 }
 
-async fn send(frontend: &Web, caller: &Caller, named: &str) {
-    let Some(mail) = &frontend.mail else {
+async fn send(web: &Web, caller: &Caller, named: &str) {
+    let Some(mail) = &web.mail else {
         return;
     };
     // The server sends no further mail if too many already wait for the mail server.
@@ -67,7 +67,7 @@ async fn send(frontend: &Web, caller: &Caller, named: &str) {
         );
         return;
     };
-    let link = match frontend.service.create_reset_mail(caller, named).await {
+    let link = match web.service.create_reset_mail(caller, named).await {
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {
@@ -76,7 +76,7 @@ async fn send(frontend: &Web, caller: &Caller, named: &str) {
         }
     };
     let mut pauses = PAUSES.into_iter();
-    while let Err(why) = post(frontend, mail, &link).await {
+    while let Err(why) = post(web, mail, &link).await {
         let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
             return;
         };
@@ -87,11 +87,11 @@ async fn send(frontend: &Web, caller: &Caller, named: &str) {
 /// Sends a password link by mail and logs the result. There is no metric for such mails, because metrics are public and
 /// would reveal which accounts exist.
 pub(super) async fn post(
-    frontend: &Web,
+    web: &Web,
     mail: &MailClient,
     link: &PasswordResetLinkMail,
 ) -> Result<(), MailError> {
-    let text = text(frontend, link);
+    let text = text(web, link);
     let sent = mail.send(&link.address, "A new password", text).await;
     match &sent {
         Ok(()) => {
@@ -109,7 +109,7 @@ pub(super) async fn post(
     sent
 }
 
-fn text(frontend: &Web, link: &PasswordResetLinkMail) -> String {
+fn text(web: &Web, link: &PasswordResetLinkMail) -> String {
     format!(
         "Hello {},\n\n\
          open this link to set a new password for your account:\n\n\
@@ -117,7 +117,7 @@ fn text(frontend: &Web, link: &PasswordResetLinkMail) -> String {
          The link works once, until {}. If you have not asked for it, do nothing:\n\
          your password stays as it is.\n",
         link.login_name,
-        frontend.mailed_link(&link.code),
+        web.mailed_link(&link.code),
         time(link.expires),
     )
 }

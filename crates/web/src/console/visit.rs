@@ -29,7 +29,7 @@ const ZONE_COOKIE: &str = "__Host-quorid-zone";
 
 /// Request of a visitor who is logged in to the web console.
 pub(super) struct Visit {
-    pub(super) frontend: Arc<Web>,
+    pub(super) web: Arc<Web>,
     pub(super) caller: Caller,
     pub(super) visitor: SessionUser,
     /// URL path of the web console request, without `/console/`.
@@ -51,7 +51,7 @@ pub(super) struct Visit {
 
 impl Visit {
     pub(super) fn new(
-        frontend: &Arc<Web>,
+        web: &Arc<Web>,
         caller: Caller,
         visitor: SessionUser,
         session: &str,
@@ -64,7 +64,7 @@ impl Visit {
             zone: VisitorTimeZone::first_of(
                 [visitor.account.text(ZONE)].into_iter().chain(of_browser),
             ),
-            frontend: Arc::clone(frontend),
+            web: Arc::clone(web),
             caller,
             visitor,
             path: path.to_owned(),
@@ -94,7 +94,7 @@ impl Visit {
     }
 
     pub(super) fn service(&self) -> &DirectoryService {
-        &self.frontend.service
+        &self.web.service
     }
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because

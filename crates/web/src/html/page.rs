@@ -516,8 +516,8 @@ impl Page {
 
     /// Adds the organisation's name, logo and colour to the page, if they are configured for single
     /// sign-on.
-    pub(crate) fn with_branding(mut self, frontend: &Web) -> Self {
-        if let Ok(SsoAvailability::Ready(sso)) = frontend.service.sso().availability() {
+    pub(crate) fn with_branding(mut self, web: &Web) -> Self {
+        if let Ok(SsoAvailability::Ready(sso)) = web.service.sso().availability() {
             self.brand = WebPageBranding {
                 name: sso.appearance.name.clone(),
                 has_logo: !sso.appearance.logo.is_empty(),

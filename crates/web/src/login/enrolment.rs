@@ -23,9 +23,9 @@ pub(crate) fn with_next(path: &str, next: &str) -> String {
 }
 
 /// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
-pub(crate) fn how_to_confirm(frontend: &Web, user: &SessionUser, next: &str) -> PageSection {
+pub(crate) fn how_to_confirm(web: &Web, user: &SessionUser, next: &str) -> PageSection {
     let gets_mail =
-        frontend.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
+        web.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
     let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
                 thief of the password could have added it. To confirm that it is you:";
     let section = PageSection::new("Confirm your second factor")

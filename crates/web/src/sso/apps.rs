@@ -48,7 +48,7 @@ async fn authenticated_by_own_state(
                 .is_client_secret(&request.caller, &app, secret.expose())
                 .await? =>
         {
-            if let Some(suppressed) = request.frontend.refused_apps.admit(Instant::now()) {
+            if let Some(suppressed) = request.web.refused_apps.admit(Instant::now()) {
                 tracing::info!(
                     event = "app_refused",
                     app = app.registration.client_id,
@@ -84,7 +84,7 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, OauthEnd
 /// server's own state is enough while no leader answers.
 async fn wait_for_state(request: &SsoHttpRequest) -> Result<(), ServiceError> {
     let (service, caller) = (request.service(), &request.caller);
-    match request.frontend.sso.stale_reads {
+    match request.web.sso.stale_reads {
         true => service.read_barrier_if_leader_answers(caller).await,
         false => service.read_barrier(caller).await,
     }

@@ -106,7 +106,7 @@ pub(super) fn pending(
     let Some(pending) = sso.open_authorization(&request.sso, &sealed) else {
         let text = "This login can no longer be continued. Open the application again.";
         let mut page = Page::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
-        if request.frontend.console {
+        if request.web.console {
             page = page.link("Show my applications", "/console/apps");
         }
         return Ok(Err(BrowserReply::Page(page)));
@@ -203,7 +203,7 @@ fn second_factor_needed(
             && service
                 .factors()
                 .is_receipt_of(session::receipt(&request.headers), &account.id)?;
-    if may_enrol || !request.frontend.console {
+    if may_enrol || !request.web.console {
         return Ok(login::add_second_factor(request, &next));
     }
     let text = format!(
@@ -213,7 +213,7 @@ fn second_factor_needed(
     let page = Page::new("Second factor needed")
         .error(StatusCode::FORBIDDEN, text)
         .section(enrolment::how_to_confirm(
-            &request.frontend,
+            &request.web,
             &visitor.user,
             &next,
         ));

@@ -76,14 +76,14 @@ pub(super) fn path(
 
 /// Shows the login page, or logs a person in.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
-    let has_console = request.frontend.console;
+    let has_console = request.web.console;
     let parameters = FormValues::parse(&request.parameters);
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
     if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
         let forms = LoginForms {
             to: "/login",
-            ..LoginForms::of_parameters(&request.frontend, &parameters)
+            ..LoginForms::of_parameters(&request.web, &parameters)
         };
         if may_skip && visitor(request).await?.is_some() {
             return Ok(BrowserReply::To(forms.next));
@@ -114,7 +114,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
     let asked = &pending.request;
     let forms = LoginForms {
-        frontend: &request.frontend,
+        web: &request.web,
         to: "/login",
         hidden,
         next,
@@ -157,7 +157,7 @@ pub(super) fn path_for_device(next: &str, again: bool) -> String {
 
 /// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
 pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> BrowserReply {
-    if request.frontend.console {
+    if request.web.console {
         return BrowserReply::To(enrolment::path(next));
     }
     let text = "This login needs a second factor, and your account has none. They are added in the web console, which is \

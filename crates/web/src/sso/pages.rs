@@ -66,11 +66,11 @@ impl BrowserReply {
     }
 
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
-        let frontend = &request.frontend;
+        let web = &request.web;
         match self {
-            Self::Page(page) => shown(page, frontend, OWN_FORMS),
+            Self::Page(page) => shown(page, web, OWN_FORMS),
             Self::To(address) => redirect(&address),
-            Self::Next(address) => shown(moving(address), frontend, OWN_FORMS),
+            Self::Next(address) => shown(moving(address), web, OWN_FORMS),
             Self::AppForm { action, fields } => {
                 let form = PageForm {
                     to: action,
@@ -81,23 +81,23 @@ impl BrowserReply {
                 };
                 let section = PageSection::default().form(form);
                 // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
-                shown(Page::new("One moment").section(section), frontend, "")
+                shown(Page::new("One moment").section(section), web, "")
             }
             Self::LoggedIn { session, next } => {
-                let response = shown(moving(next), frontend, OWN_FORMS);
+                let response = shown(moving(next), web, OWN_FORMS);
                 cookies::with_cookies(response, session::login_cookies(&session))
             }
             Self::LoggedOut { next, page } => {
                 let page = next.map_or(page, moving);
-                cookies::with_cookies(shown(page, frontend, OWN_FORMS), [session::no_cookie()])
+                cookies::with_cookies(shown(page, web, OWN_FORMS), [session::no_cookie()])
             }
         }
     }
 }
 
 /// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
-fn shown(page: Page, frontend: &Web, form_policy: &str) -> Response {
-    let page = page.with_branding(frontend);
+fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
+    let page = page.with_branding(web);
     let html = match page.html(None) {
         Ok(html) => html,
         Err(error) => {
@@ -139,9 +139,9 @@ pub(super) fn redirect(address: &str) -> Response {
 }
 
 /// Creates the page for a request that the server could not execute.
-pub(super) fn failed(error: &ServiceError, frontend: &Arc<Web>) -> Response {
+pub(super) fn failed(error: &ServiceError, web: &Arc<Web>) -> Response {
     let page = Page::new("This did not work").error(problem::status(error), problem::text(error));
-    shown(page, frontend, OWN_FORMS)
+    shown(page, web, OWN_FORMS)
 }
 
 /// Returns the HTTP response with the organisation's logo. Its content type follows from the file's first bytes.

@@ -23,7 +23,7 @@ pub(super) fn page(visit: &Visit) -> Page {
         let text = "Only user managers can do this. If you need this role, ask an operator.";
         return page.error(StatusCode::FORBIDDEN, text);
     }
-    match visit.frontend.imports.of(&visit.visitor.account.id) {
+    match visit.web.imports.of(&visit.visitor.account.id) {
         Some(import) => of_import(page, &visit.service().schema(), &import),
         None => page.section(form()),
     }
