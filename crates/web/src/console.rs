@@ -36,6 +36,7 @@ use quorid_frontend::http_status;
 use crate::{
     html::{assets, cookies, forms, page::moving, problem},
     login::{self, LoginFormOutcome, enrolment, session},
+    url::{CONSOLE, Url},
 };
 
 #[cfg(feature = "fuzzing")]
@@ -139,7 +140,7 @@ impl LoginFormOutcome {
             Self::LoggedIn(session) => {
                 let next = login::within(next).to_owned();
                 // After a form, the directive `form-action` would block redirects that end at an app.
-                let response = if next.starts_with("/console") {
+                let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)
                 } else {
                     Reply::LoginPage(moving(next))
@@ -156,29 +157,29 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
         .route(
             "/",
             get(async |headers: HeaderMap| {
-                with_prefix(ProxyPathPrefix::of(&headers), redirect("/console", [])).await
+                with_prefix(ProxyPathPrefix::of(&headers), redirect(Url::Console, [])).await
             }),
         )
         .route(
             CHANGE_PASSWORD,
-            get(async || redirect("/console/password", [])),
+            get(async || redirect(Url::OwnPassword, [])),
         )
-        .route("/console", any(answer))
-        .route("/console/{*path}", any(answer))
+        .route(CONSOLE, any(answer))
+        .route(&format!("{CONSOLE}/{{*path}}"), any(answer))
         .with_state(Arc::clone(web))
 }
 
 /// Creates the routes of the files that the login page of single sign-on needs, for servers without the web console.
 pub(super) fn files_router(web: &Arc<Web>) -> Router {
     Router::new()
-        .route("/console/style.css", get(answer))
-        .route("/console/script.js", get(answer))
+        .route(&Url::Style.to_string(), get(answer))
+        .route(&Url::Script.to_string(), get(answer))
         .with_state(Arc::clone(web))
 }
 
 /// HTTP methods and paths of all pages and forms of the web console.
 pub(super) fn routes() -> Vec<(&'static str, String)> {
-    let mut all = routes::ROUTES.list("/console");
+    let mut all = routes::ROUTES.list(CONSOLE);
     all.push(("GET", "/".to_owned()));
     all.push(("GET", CHANGE_PASSWORD.to_owned()));
     all
@@ -239,7 +240,7 @@ fn code(status: StatusCode) -> Code {
 
 async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    let path = parts.uri.path().strip_prefix("/console");
+    let path = parts.uri.path().strip_prefix(CONSOLE);
     let path = path.unwrap_or_default().trim_matches('/');
     let found = routes::find(parts.method == Method::POST, path);
     let route = found.map(|(route, _)| route);
@@ -364,12 +365,12 @@ async fn respond_unauthenticated(
         }
         (_, None) => {
             let next = parts.uri.path_and_query();
-            let next = next.map_or("/console", |it| it.as_str());
+            let next = next.map_or(CONSOLE, |it| it.as_str());
             Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {
             let text = "Nothing was changed: your session has ended. Log in and repeat the change.";
-            let page = LoginForms::of_console(web, "/console").first_page("");
+            let page = LoginForms::of_console(web, CONSOLE).first_page("");
             Ok(Reply::Page(page.error(StatusCode::FORBIDDEN, text)))
         }
     }
@@ -403,7 +404,7 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         return Ok(Reply::Page(not_found_page()));
     };
     if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
-        return Ok(Reply::To(enrolment::path("/console")));
+        return Ok(Reply::To(enrolment::path(CONSOLE)));
     }
     if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
         return Ok(Reply::Page(for_operators_only(Page::new("Apps"))));
@@ -483,7 +484,7 @@ fn for_operators_only(page: Page) -> Page {
 fn not_found_page() -> Page {
     Page::new("Page not found")
         .error(StatusCode::NOT_FOUND, "There is no page at this address.")
-        .link("Back to my account", "/console")
+        .link("Back to my account", Url::Console)
 }
 
 fn response(answer: Reply, visit: Option<&Visit>) -> Response {
@@ -502,7 +503,7 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
                 Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
             }
         }
-        Reply::To(to) => redirect(&to, []),
+        Reply::To(to) => redirect(to, []),
         Reply::Text(text) => text.into_response(),
         Reply::Csv { name, content } => {
             let headers = [
@@ -517,15 +518,15 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
         Reply::WithCookies(inner, cookies) => {
             cookies::with_cookies(response(*inner, visit), cookies)
         }
-        Reply::LoggedOut => redirect("/console/login", [session::no_cookie()]),
+        Reply::LoggedOut => redirect(Url::ConsoleLogin, [session::no_cookie()]),
     }
 }
 
 /// Creates a redirect with HTTP status 303, so that reloading the next page does not send the form again.
-fn redirect(to: &str, cookies: impl IntoIterator<Item = String>) -> Response {
+fn redirect(to: impl Into<String>, cookies: impl IntoIterator<Item = String>) -> Response {
     let mut response = StatusCode::SEE_OTHER.into_response();
     let headers = response.headers_mut();
-    let to = HeaderValue::from_str(to).unwrap_or(HeaderValue::from_static("/console"));
+    let to = HeaderValue::try_from(to.into()).unwrap_or(HeaderValue::from_static(CONSOLE));
     headers.insert(header::LOCATION, to);
     cookies::with_cookies(response, cookies)
 }

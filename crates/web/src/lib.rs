@@ -6,6 +6,7 @@ mod console;
 mod html;
 mod login;
 mod sso;
+mod url;
 
 use std::{ops::Deref, sync::Arc};
 

@@ -22,6 +22,7 @@ use crate::{
         },
         problem,
     },
+    url::{CONSOLE, Url},
 };
 
 /// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
@@ -33,7 +34,7 @@ const STAY: &str = "stay";
 pub(crate) struct LoginForms<'a> {
     pub(crate) web: &'a Web,
     /// URL path to which the browser sends the forms.
-    pub(crate) to: &'static str,
+    pub(crate) to: Url<'static>,
     /// Hidden fields of each form, which say where the browser continues after the login.
     pub(crate) hidden: Vec<(&'static str, String)>,
     /// URL path at which the browser continues after the login.
@@ -56,7 +57,7 @@ impl<'a> LoginForms<'a> {
     pub(crate) fn of_console(web: &'a Web, next: &str) -> Self {
         Self {
             web,
-            to: "/console/login",
+            to: Url::ConsoleLogin,
             hidden: vec![("next", within(next).to_owned())],
             next: within(next).to_owned(),
             lead: String::new(),
@@ -165,14 +166,16 @@ impl<'a> LoginForms<'a> {
         }
         let page = Page::new("Confirm that it is you").lead(&self.lead);
         let mut query = form_urlencoded::Serializer::new(String::new());
-        let first_page = format!("{}?{}", self.to, query.extend_pairs(&self.hidden).finish());
+        let first_page = self
+            .to
+            .with_query(query.extend_pairs(&self.hidden).finish());
         let page = page.link("Log in with another account", first_page);
         Ok(page.section(PageSection::default().form(form)))
     }
 
     fn form(&self) -> PageForm {
         PageForm {
-            to: self.to.to_owned(),
+            to: self.to.into(),
             hidden: self.hidden.clone(),
             ..PageForm::default()
         }
@@ -360,12 +363,12 @@ pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
 
 /// Returns the URL path of the console's login page, with the parameters of [`query`].
 pub(crate) fn path(next: &str, again: bool) -> String {
-    format!("/console/login?{}", query(next, again))
+    Url::ConsoleLogin.with_query(query(next, again))
 }
 
 /// Returns the URL path of the page for forgotten passwords. After the next login, the browser continues at `next`.
 pub(crate) fn forgotten_path(next: &str) -> String {
-    format!("/console/forgotten?{}", query(next, false))
+    Url::Forgotten.with_query(query(next, false))
 }
 
 /// Returns the query of a login page after which the browser continues at `next`. With `again`, a browser that has a
@@ -382,16 +385,16 @@ pub(crate) fn query(next: &str, again: bool) -> String {
 /// Returns the URL path at which the browser continues after a login. Only pages of the web console and of single
 /// sign-on are allowed, so that a link cannot lead to another web site.
 pub(crate) fn within(next: &str) -> &str {
-    let rest = next.strip_prefix("/console");
+    let rest = next.strip_prefix(CONSOLE);
     let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
-    let rest = rest.or_else(|| next.strip_prefix("/device?"));
-    let rest = rest.or_else(|| next.strip_prefix("/oauth2/resume?"));
+    let rest = rest.or_else(|| next.strip_prefix(&Url::Device.with_query("")));
+    let rest = rest.or_else(|| next.strip_prefix(&Url::Resume.with_query("")));
     let is_plain = next
         .bytes()
         .all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     match rest {
         Some(_) if is_plain => next,
-        Some(_) | None => "/console",
+        Some(_) | None => CONSOLE,
     }
 }
 

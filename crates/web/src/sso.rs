@@ -34,7 +34,7 @@ use quorid_service::{Caller, DirectoryService, Fault, ForwardAuth, Issuer, SsoAv
 use serde_json::Value as Json;
 
 use self::errors::{OauthEndpointError, for_app};
-use crate::Web;
+use crate::{Web, url::CONSOLE};
 
 /// Time-out for a request to a single sign-on endpoint.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
@@ -317,7 +317,7 @@ async fn respond(
     let (caller, sso) = match known {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
-            return pages::redirect("/console");
+            return pages::redirect(CONSOLE);
         }
         Ok((_, SsoAvailability::Off)) => {
             let text =

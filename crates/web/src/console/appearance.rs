@@ -22,6 +22,7 @@ use crate::{
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
         problem,
     },
+    url::Url,
 };
 
 /// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
@@ -47,7 +48,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     {
         let (name, address) = (&leader.server.name, &leader.server.client_address);
         let lead = "The appearance is stored with single sign-on, which is not set up yet. Only the leader can set it up.";
-        let to = format!("https://{address}/console/appearance");
+        let to = Url::Appearance.at(address);
         return Ok(page
             .link(&format!("Continue at {name}, the leader"), to)
             .section(PageSection::default().lead(lead)));
@@ -76,7 +77,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         });
     }
     let form = PageForm {
-        to: "/console/appearance".to_owned(),
+        to: Url::Appearance.into(),
         fields,
         submit: "Save",
         ..PageForm::default()
@@ -139,10 +140,7 @@ pub(super) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         .configure(&visit.caller, request, &web.threads)
         .await
     {
-        Ok(_) => respond_to(
-            &visit,
-            Ok(Reply::To("/console/appearance?done=saved".to_owned())),
-        ),
+        Ok(_) => respond_to(&visit, Ok(Reply::To(Url::Appearance.done("saved")))),
         Err(SsoUpdateError::Failed(error)) => {
             FORM.refuse(&visit, problem::status(&error), &problem::text(&error))
         }

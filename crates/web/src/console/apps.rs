@@ -21,12 +21,15 @@ use super::{
     tokens,
     visit::Visit,
 };
-use crate::html::{
-    page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-        PageSection,
+use crate::{
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection,
+        },
+        problem,
     },
-    problem,
+    url::{Object, Url},
 };
 
 /// Web console form field for an attribute of a single sign-on app, with its label and help text.
@@ -176,7 +179,7 @@ impl SsoAppFormField {
 
 /// URL path of the page of an app.
 pub(super) fn path(app: &ObjectId) -> String {
-    format!("/console/apps/{app}")
+    Url::Object(Object::App(*app)).into()
 }
 
 /// Lists all apps.
@@ -215,7 +218,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let head = &["Name", "Client ID", "Open to", "State"];
     let table = HtmlTable::new(head, "There are no apps yet.", rows.into_iter());
     let page = page
-        .link("New app", "/console/apps/new")
+        .link("New app", Url::NewApp)
         .section(PageSection::default().lead(lead).table(table));
     Ok(Reply::Page(page))
 }
@@ -264,13 +267,13 @@ fn new_page(visit: &Visit, reading: &Reader, wrong: &FormFieldErrors) -> Page {
     });
     all.push(tokens::own_password());
     let form = PageForm {
-        to: "/console/apps/new".to_owned(),
+        to: Url::NewApp.into(),
         fields: all,
         submit: "Create app",
         ..PageForm::default()
     };
     Page::new("New app")
-        .link("All apps", "/console/apps/all")
+        .link("All apps", Url::AllApps)
         .section(PageSection::default().form(form))
 }
 
@@ -447,14 +450,14 @@ pub(super) async fn page(
     };
     let (name, address) = (text("app_name"), text("app_address"));
     let mut page = Page::new(if name.is_empty() { app.name() } else { &name });
-    page = page.link("All apps", "/console/apps/all");
+    page = page.link("All apps", Url::AllApps);
     if !address.is_empty() {
         page = page.link("Open the app", address);
     }
     let account = objects::path(app.kind, app.id);
     page = page
         .link("Service account", &account)
-        .link("History", format!("{account}/history"));
+        .link("History", Url::History(Object::of(app.kind, app.id)));
     let [settings, addresses] = settings(visit, app.login_name(), None)?;
     page = page.section(settings);
     if text("public_client") != "true" {
@@ -483,7 +486,7 @@ pub(super) async fn page(
     page = page
         .section(PageSection::new("Details").form(details))
         .section(addresses);
-    Ok(page.section(objects::delete_section(&path(&app.id), &app)))
+    Ok(page.section(objects::delete_section(Object::App(app.id), &app)))
 }
 
 async fn secrets(
@@ -491,7 +494,7 @@ async fn secrets(
     named: &ObjectSelector,
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let to = format!("{}/secrets", path(&app.id));
+    let to = Url::Secrets(app.id).to_string();
     let lead = "To replace a client secret without an interruption: create another one, put it into the app, and revoke \
                 the old one.";
     let table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
@@ -508,7 +511,7 @@ async fn secrets(
 }
 
 async fn groups(reading: &Reader, app: &DirectoryObject) -> Result<PageSection, ServiceError> {
-    let to = format!("{}/groups", path(&app.id));
+    let to = Url::GroupsOf(Object::App(app.id)).to_string();
     let groups = reading.groups_that_open(&app.id).await?;
     let lead = match groups.len() {
         0 => "Everybody may open this app. Once you add a group, only its members may.",

@@ -11,7 +11,10 @@ use quorid_service::{
 };
 
 use super::{Reply, fields, objects::path, visit::Visit};
-use crate::html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened};
+use crate::{
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened},
+    url::{Object, Url},
+};
 
 /// Size of a page of changes in the web console. Further members of a change are only counted.
 const PAGE: ChangePageLimits = ChangePageLimits {
@@ -34,7 +37,7 @@ pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
         ObjectSelector::AccountId(id) => (false, *id),
         ObjectSelector::GroupId(id) => (true, *id),
         ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
-            return Ok(Reply::To("/console".to_owned()));
+            return Ok(Reply::To(Url::Console.into()));
         }
     };
     let to = path(named.kind(), id);
@@ -45,7 +48,10 @@ pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
             .into_iter()
             .flatten()
             .collect();
-        page = page.link("Older changes", format!("{to}/history?{}", query.join("&")));
+        page = page.link(
+            "Older changes",
+            Url::History(Object::of(named.kind(), id)).with_query(query.join("&")),
+        );
     }
     let lead = match history.older_are_gone {
         true => "Older changes are no longer kept.",
@@ -79,7 +85,7 @@ pub(super) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
         Some(record) if record.done != ObjectChangeKind::Deleted => {
             format!("{}?done=reverted", path(record.kind, record.id))
         }
-        Some(_) | None => "/console/changes".to_owned(),
+        Some(_) | None => Url::Changes.into(),
     }))
 }
 
@@ -125,7 +131,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         let undo = ButtonForm {
             name: "Undo",
             about: format!("the change of revision {}", change.revision),
-            to: "/console/revert".to_owned(),
+            to: Url::Revert.into(),
             hidden: vec![("revision", change.revision.to_string())],
         };
         let undo = revertible.contains(&change.revision).then_some(undo);

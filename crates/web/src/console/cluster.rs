@@ -12,18 +12,21 @@ use quorid_frontend::{
 use quorid_service::ServiceError;
 
 use super::{Reply, not_found_page, visit::Visit};
-use crate::html::{
-    chart,
-    page::{HtmlTable, HtmlTableCell, Page, PageSection, time},
+use crate::{
+    html::{
+        chart,
+        page::{HtmlTable, HtmlTableCell, Page, PageSection, time},
+    },
+    url::Url,
 };
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let web = &visit.web;
     let all = web.all_servers().await?;
     let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
-    page = page.link("Elections", "/console/elections");
+    page = page.link("Elections", Url::Elections);
     if visit.has(Role::Operator) {
-        page = page.link("Invite a server", "/console/invite");
+        page = page.link("Invite a server", Url::Invite);
     }
     page = page.section(servers(&all));
     if visit.has(Role::Operator) {
@@ -90,7 +93,7 @@ fn servers(all: &ClusterStatusReport) -> PageSection {
     let committed = all.committed();
     let rows = all.members.iter().map(|it| {
         let name = &it.member.server.name;
-        let to = format!("/console/servers/{name}");
+        let to = Url::Server(name).into();
         let name = HtmlTableCell::link(name.clone(), to);
         let status = match &it.status_report {
             Ok(said) => &said.status,
@@ -260,16 +263,15 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
         return Ok(Reply::Page(not_found_page()));
     };
     let server = &it.member.server;
-    let mut page = Page::new(name).link("All servers", "/console/cluster");
+    let mut page = Page::new(name).link("All servers", Url::Cluster);
     if visit.has(Role::Operator) {
-        let here = format!("/console/servers/{name}");
         if it.member.voter && all.cluster.leader != Some(it.member.id) {
-            page = page.link("Let it lead", format!("{here}/lead"));
+            page = page.link("Let it lead", Url::LeadServer(name));
         }
-        let replace = format!("/console/invite?replace={name}");
+        let replace = Url::Invite.with_query(format!("replace={name}"));
         page = page
             .link("Replace it", replace)
-            .link("Remove it", format!("{here}/remove"));
+            .link("Remove it", Url::RemoveServer(name));
     }
     let addresses = PageSection::new("Addresses")
         .fact("For clients", &server.client_address)
@@ -351,7 +353,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
         visit.web.name
     );
     let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);
-    let page = Page::new("Elections").link("All servers", "/console/cluster");
+    let page = Page::new("Elections").link("All servers", Url::Cluster);
     Reply::Page(Page {
         is_live: true,
         ..page.section(PageSection::default().lead(lead).table(table))

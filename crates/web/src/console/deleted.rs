@@ -8,7 +8,10 @@ use super::{
     objects::{path, selector},
     visit::Visit,
 };
-use crate::html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection};
+use crate::{
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection},
+    url::{Url, below_console},
+};
 
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let after = visit.query.get("after").parse().ok();
@@ -21,7 +24,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         let restore = ButtonForm {
             name: "Restore",
             about: object.name().to_owned(),
-            to: "/console/restore".to_owned(),
+            to: Url::Restore.into(),
             hidden: vec![("object", path(object.kind, object.id))],
         };
         vec![
@@ -40,15 +43,18 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     );
     let mut page = Page::new("Deleted").section(PageSection::default().table(table));
     if let Some(last) = listed.next {
-        page = page.link("Next page", format!("/console/deleted?after={last}"));
+        page = page.link(
+            "Next page",
+            Url::Deleted.with_query(format!("after={last}")),
+        );
     }
     Ok(Reply::Page(page))
 }
 
 pub(super) async fn restore(visit: &Visit) -> Result<Reply, ServiceError> {
     let object = visit.form.get("object");
-    let Some(target) = selector(object.trim_start_matches("/console/")) else {
-        return Ok(Reply::To("/console/deleted".to_owned()));
+    let Some(target) = selector(below_console(object)) else {
+        return Ok(Reply::To(Url::Deleted.into()));
     };
     let restored = visit.service().restore(&visit.caller, target, None).await?;
     let object = restored.value.object;

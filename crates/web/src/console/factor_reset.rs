@@ -5,7 +5,10 @@ use quorid_frontend::factor_reset::FactorResetMailOutcome;
 use quorid_service::ServiceError;
 
 use super::{Reply, objects::path, visit::Visit};
-use crate::html::page::{Page, PageForm, PageSection};
+use crate::{
+    html::page::{Page, PageForm, PageSection},
+    url::Url,
+};
 
 /// Creates the section with the reset button, for the page of an account that has a second factor.
 pub(super) fn section(account: &DirectoryObject) -> PageSection {
@@ -15,7 +18,7 @@ pub(super) fn section(account: &DirectoryObject) -> PageSection {
     PageSection::new("Second factors")
         .lead(lead)
         .form(PageForm {
-            to: format!("{}/factors", path(account.kind, account.id)),
+            to: Url::ResetFactors(account.id).into(),
             submit: "Reset second factors",
             is_danger: true,
             ..PageForm::default()

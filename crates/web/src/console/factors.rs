@@ -23,9 +23,9 @@ use crate::{
         self,
         enrolment::{how_to_confirm, path, with_next},
     },
+    url::Url,
 };
 
-const OVERVIEW: &str = "/console/factors";
 /// Text of the link that cancels the enrolment of a second factor.
 const BACK: &str = "Back to the second factors";
 
@@ -61,9 +61,12 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
         && !(is_enrolment && visit.is_form())
         && !service.factors().may_begin_factor_change(&visit.visitor)
     {
-        let back = match is_enrolment {
-            true => with_next(&format!("/console/{}", visit.path), next(visit)),
-            false => format!("{OVERVIEW}?done=confirmed"),
+        let back = if route == SecondFactorRoute::AddTotp {
+            with_next(Url::AddTotp, next(visit))
+        } else if route == SecondFactorRoute::AddPasskey {
+            with_next(Url::AddPasskey, next(visit))
+        } else {
+            Url::Factors.done("confirmed")
         };
         return Ok(Reply::To(login::path(&back, true)));
     }
@@ -82,11 +85,11 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
         }
         (SecondFactorRoute::Remove, Ok(factor)) => {
             service.factors().remove_own(caller, factor).await?;
-            Ok(Reply::To(format!("{OVERVIEW}?done=removed")))
+            Ok(Reply::To(Url::Factors.done("removed")))
         }
         (SecondFactorRoute::ForgetDevice, Ok(device)) => {
             service.end_session(caller, device).await?;
-            Ok(Reply::To(format!("{OVERVIEW}?done=forgotten")))
+            Ok(Reply::To(Url::Factors.done("forgotten")))
         }
         (SecondFactorRoute::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
     };
@@ -148,7 +151,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         }));
     }
     let table = |kind, empty| {
-        let rows = of_kind(&listed, kind).map(|factor| row(factor, "Remove", "remove"));
+        let rows = of_kind(&listed, kind).map(|factor| row(factor, "Remove", Url::RemoveFactor));
         HtmlTable::new(&["Name", "Added", "Last use", "Action"], empty, rows)
     };
     let passkeys = PageSection::new("Passkeys")
@@ -156,7 +159,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         .table(table(SecondFactorKind::Passkey, "You have no passkey yet."))
         .action(PageAction {
             name: "Add a passkey",
-            to: with_next("/console/factors/passkey", next),
+            to: with_next(Url::AddPasskey, next),
             is_quiet: has_factor,
         });
     let totp = PageSection::new("Authenticator app")
@@ -169,7 +172,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
                 Some(_) => "Replace the authenticator app",
                 None => "Add an authenticator app",
             },
-            to: with_next("/console/factors/totp", next),
+            to: with_next(Url::AddTotp, next),
             is_quiet: true,
         });
     page = page.section(passkeys).section(totp);
@@ -177,21 +180,25 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         return Ok(page);
     }
     if !has_confirmed_factor(&listed.factors) {
-        page = page.section(how_to_confirm(&visit.web, &visit.visitor, OVERVIEW));
+        page = page.section(how_to_confirm(
+            &visit.web,
+            &visit.visitor,
+            &Url::Factors.to_string(),
+        ));
     }
     let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new("Recovery codes")
         .lead("Each one replaces your second factor for one login, for example after you have lost your phone.")
         .fact("Unused", left)
         .form(PageForm {
-            to: format!("{OVERVIEW}/recovery-codes"),
+            to: Url::RecoveryCodes.into(),
             submit: "Make new recovery codes",
             is_quiet: left > 0,
             ..PageForm::default()
         });
     let head = &["Browser", "Since", "Last use", "Action"];
     let rows = listed.devices.iter();
-    let rows = rows.map(|device| row(device, "Forget", "forget-device"));
+    let rows = rows.map(|device| row(device, "Forget", Url::ForgetDevice));
     let devices = PageSection::new("Remembered devices")
         .lead("In these browsers, your password is enough.")
         .table(HtmlTable::new(head, "There are none.", rows));
@@ -206,8 +213,8 @@ fn of_kind(
     factors.filter(move |factor| factor.second_factor() == Some(kind))
 }
 
-/// Creates the table row of a second factor or a remembered device. Its button sends a form to `form_path`.
-fn row(token: &AccountToken, button: &'static str, form_path: &str) -> Vec<HtmlTableCell> {
+/// Creates the table row of a second factor or a remembered device. Its button sends a form to `to`.
+fn row(token: &AccountToken, button: &'static str, to: Url<'_>) -> Vec<HtmlTableCell> {
     let name = match (token.label.as_str(), token.second_factor()) {
         ("", Some(SecondFactorKind::Totp)) => "Authenticator app",
         ("", _) => "Passkey",
@@ -222,7 +229,7 @@ fn row(token: &AccountToken, button: &'static str, form_path: &str) -> Vec<HtmlT
         HtmlTableCell::button(Some(ButtonForm {
             name: button,
             about: format!("{name}, since {}", time(created)),
-            to: format!("{OVERVIEW}/{form_path}"),
+            to: to.into(),
             hidden: vec![("id", token.id.to_string())],
         })),
     ]
@@ -259,7 +266,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
         .setting("Key", enrolment.text.as_str());
     scan.qr_code = QrCodeImage::of(&enrolment.uri);
     let confirm = PageSection::new("2. Enter the code that the app shows").form(PageForm {
-        to: format!("{OVERVIEW}/totp"),
+        to: Url::AddTotp.into(),
         hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
             help: "Six digits".to_owned(),
@@ -305,7 +312,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     }
     let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
-        to: format!("{OVERVIEW}/passkey"),
+        to: Url::AddPasskey.into(),
         hidden: vec![("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
             help: "Optional. It tells your passkeys apart, for example: Laptop".to_owned(),
@@ -331,7 +338,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
                  an authenticator app instead."
             );
             let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
-            let totp = with_next("/console/factors/totp", next(visit));
+            let totp = with_next(Url::AddTotp, next(visit));
             page.link("Add an authenticator app", totp)
         }
         false => page,
@@ -342,7 +349,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
 fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply {
     if codes.is_empty() {
         return Reply::To(match next(visit) {
-            "" => format!("{OVERVIEW}?done=added"),
+            "" => Url::Factors.done("added"),
             next => path(next),
         });
     }
@@ -354,13 +361,13 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
         )
         .setting("Recovery codes", lines.join("\n"));
     let next = match next(visit) {
-        "" => OVERVIEW,
-        next => next,
+        "" => Url::Factors.into(),
+        next => next.to_owned(),
     };
     let page = Page::new("Save your recovery codes").with_success(done);
     Reply::Page(page.section(section.action(PageAction {
         name: "I have saved them",
-        to: next.to_owned(),
+        to: next,
         is_quiet: false,
     })))
 }

@@ -47,6 +47,7 @@ use super::{
 use crate::{
     Web,
     html::{page::Page, problem},
+    url::Url,
 };
 
 /// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
@@ -341,7 +342,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
     }
     Ok(match is_planned {
-        true => Reply::To("/console/import".to_owned()),
+        true => Reply::To(Url::Import.into()),
         false => Reply::Page(Page {
             status: StatusCode::UNPROCESSABLE_ENTITY,
             ..page(visit)
@@ -572,7 +573,7 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         }
         _ => {}
     }
-    Ok(Reply::To("/console/import".to_owned()))
+    Ok(Reply::To(Url::Import.into()))
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ use crate::{
         problem,
     },
     login::{LoginForms, session},
+    url::Url,
 };
 
 /// Value of the form field `way` that selects delivery of a password link by mail.
@@ -47,7 +48,7 @@ pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
     PageSection::new("Link for a new password")
         .lead(lead)
         .form(PageForm {
-            to: format!("{}/password-link", path(account.kind, account.id)),
+            to: Url::PasswordLink(account.id).into(),
             fields: ways.into_iter().collect(),
             submit: "Create link",
             ..PageForm::default()
@@ -229,7 +230,7 @@ async fn log_in_after_link(
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
     let back = session::return_path(headers);
-    let forms = LoginForms::of_console(web, back.unwrap_or(own::PASSWORD_CHANGED));
+    let forms = LoginForms::of_console(web, back.unwrap_or(&own::password_changed()));
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
         Ok(outcome) => outcome
@@ -281,9 +282,9 @@ fn form_page(
         is_required: true,
         ..HtmlFormField::new("again", "The same password again", "")
     });
-    let (title, path) = match with_names {
-        true => ("Welcome", WELCOME),
-        false => ("Set a new password", NEW_PASSWORD),
+    let (title, url) = match with_names {
+        true => ("Welcome", Url::Welcome),
+        false => ("Set a new password", Url::NewPassword),
     };
     let mut section = PageSection::default();
     if !with_names {
@@ -291,7 +292,7 @@ fn form_page(
         section = section.fact("Real name", account.text(REAL_NAME));
     }
     Ok(Page::new(title).section(section.form(PageForm {
-        to: format!("/console/{path}"),
+        to: url.into(),
         hidden: vec![
             ("code", code.to_owned()),
             ("name", account.login_name().to_owned()),
@@ -308,5 +309,5 @@ fn invalid_link_page() -> Page {
                 it, log in with the password that you set. Otherwise ask for another link.";
     Page::new("Invalid link")
         .error(StatusCode::GONE, text)
-        .link("Log in", "/console/login")
+        .link("Log in", Url::ConsoleLogin)
 }

@@ -14,9 +14,12 @@ use self::{
     scan::{FoundPage, ListPosition},
 };
 use super::{Reply, objects::path, visit::Visit};
-use crate::html::page::{
-    FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
-    SuggestionKind, UnfinishedSearchNotice,
+use crate::{
+    html::page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+        PageSection, SuggestionKind, UnfinishedSearchNotice,
+    },
+    url::Url,
 };
 
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.
@@ -48,9 +51,16 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
     }
     if visit.has(Role::UserManager) {
         let new = if is_group { "New group" } else { "New account" };
-        page = page.link(new, format!("{}/new", query.path()));
+        page = page.link(
+            new,
+            if query.is_group {
+                Url::NewGroup
+            } else {
+                Url::NewAccount
+            },
+        );
         if !is_group {
-            page = page.link("Import a file", "/console/import");
+            page = page.link("Import a file", Url::Import);
         }
     }
     if is_group && !reading.shows_all_groups() {
@@ -107,7 +117,7 @@ fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
         fields.push(choice("login", "Last login", &query.last_login, &logins));
     }
     PageForm {
-        to: query.path().to_owned(),
+        to: query.path().into(),
         is_search: true,
         hidden: query.order_parameters(),
         fields,

@@ -11,9 +11,12 @@ use quorid_runtime::seams::BoxFuture;
 use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
 
 use super::{Reply, cluster, for_operators_only, not_found_page, visit::Visit};
-use crate::html::{
-    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-    problem,
+use crate::{
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
 };
 
 /// Web console page about the Raft cluster.
@@ -96,10 +99,7 @@ async fn change(
                        others.");
             let removed = others.fold(removed, |page, other| {
                 let server = &other.server;
-                page.link(
-                    &server.name,
-                    format!("https://{}/console", server.client_address),
-                )
+                page.link(&server.name, Url::Console.at(&server.client_address))
             });
             Ok(Reply::Page(removed))
         }
@@ -108,7 +108,7 @@ async fn change(
                 WebConsoleClusterAction::Lead => "leads",
                 WebConsoleClusterAction::Remove => "removed",
             };
-            Ok(Reply::To(format!("/console/cluster?done={what}")))
+            Ok(Reply::To(Url::Cluster.done(what)))
         }
         Err(error) => {
             let (status, text) = (problem::status(&error), problem::text(&error));
@@ -124,12 +124,12 @@ fn question(
     change: WebConsoleClusterAction,
 ) -> Page {
     let name = &member.server.name;
-    let (title, path, submit, lead) = match change {
+    let (title, url, submit, lead) = match change {
         WebConsoleClusterAction::Lead => {
             let lead = "The leader hands over at once. Changes wait for a few milliseconds, and none is lost.";
             (
                 format!("Let {name} lead?"),
-                "lead",
+                Url::LeadServer(name),
                 "Let it lead",
                 lead.to_owned(),
             )
@@ -140,11 +140,15 @@ fn question(
             let lead = format!(
                 "{cost}A server that was removed stops. Its data directory cannot be used again."
             );
-            (format!("Remove {name}?"), "remove", "Remove it", lead)
+            (
+                format!("Remove {name}?"),
+                Url::RemoveServer(name),
+                "Remove it",
+                lead,
+            )
         }
     };
-    let here = format!("/console/servers/{name}");
-    let page = Page::new(title).link("Cancel", &here);
+    let page = Page::new(title).link("Cancel", Url::Server(name));
     if !visit.has(Role::Operator) {
         return for_operators_only(page);
     }
@@ -154,8 +158,7 @@ fn question(
         let page = page.section(section);
         return match cluster.leader_member() {
             Some(leader) => {
-                let to = &leader.server.client_address;
-                let to = format!("https://{to}{here}/{path}");
+                let to = url.at(&leader.server.client_address);
                 page.link(
                     &format!("Continue at {}, the leader", leader.server.name),
                     to,
@@ -168,7 +171,7 @@ fn question(
         };
     }
     let form = PageForm {
-        to: format!("{here}/{path}"),
+        to: url.into(),
         fields: vec![HtmlFormField {
             input: FormInputType::Password,
             autocomplete: "current-password",
@@ -202,7 +205,7 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
                 .to_owned(),
         ..HtmlFormField::new("replace", "Replaces the server", lost)
     };
-    let page = Page::new("Invite a server").link("All servers", "/console/cluster");
+    let page = Page::new("Invite a server").link("All servers", Url::Cluster);
     if !visit.has(Role::Operator) {
         return Ok(Reply::Page(for_operators_only(page)));
     }
@@ -227,7 +230,7 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         }
     }
     let form = PageForm {
-        to: "/console/invite".to_owned(),
+        to: Url::Invite.into(),
         fields: vec![
             name_field,
             lost_field,

@@ -13,9 +13,12 @@ use super::{
     objects::{page, path, path_of, selector},
     visit::Visit,
 };
-use crate::html::page::{
-    ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-    SuggestionKind, UnfinishedSearchNotice,
+use crate::{
+    html::page::{
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
+        SuggestionKind, UnfinishedSearchNotice,
+    },
+    url::{Object, Url, below_console},
 };
 
 /// Maximum number of groups that the page of their member lists.
@@ -27,7 +30,7 @@ pub(super) fn groups(
     reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let to = format!("{}/groups", path(object.kind, object.id));
+    let to = Url::GroupsOf(Object::of(object.kind, object.id)).to_string();
     let manages = object.kind.is_account() && visit.has(Role::UserManager);
     let mut roles: Vec<_> = object
         .values(ROLE)
@@ -132,7 +135,7 @@ pub(super) async fn members(
         let help =
             "A login name or the name of a group. The members of that group become members too.";
         let form = add_form(
-            format!("{here}/members"),
+            Url::Members(group.id).into(),
             "Add a member",
             help,
             SuggestionKind::Members,
@@ -215,7 +218,7 @@ async fn matches(
             text: "The search is not finished, so rows may be missing.",
             link: PageLink::new(
                 "List all members that match",
-                format!("/console/accounts?{query}"),
+                Url::Accounts.with_query(query),
             ),
         });
     }
@@ -242,7 +245,7 @@ fn row(
     let mut button = ButtonForm {
         name,
         about: object.name().to_owned(),
-        to: format!("{}/members", path(group.kind, group.id)),
+        to: Url::Members(group.id).into(),
         hidden: vec![(field, path(object.kind, object.id))],
     };
     if !text.is_empty() {
@@ -299,7 +302,7 @@ pub(super) async fn change_groups(
 
 /// The object whose page's path a field of the form has.
 fn named_by(visit: &Visit, field: &str) -> Option<ObjectSelector> {
-    selector(visit.form.find(field)?.trim_start_matches("/console/"))
+    selector(below_console(visit.form.find(field)?))
 }
 
 /// Changes the members of a group, and returns to the page of the object `shown`.

@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectKind, ObjectSelector, Rejection, Revision,
-    Role, has_second_factor, is_app,
+    AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection,
+    Revision, Role, has_second_factor, is_app,
 };
 use quorid_service::{
     AllowedObjectActions, ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, Reader,
@@ -18,24 +18,24 @@ use super::{
     memberships, new_password,
     visit::Visit,
 };
-use crate::html::{
-    page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, day},
-    problem,
+use crate::{
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, day},
+        problem,
+    },
+    url::{Object, Url},
 };
 
 /// URL path of the web console page for an account or group.
-pub(super) fn path(kind: ObjectKind, id: impl std::fmt::Display) -> String {
-    match kind {
-        ObjectKind::Person | ObjectKind::Service => format!("/console/accounts/{id}"),
-        ObjectKind::Group => format!("/console/groups/{id}"),
-    }
+pub(super) fn path(kind: ObjectKind, id: ObjectId) -> String {
+    Url::Object(Object::of(kind, id)).into()
 }
 
 pub(super) fn path_of(named: &ObjectSelector) -> String {
     match named {
-        ObjectSelector::AccountId(id) => path(ObjectKind::Person, id),
-        ObjectSelector::GroupId(id) => path(ObjectKind::Group, id),
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => "/console".to_owned(),
+        ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
+        ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
     }
 }
 
@@ -98,18 +98,17 @@ pub(super) async fn page(
     let mut page = Page::new(object.name());
     if is_self {
         page = page
-            .link("Change password", "/console/password")
-            .link("Second factors", "/console/factors")
-            .link("Sessions", "/console/sessions");
+            .link("Change password", Url::OwnPassword)
+            .link("Second factors", Url::Factors)
+            .link("Sessions", Url::Sessions);
         if visit.has_apps() {
-            page = page.link("Connected apps", "/console/apps");
+            page = page.link("Connected apps", Url::OwnApps);
         }
     }
     if allowed.history {
-        let to = |rest: &str| format!("{}/{rest}", path(object.kind, object.id));
-        page = page.link("History", to("history"));
+        page = page.link("History", Url::History(Object::of(object.kind, object.id)));
         if object.kind.is_account() {
-            page = page.link("Tokens", to("tokens"));
+            page = page.link("Tokens", Url::Tokens(object.id));
         }
     }
     if is_app(&object) && visit.has(Role::Operator) {
@@ -156,7 +155,7 @@ pub(super) async fn page(
     });
     if object.kind.is_account() && allowed.password {
         page = page.section(PageSection::new("New password").form(PageForm {
-            to: format!("{}/password", path(object.kind, object.id)),
+            to: Url::SetPassword(object.id).into(),
             username: object.login_name().to_owned(),
             fields: vec![new_password::field(visit.service(), Some(&object.id))?],
             submit: "Set password",
@@ -168,17 +167,16 @@ pub(super) async fn page(
         page = page.section(factor_reset::section(&object));
     }
     if allowed.delete {
-        page = page.section(delete_section(&path(object.kind, object.id), &object));
+        page = page.section(delete_section(Object::of(object.kind, object.id), &object));
     }
     Ok(page)
 }
 
-/// Creates the "Delete" section for the page of an account or group. `at` is the URL path of that
-/// page.
-pub(super) fn delete_section(at: &str, object: &DirectoryObject) -> PageSection {
+/// Creates the "Delete" section for the page of an account or group. `at` names that page.
+pub(super) fn delete_section(at: Object, object: &DirectoryObject) -> PageSection {
     let lead = "For a while, you can restore it on the page Deleted.";
     PageSection::new("Delete").lead(lead).form(PageForm {
-        to: format!("{at}/delete"),
+        to: Url::Delete(at).into(),
         hidden: vec![("version", object.version.etag())],
         submit: "Delete",
         is_danger: true,
@@ -327,11 +325,11 @@ pub(super) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     };
     visit.service().delete(&visit.caller, removal).await?;
     let list = match named.kind() {
-        _ if is_app_page(visit) => "apps/all",
-        ObjectKind::Group => "groups",
-        ObjectKind::Person | ObjectKind::Service => "accounts",
+        _ if is_app_page(visit) => Url::AllApps,
+        ObjectKind::Group => Url::Groups,
+        ObjectKind::Person | ObjectKind::Service => Url::Accounts,
     };
-    Ok(Reply::To(format!("/console/{list}?done=deleted")))
+    Ok(Reply::To(list.done("deleted")))
 }
 
 /// Creates the web console form for a new account or group with its most important attributes. The other attributes can
@@ -371,8 +369,8 @@ async fn new_page(
         })
         .collect();
     let (title, to) = match is_group {
-        true => ("New group", "/console/groups/new"),
-        false => ("New account", "/console/accounts/new"),
+        true => ("New group", Url::NewGroup),
+        false => ("New account", Url::NewAccount),
     };
     if is_group {
         fields.push(HtmlFormField {
@@ -402,7 +400,7 @@ async fn new_page(
         });
     }
     let form = PageForm {
-        to: to.to_owned(),
+        to: to.into(),
         fields,
         submit: "Create",
         ..PageForm::default()

@@ -15,10 +15,13 @@ use crate::{
         problem,
     },
     login::{LoginForms, session},
+    url::Url,
 };
 
 /// URL path at which the browser continues after its visitor has set a new password.
-pub(super) const PASSWORD_CHANGED: &str = "/console?done=password";
+pub(super) fn password_changed() -> String {
+    Url::Console.done("password")
+}
 
 pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(LoginCredentials::Token { token, .. }) = &visit.caller.login {
@@ -29,7 +32,7 @@ pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
 
 pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     let form = PageForm {
-        to: "/console/password".to_owned(),
+        to: Url::OwnPassword.into(),
         username: visit.visitor.account.login_name().to_owned(),
         fields: vec![
             HtmlFormField {
@@ -81,10 +84,10 @@ pub(super) async fn change_password(
             page.error(problem::status(&error), problem::text(&error)),
         ));
     }
-    let forms = LoginForms::of_console(&visit.web, PASSWORD_CHANGED);
+    let forms = LoginForms::of_console(&visit.web, &password_changed());
     let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
     Ok(match begun.await {
-        Ok(outcome) => outcome.console_response(PASSWORD_CHANGED),
+        Ok(outcome) => outcome.console_response(&password_changed()),
         // The password was changed, but no new session could be started, so the visitor has to log in.
         Err(_) => Reply::LoggedOut,
     })
@@ -104,7 +107,7 @@ pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
         let end = ButtonForm {
             name: "End",
             about: format!("{label}, since {}", visit.time(began)),
-            to: "/console/sessions".to_owned(),
+            to: Url::Sessions.into(),
             hidden: vec![("session", session.id.to_string())],
         };
         vec![
@@ -124,7 +127,7 @@ pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
         duration(limits.lifetime_ms)
     );
     let all = PageForm {
-        to: "/console/sessions".to_owned(),
+        to: Url::Sessions.into(),
         submit: "End all sessions, including this one",
         is_danger: true,
         ..PageForm::default()
@@ -144,7 +147,7 @@ pub(super) async fn end_sessions(visit: &Visit) -> Result<Reply, ServiceError> {
                 .service()
                 .revoke_tokens(&visit.caller, which, None)
                 .await?;
-            Ok(Reply::To("/console/sessions".to_owned()))
+            Ok(Reply::To(Url::Sessions.into()))
         }
         Err(_) => {
             visit.service().end_sessions(&visit.caller).await?;

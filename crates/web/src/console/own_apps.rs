@@ -5,9 +5,12 @@ use quorid_oidc::OauthScopeSet;
 use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use super::{Reply, visit::Visit};
-use crate::html::{
-    page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, time},
-    scopes,
+use crate::{
+    html::{
+        page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, time},
+        scopes,
+    },
+    url::Url,
 };
 
 /// Maximum number of apps on pages of the web console.
@@ -24,8 +27,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     if visit.has(Role::Operator) {
         page = page
-            .link("All apps", "/console/apps/all")
-            .link("New app", "/console/apps/new");
+            .link("All apps", Url::AllApps)
+            .link("New app", Url::NewApp);
     }
     let mut apps = PageSection::new("Your apps");
     if may_open.is_empty() {
@@ -54,7 +57,7 @@ fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
     let end = ButtonForm {
         name: "End access",
         about: format!("of {name}"),
-        to: "/console/apps".to_owned(),
+        to: Url::OwnApps.into(),
         hidden: vec![("app", app.id.to_string())],
     };
     let mut lines = vec![name.clone(), app.address.clone()];
@@ -81,5 +84,5 @@ pub(super) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
             service.revoke_tokens(caller, which, None).await?;
         }
     }
-    Ok(Reply::To("/console/apps?done=ended".to_owned()))
+    Ok(Reply::To(Url::OwnApps.done("ended")))
 }

@@ -16,6 +16,7 @@ use crate::{
         page::{HtmlFormField, Page, PageForm, PageSection, time},
     },
     login::{self, LoginForms, session},
+    url::{CONSOLE, Url},
 };
 
 /// Creates the page for forgotten passwords with its form, or the response to the sent form.
@@ -29,7 +30,7 @@ pub(super) fn answer(
     let Some(form) = form else {
         let lead = "You will get a mail with a link to set a new password.";
         let section = PageSection::default().lead(lead).form(PageForm {
-            to: "/console/forgotten".to_owned(),
+            to: Url::Forgotten.into(),
             hidden: vec![("next", next.to_owned())],
             fields: vec![HtmlFormField {
                 autocomplete: "username",
@@ -51,7 +52,7 @@ pub(super) fn answer(
     );
     // The way back is not in the link: an app accepts a login only in the browser that began it.
     Reply::Page(page).with_cookies([session::return_cookie(
-        Some(next).filter(|it| *it != "/console"),
+        Some(next).filter(|it| *it != CONSOLE),
     )])
 }
 

@@ -7,12 +7,15 @@ use quorid_directory::{
 use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
 
 use super::{Reply, objects::path, visit::Visit};
-use crate::html::{
-    page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-        PageSection, day, time,
+use crate::{
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection, day, time,
+        },
+        problem,
     },
-    problem,
+    url::Url,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -115,10 +118,8 @@ pub(super) async fn table(
 
 fn to(named: &ObjectSelector) -> String {
     match named {
-        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => {
-            format!("{}/tokens", path(ObjectKind::Person, id))
-        }
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => "/console".to_owned(),
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => Url::Tokens(*id).into(),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
     }
 }
 

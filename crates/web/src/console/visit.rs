@@ -22,6 +22,7 @@ use crate::{
         page::{NavigationBar, PageLink},
     },
     login::session,
+    url::{CONSOLE, Url},
 };
 
 /// Name of the cookie in which `script.js` names the browser's time zone.
@@ -139,21 +140,22 @@ impl Visit {
         let manages = self.has(Role::UserManager);
         let operates = self.has(Role::Operator);
         let links = [
-            ("My account", "", true),
-            ("Apps", "apps", self.has_apps()),
-            ("Accounts", "accounts", true),
-            ("Groups", "groups", true),
-            ("Deleted", "deleted", manages),
-            ("Changes", "changes", manages),
-            ("Cluster", "cluster", operates),
-            ("Appearance", "appearance", operates),
+            ("My account", Url::Console, true),
+            ("Apps", Url::OwnApps, self.has_apps()),
+            ("Accounts", Url::Accounts, true),
+            ("Groups", Url::Groups, true),
+            ("Deleted", Url::Deleted, manages),
+            ("Changes", Url::Changes, manages),
+            ("Cluster", Url::Cluster, operates),
+            ("Appearance", Url::Appearance, operates),
         ];
         let links = links
             .into_iter()
             .filter(|(.., shown)| *shown && !self.visitor.must_add_factor);
-        let links = links.map(|(name, path, _)| PageLink {
-            is_here: self.path == path,
-            ..PageLink::new(name, format!("/console/{path}").trim_end_matches('/'))
+        let here = format!("{CONSOLE}/{}", self.path);
+        let links = links.map(|(name, url, _)| PageLink {
+            is_here: url.to_string() == here.trim_end_matches('/'),
+            ..PageLink::new(name, url)
         });
         NavigationBar {
             name: self.visitor.account.login_name().to_owned(),

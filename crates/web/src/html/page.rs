@@ -11,7 +11,7 @@ use super::{
     chart::{self, LastHourMetricChart},
     local_time::VisitorTimeZone,
 };
-use crate::Web;
+use crate::{Web, url::Url};
 
 /// Content of a web console page, without the navigation bar.
 #[derive(Debug, Default)]

@@ -7,6 +7,7 @@ use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 
 use super::page::Page;
+use crate::url::Url;
 
 /// Whether the error means that the web console session has ended, so that the visitor must log in again.
 pub(crate) fn is_session_ended(error: &ServiceError) -> bool {
@@ -34,7 +35,7 @@ pub(crate) fn page(error: &ServiceError) -> Page {
     };
     Page::new(title)
         .error(status, text(error))
-        .link("Back to my account", "/console")
+        .link("Back to my account", Url::Console)
 }
 
 /// Formats an error message for a web console page, with advice on what the visitor can do next.

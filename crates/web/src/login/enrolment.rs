@@ -7,18 +7,19 @@ use crate::{
     Web,
     html::page::{PageAction, PageSection},
     login,
+    url::Url,
 };
 
 /// Returns the URL path at which a person adds a second factor, and then continues at `next`.
 pub(crate) fn path(next: &str) -> String {
-    with_next("/console/factors", next)
+    with_next(Url::Factors, next)
 }
 
-pub(crate) fn with_next(path: &str, next: &str) -> String {
+pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     match next {
-        "" => path.to_owned(),
-        next => format!("{path}?{}", query.append_pair("next", next).finish()),
+        "" => url.into(),
+        next => url.with_query(query.append_pair("next", next).finish()),
     }
 }
 

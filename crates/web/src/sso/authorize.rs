@@ -20,6 +20,7 @@ use crate::{
         problem, scopes,
     },
     login::{enrolment, session},
+    url::Url,
 };
 
 /// Handles a new authorization request, with which an app sends the user's browser to log in.
@@ -93,7 +94,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
 /// query.
 pub(super) fn resume_path(request: &SsoHttpRequest, pending: &PendingAuthorization) -> String {
     let sealed = request.seal(pending);
-    format!("/oauth2/resume?request={sealed}")
+    Url::Resume.with_query(format!("request={sealed}"))
 }
 
 /// Decrypts the pending authorization request in the parameter `request`, and finds its app. The
@@ -107,7 +108,7 @@ pub(super) fn pending(
         let text = "This login can no longer be continued. Open the application again.";
         let mut page = Page::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
         if request.web.console {
-            page = page.link("Show my applications", "/console/apps");
+            page = page.link("Show my applications", Url::OwnApps);
         }
         return Ok(Err(BrowserReply::Page(page)));
     };
@@ -315,7 +316,7 @@ fn consent_page(
         section = section.item(scopes::describe(scope));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
-        to: "/oauth2/consent".to_owned(),
+        to: Url::Consent.into(),
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("answer", answer.to_owned()),
@@ -418,7 +419,7 @@ async fn refused_with_advice(
             section = section.setting("To allow it", command);
             if let Some(visitor) = visitor.filter(|_| is_own_host(app, sent)) {
                 section = section.form(PageForm {
-                    to: format!("/console/apps/{}/redirect-uris", app.id),
+                    to: Url::RedirectUris(app.id).into(),
                     hidden: vec![("seal", visitor.form_token), ("add", sent.clone())],
                     submit: "Allow this address",
                     ..PageForm::default()

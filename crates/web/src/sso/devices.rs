@@ -10,9 +10,12 @@ use quorid_service::{ServiceError, Sso};
 use serde_json::Value as Json;
 
 use super::{OauthEndpointError, SsoHttpRequest, apps, login, pages::BrowserReply};
-use crate::html::{
-    page::{HtmlFormField, Page, PageForm, PageSection, time},
-    scopes,
+use crate::{
+    html::{
+        page::{HtmlFormField, Page, PageForm, PageSection, time},
+        scopes,
+    },
+    url::Url,
 };
 
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
@@ -37,7 +40,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpoin
 pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let typed = request.parameter("user_code");
     let code: String = form_urlencoded::byte_serialize(typed.as_bytes()).collect();
-    let here = format!("{DEVICE_PAGE_PATH}?user_code={code}");
+    let here = Url::Device.with_query(format!("user_code={code}"));
     let Some(visitor) = login::visitor(request).await? else {
         return Ok(BrowserReply::To(login::path_for_device(&here, false)));
     };
@@ -89,7 +92,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         }));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
-        to: DEVICE_PAGE_PATH.to_owned(),
+        to: Url::Device.into(),
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("user_code", code.to_string()),
@@ -118,7 +121,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
 
 fn question(typed: &str) -> Page {
     let form = PageForm {
-        to: DEVICE_PAGE_PATH.to_owned(),
+        to: Url::Device.into(),
         fields: vec![HtmlFormField {
             is_required: true,
             autocomplete: "off",

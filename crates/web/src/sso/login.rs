@@ -13,6 +13,7 @@ use crate::{
         page::Page,
     },
     login::{AGAIN, LoginFormOutcome, LoginForms, enrolment, query, session},
+    url::Url,
 };
 
 /// Person who is logged in at this browser.
@@ -66,7 +67,7 @@ pub(super) fn path(
     again: bool,
 ) -> String {
     let sealed = request.seal(pending);
-    let path = format!("/login?request={sealed}");
+    let path = Url::Login.with_query(format!("request={sealed}"));
     if again {
         format!("{path}&{AGAIN}=")
     } else {
@@ -82,7 +83,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
     if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
         let forms = LoginForms {
-            to: "/login",
+            to: Url::Login,
             ..LoginForms::of_parameters(&request.web, &parameters)
         };
         if may_skip && visitor(request).await?.is_some() {
@@ -94,7 +95,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         let text =
             "Open the application that you want to use. It leads you here, and you can log in.";
         return Ok(match has_console {
-            true => BrowserReply::To("/console/login".to_owned()),
+            true => BrowserReply::To(Url::ConsoleLogin.into()),
             false => BrowserReply::Page(Page::new("Log in").lead(text)),
         });
     }
@@ -115,7 +116,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let asked = &pending.request;
     let forms = LoginForms {
         web: &request.web,
-        to: "/login",
+        to: Url::Login,
         hidden,
         next,
         lead: format!("to continue to {}", app.registration.name),
@@ -152,7 +153,7 @@ async fn page_or_login(
 /// Returns the path of the login page for a person who approves the login of a device at the path `next`. With `again`,
 /// a remembered browser does not skip the second factor.
 pub(super) fn path_for_device(next: &str, again: bool) -> String {
-    format!("/login?{}", query(next, again))
+    Url::Login.with_query(query(next, again))
 }
 
 /// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.

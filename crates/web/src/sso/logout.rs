@@ -1,7 +1,7 @@
 //! Logout that an app begins (OpenID Connect RP-Initiated Logout).
 
 use quorid_directory::TokenId;
-use quorid_oidc::{LOGOUT_PATH, OidcLogoutRequest};
+use quorid_oidc::OidcLogoutRequest;
 use quorid_service::{ServiceError, SsoApp};
 
 use super::{SsoHttpRequest, login, pages::BrowserReply};
@@ -11,6 +11,7 @@ use crate::{
         page::{Page, PageForm, PageSection},
     },
     login::session,
+    url::Url,
 };
 
 /// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A person who is logged in
@@ -47,7 +48,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
         // by GET.
         let parameters = String::from_utf8_lossy(&request.parameters);
-        return Ok(BrowserReply::Next(format!("{LOGOUT_PATH}?{parameters}")));
+        return Ok(BrowserReply::Next(Url::Logout.with_query(parameters)));
     }
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = hint.filter(|_| app.is_some());
@@ -102,7 +103,7 @@ fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> Page 
     let kept = kept.map(|name| (name, request.parameter(name)));
     let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
     let form = PageForm {
-        to: "/oauth2/logout".to_owned(),
+        to: Url::Logout.into(),
         hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
         submit: "Log out",
         ..PageForm::default()
@@ -116,7 +117,7 @@ fn logged_out_response(title: &str, next: Option<String>, app: Option<&SsoApp>) 
     let page = Page::new(title);
     let page = match app.filter(|app| !app.address.is_empty()) {
         Some(app) => page.link(&format!("Back to {}", app.registration.name), &app.address),
-        None => page.link("Log in again", "/login"),
+        None => page.link("Log in again", Url::Login),
     };
     BrowserReply::LoggedOut { next, page }
 }

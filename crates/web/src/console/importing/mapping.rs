@@ -6,9 +6,12 @@ use quorid_formats::{
     may_limit_logins,
 };
 
-use crate::html::{
-    forms::FormValues,
-    page::{FormInputType, HtmlFormField, PageForm, shortened},
+use crate::{
+    html::{
+        forms::FormValues,
+        page::{FormInputType, HtmlFormField, PageForm, shortened},
+    },
+    url::Url,
 };
 
 /// Maximum number of columns in the form, whose page must stay small.
@@ -140,7 +143,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         }
     });
     PageForm {
-        to: "/console/import".to_owned(),
+        to: Url::Import.into(),
         hidden: vec![("do", "map".to_owned())],
         fields: fields.collect(),
         submit: "Show preview",

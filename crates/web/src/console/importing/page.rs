@@ -11,6 +11,7 @@ use crate::{
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
     },
+    url::Url,
 };
 
 /// Maximum number of lines in a table of the import page.
@@ -18,7 +19,7 @@ pub(super) const SHOWN_MAX: usize = 100;
 
 /// Creates the web console page with the visitor's import, or with the form to upload a file.
 pub(super) fn page(visit: &Visit) -> Page {
-    let page = Page::new("Import accounts").link("All accounts", "/console/accounts");
+    let page = Page::new("Import accounts").link("All accounts", Url::Accounts);
     if !visit.has(Role::UserManager) {
         let text = "Only user managers can do this. If you need this role, ask an operator.";
         return page.error(StatusCode::FORBIDDEN, text);
@@ -39,7 +40,7 @@ fn form() -> PageSection {
         ..HtmlFormField::new(name, label, "")
     };
     PageSection::default().lead(lead).form(PageForm {
-        to: "/console/import".to_owned(),
+        to: Url::Import.into(),
         fields: vec![
             HtmlFormField {
                 input: FormInputType::File,
@@ -69,7 +70,7 @@ fn of_import(mut page: Page, schema: &Schema, import: &WebConsoleImportJob) -> P
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let ask = |what: &'static str, submit, is_danger| PageForm {
-        to: "/console/import".to_owned(),
+        to: Url::Import.into(),
         hidden: vec![("do", what.to_owned())],
         submit,
         is_danger,

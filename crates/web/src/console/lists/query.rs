@@ -7,7 +7,7 @@ use quorid_directory::{
 use quorid_service::{Reader, ServiceError};
 
 use super::columns::{AccountState, ListColumn};
-use crate::{console::memberships::find_group, html::forms::FormValues};
+use crate::{console::memberships::find_group, html::forms::FormValues, url::Url};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -122,11 +122,11 @@ impl ListQuery {
         self.sort.or(self.text.is_empty().then_some(name))
     }
 
-    pub(super) fn path(&self) -> &'static str {
+    pub(super) fn path(&self) -> Url<'static> {
         if self.is_group {
-            "/console/groups"
+            Url::Groups
         } else {
-            "/console/accounts"
+            Url::Accounts
         }
     }
 
@@ -157,7 +157,7 @@ impl ListQuery {
     }
 
     pub(super) fn url(&self, more: &[(&str, &str)]) -> String {
-        format!("{}?{}", self.path(), self.encode(more))
+        self.path().with_query(self.encode(more))
     }
 
     /// The conditions of the list, except for the state. `None` if there is no group of the given name.

@@ -21,13 +21,13 @@ use crate::{
         },
         problem,
     },
+    url::Url,
 };
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.
 const ACCOUNTS_MAX: usize = 1_000;
 /// Number of accounts that are changed concurrently.
 const IN_FLIGHT: usize = 16;
-const PATH: &str = "/console/accounts/selection";
 
 /// An action on the selected accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +67,7 @@ pub(super) fn form(query: &ListQuery) -> PageForm {
         .map(|(value, label, _)| (value, label));
     PageForm {
         id: "selection",
-        to: PATH.to_owned(),
+        to: Url::Selection.into(),
         hidden: vec![("list", query.encode(&[]))],
         fields: vec![
             HtmlFormField {
@@ -221,7 +221,7 @@ fn confirmation(
         section = section.fact("Group", form.get("to-group"));
     }
     section.form(PageForm {
-        to: PATH.to_owned(),
+        to: Url::Selection.into(),
         hidden: vec![
             ("list", form.get("list").to_owned()),
             ("do", value.to_owned()),
