@@ -157,7 +157,7 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
         .route(
             "/",
             get(async |headers: HeaderMap| {
-                with_prefix(ProxyPathPrefix::of(&headers), redirect(Url::Console, [])).await
+                with_prefix(ProxyPathPrefix::of(&headers), redirect(Url::Console, []))
             }),
         )
         .route(
@@ -211,7 +211,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         }
     };
     let prefix = ProxyPathPrefix::of(request.headers());
-    let answer = async { with_prefix(prefix, respond(&web, request).await).await };
+    let answer = async { with_prefix(prefix, respond(&web, request).await) };
     let code = |response: &Response| code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     for (name, value) in HEADERS {
@@ -223,9 +223,9 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     response.map(|body| until_taken(body, permit))
 }
 
-async fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
+fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
     match prefix {
-        Some(prefix) => prefix.add_to_response(response).await,
+        Some(prefix) => prefix.add_to_redirect(response),
         None => response,
     }
 }
@@ -282,7 +282,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         Err(error) => Err(error),
     };
     let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page(&error)));
-    response(answered.with_branding(web), None)
+    anonymous_response(answered.with_branding(web), &parts.headers)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
@@ -383,7 +383,7 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
         let text = "Nothing was changed: the form belongs to another session. Open the page again and send the form \
                     from there.";
         let page = Page::new("The request failed").error(StatusCode::FORBIDDEN, text);
-        return response(Reply::Page(page), Some(visit));
+        return response(Reply::Page(page), visit);
     }
     respond_to(visit, page(visit, &parts.headers).await)
 }
@@ -395,7 +395,7 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
         Err(error) => Reply::Page(problem::page(&error)),
         Ok(answer) => answer,
     };
-    response(answered, Some(visit))
+    response(answered, visit)
 }
 
 /// Executes the form of a web console request, and creates the page or redirect that answers it.
@@ -487,7 +487,16 @@ fn not_found_page() -> Page {
         .link("Back to my account", Url::Console)
 }
 
-fn response(answer: Reply, visit: Option<&Visit>) -> Response {
+fn response(answer: Reply, visit: &Visit) -> Response {
+    render(answer, Some(visit), visit.prefix.as_ref())
+}
+
+/// Creates the response to a request without a session.
+fn anonymous_response(answer: Reply, headers: &HeaderMap) -> Response {
+    render(answer, None, ProxyPathPrefix::of(headers).as_ref())
+}
+
+fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>) -> Response {
     let has_navigation = !matches!(answer, Reply::LoginPage(_));
     match answer {
         Reply::Page(page) | Reply::LoginPage(page) => {
@@ -495,7 +504,7 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
                 Some(visit) => page.with_branding(&visit.web),
                 None => page,
             };
-            match page.html(visit.filter(|_| has_navigation).map(Visit::frame)) {
+            match page.html(visit.filter(|_| has_navigation).map(Visit::frame), prefix) {
                 Ok(html) => {
                     let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
                     (page.status, kind, html).into_response()
@@ -516,7 +525,7 @@ fn response(answer: Reply, visit: Option<&Visit>) -> Response {
             (headers, content).into_response()
         }
         Reply::WithCookies(inner, cookies) => {
-            cookies::with_cookies(response(*inner, visit), cookies)
+            cookies::with_cookies(render(*inner, visit, prefix), cookies)
         }
         Reply::LoggedOut => redirect(Url::ConsoleLogin, [session::no_cookie()]),
     }

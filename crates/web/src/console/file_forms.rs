@@ -11,7 +11,7 @@ use quorid_directory::Role;
 use quorid_service::ServiceError;
 
 use super::{
-    Reply, authenticate, plain, respond_to, response,
+    Reply, anonymous_response, authenticate, plain, respond_to,
     upload::{boundary, parts},
     visit::Visit,
 };
@@ -69,9 +69,12 @@ impl FileForm {
         }
         let mut visit = match authenticate(web, head, self.path, None).await {
             Ok((_, Some(visit))) => visit,
-            Ok((_, None)) => return Err(response(Reply::LoggedOut, None)),
+            Ok((_, None)) => return Err(anonymous_response(Reply::LoggedOut, &head.headers)),
             Err(error) => {
-                return Err(response(Reply::Page(problem::page(&error)), None));
+                return Err(anonymous_response(
+                    Reply::Page(problem::page(&error)),
+                    &head.headers,
+                ));
             }
         };
         if !visit.has(self.role) {

@@ -102,13 +102,13 @@ pub(super) fn is_asked(parts: &Parts) -> bool {
 pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let page = match page(&visit, &parts.headers).await {
         Ok(Reply::Page(page)) if page.is_live => page,
-        Ok(answer) => return response(answer, Some(&visit)),
+        Ok(answer) => return response(answer, &visit),
         Err(error) => {
-            return response(Reply::Page(problem::page(&error)), Some(&visit));
+            return response(Reply::Page(problem::page(&error)), &visit);
         }
     };
     let Some(remote) = parts.extensions.get::<Remote>() else {
-        return response(Reply::Page(page), Some(&visit));
+        return response(Reply::Page(page), &visit);
     };
     let Some(followed) = visit.web.live_pages.begin(visit.visitor.account.id) else {
         let text = "Too many pages with live updates are open. Close some, or reload this page to see changes.";
@@ -173,11 +173,8 @@ impl LivePageEventStream {
             return None;
         };
         self.revision = page.revision;
-        let html = page.html(Some(self.visit.frame())).ok()?;
-        Some(match super::ProxyPathPrefix::of(&self.headers) {
-            Some(prefix) => prefix.add_to_page(html),
-            None => html,
-        })
+        page.html(Some(self.visit.frame()), self.visit.prefix.as_ref())
+            .ok()
     }
 
     /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,

@@ -9,7 +9,6 @@ use quorid_service::{
     Caller, DirectoryService, LoginCredentials, ReadConsistency, Reader, ServiceError, SessionUser,
     SsoAvailability,
 };
-use sha2::Digest as _;
 use subtle::ConstantTimeEq as _;
 
 use super::routes::Route;
@@ -20,6 +19,7 @@ use crate::{
         forms::{self, FormValues},
         local_time::VisitorTimeZone,
         page::{NavigationBar, PageLink},
+        prefix::ProxyPathPrefix,
     },
     login::session,
     url::{CONSOLE, Url},
@@ -45,6 +45,7 @@ pub(super) struct Visit {
     pub(super) zone: VisitorTimeZone,
     /// Proof that the browser has used a password link; empty if it has none.
     pub(super) receipt: String,
+    pub(super) prefix: Option<ProxyPathPrefix>,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
     /// token.
     seal: String,
@@ -72,6 +73,7 @@ impl Visit {
             route: route.map(|(route, name)| (route, name.to_owned())),
             query: FormValues::default(),
             form: FormValues::default(),
+            prefix: ProxyPathPrefix::of(headers),
             seal: forms::form_token(session),
             receipt: session::receipt(headers).to_owned(),
         }

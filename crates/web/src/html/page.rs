@@ -1,6 +1,8 @@
 //! Content of web console pages, which one template converts to HTML. So all pages have labels, work by keyboard and
 //! fit a telephone. Values from the directory are escaped.
 
+use std::fmt::Display;
+
 use askama::Template;
 use http::StatusCode;
 use quorid_directory::{Revision, Time};
@@ -10,6 +12,7 @@ use quorid_service::{Fault, PasskeyPrompt, ServiceError, SsoAvailability};
 use super::{
     chart::{self, LastHourMetricChart},
     local_time::VisitorTimeZone,
+    prefix::ProxyPathPrefix,
 };
 use crate::{Web, url::Url};
 
@@ -559,8 +562,16 @@ impl Page {
     }
 
     /// Converts the page to HTML. Pages before the login have no navigation bar.
-    pub(crate) fn html(&self, frame: Option<NavigationBar>) -> Result<String, ServiceError> {
-        let whole = WebConsolePageTemplate { page: self, frame };
+    pub(crate) fn html(
+        &self,
+        frame: Option<NavigationBar>,
+        prefix: Option<&ProxyPathPrefix>,
+    ) -> Result<String, ServiceError> {
+        let whole = WebConsolePageTemplate {
+            page: self,
+            frame,
+            prefix,
+        };
         let html = whole.render();
         Ok(html.map_err(|error| Fault::new("writing a page", error))?)
     }
@@ -622,9 +633,19 @@ pub(crate) struct NavigationBar {
 struct WebConsolePageTemplate<'a> {
     page: &'a Page,
     frame: Option<NavigationBar>,
+    prefix: Option<&'a ProxyPathPrefix>,
 }
 
 impl WebConsolePageTemplate<'_> {
+    /// Returns a URL as the browser must request it. Every URL in the templates passes through here.
+    fn url(&self, url: impl Display) -> String {
+        let url = url.to_string();
+        match self.prefix {
+            Some(prefix) => prefix.add_to_url(&url),
+            None => url,
+        }
+    }
+
     /// Width and height of the charts on a web console page.
     fn chart_size(&self) -> String {
         chart::size()
@@ -664,6 +685,23 @@ mod tests {
     }
 
     #[test]
+    fn every_url_in_the_templates_gets_the_prefix() {
+        let templates = concat!(
+            include_str!("../../templates/console.html"),
+            include_str!("../../templates/form.html")
+        );
+        for attribute in [" href=\"", " action=\"", " src=\"", "; url="] {
+            assert!(templates.contains(attribute), "{attribute}");
+            for value in templates.split(attribute).skip(1) {
+                assert!(
+                    value.starts_with("{{ self.url(") || value.starts_with('#'),
+                    "{value:.40}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn values_of_the_directory_are_escaped() {
         let hostile = "<script>alert(1)</script>\" onfocus=\"x";
         let field = |input| HtmlFormField {
@@ -698,7 +736,7 @@ mod tests {
             });
         let page = Page::new(hostile).section(section).link(hostile, hostile);
         let page = page.error(StatusCode::NOT_FOUND, hostile);
-        let html = page.html(None).expect("a page");
+        let html = page.html(None, None).expect("a page");
         assert!(html.contains("alert(1)"));
         assert!(
             !html.contains("<script>") && !html.contains("\" onfocus"),

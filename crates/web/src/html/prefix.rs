@@ -1,13 +1,10 @@
 //! The web console below a path of a reverse proxy, such as `https://example.org/id/console`.
 //!
 //! The proxy removes the path from each request, and names it in `X-Forwarded-Prefix`. Pages are made with paths from the
-//! root, and get the prefix as the last step. The header affects only the response to its own request, so any client may
-//! send it.
+//! root. The template and redirects add the prefix. The header affects only the response to its own request, so any client
+//! may send it.
 
-use axum::{
-    body::{Body, to_bytes},
-    response::Response,
-};
+use axum::response::Response;
 use http::{HeaderMap, HeaderValue, header};
 
 const BYTES_MAX: usize = 128;
@@ -26,34 +23,24 @@ impl ProxyPathPrefix {
         is_plain_path(path).then(|| Self(path.to_owned()))
     }
 
-    /// Adds the prefix to the addresses in a page. Users' text cannot look like an attribute, because its quotes are
-    /// escaped.
-    pub(crate) fn add_to_page(&self, html: String) -> String {
-        let attributes = [" href=\"", " action=\"", " src=\"", " content=\"0; url="].into_iter();
-        attributes.fold(html, |html, it| {
-            html.replace(&format!("{it}/"), &format!("{it}{}/", self.0))
-        })
+    /// Adds the prefix to a path from the root. Other URLs stay as they are.
+    pub(crate) fn add_to_url(&self, url: &str) -> String {
+        if url.starts_with('/') {
+            format!("{}{url}", self.0)
+        } else {
+            url.to_owned()
+        }
     }
 
-    /// Adds the prefix to a page or a redirect.
-    pub(crate) async fn add_to_response(&self, response: Response) -> Response {
-        let (mut head, mut body) = response.into_parts();
-        let text = |name| head.headers.get(name).and_then(|it| it.to_str().ok());
-        let is_page = text(header::CONTENT_TYPE).is_some_and(|it| it.starts_with("text/html"));
-        let location = text(header::LOCATION).filter(|it| it.starts_with('/'));
-        if let Some(Ok(location)) =
-            location.map(|it| HeaderValue::try_from(format!("{}{it}", self.0)))
+    /// Adds the prefix to the target of a response that is a redirect.
+    pub(crate) fn add_to_redirect(&self, mut response: Response) -> Response {
+        if let Some(location) = response.headers_mut().get_mut(header::LOCATION)
+            && let Ok(url) = location.to_str()
+            && let Ok(prefixed) = HeaderValue::try_from(self.add_to_url(url))
         {
-            head.headers.insert(header::LOCATION, location);
+            *location = prefixed;
         }
-        if is_page {
-            let html = to_bytes(body, usize::MAX)
-                .await
-                .expect("a page is in memory");
-            body = Body::from(self.add_to_page(String::from_utf8_lossy(&html).into_owned()));
-            head.headers.remove(header::CONTENT_LENGTH);
-        }
-        Response::from_parts(head, body)
+        response
     }
 }
 

@@ -98,7 +98,7 @@ impl BrowserReply {
 /// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
 fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
     let page = page.with_branding(web);
-    let html = match page.html(None) {
+    let html = match page.html(None, None) {
         Ok(html) => html,
         Err(error) => {
             return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response();
