@@ -86,17 +86,17 @@ impl<'a> LoginForms<'a> {
         let mut form = PageForm {
             fields: vec![
                 HtmlFormField {
-                    autocomplete: match passkey {
+                    autocomplete: Some(match passkey {
                         Some(_) => "username webauthn",
                         None => "username",
-                    },
+                    }),
                     is_required: true,
                     has_focus: name.is_empty(),
                     ..HtmlFormField::new("name", "Login name or mail address", name)
                 },
                 HtmlFormField {
                     input: FormInputType::Password,
-                    autocomplete: "current-password",
+                    autocomplete: Some("current-password"),
                     is_required: true,
                     has_focus: !name.is_empty(),
                     ..HtmlFormField::new("password", "Password", "")
@@ -139,8 +139,8 @@ impl<'a> LoginForms<'a> {
         };
         let mut form = PageForm {
             fields: vec![HtmlFormField {
-                help: help.to_owned(),
-                autocomplete: "one-time-code",
+                help: Some(help.to_owned()),
+                autocomplete: Some("one-time-code"),
                 is_required: true,
                 has_focus: prompt.has_totp,
                 ..HtmlFormField::new("code", label, "")

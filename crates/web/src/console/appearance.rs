@@ -67,7 +67,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
                     address, so it should stay.";
         let usual = format!("https://{}", visit.web.console_address);
         fields.push(HtmlFormField {
-            help: help.to_owned(),
+            help: Some(help.to_owned()),
             is_required: true,
             ..HtmlFormField::new(
                 "issuer",
@@ -110,7 +110,7 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
         },
         HtmlFormField {
             input: FormInputType::File,
-            help: "PNG, JPEG, WebP or SVG, up to 64 KiB.".to_owned(),
+            help: Some("PNG, JPEG, WebP or SVG, up to 64 KiB.".to_owned()),
             ..HtmlFormField::new("logo", "New logo", "")
         },
     ];

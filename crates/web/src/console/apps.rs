@@ -168,7 +168,7 @@ impl SsoAppFormField {
             label: self.label.to_owned(),
             help: match self.help {
                 "" => field.help,
-                help => help.to_owned(),
+                help => Some(help.to_owned()),
             },
             input,
             is_required: field.is_required || self.attribute == "redirect_uri",
@@ -247,7 +247,7 @@ fn new_page(visit: &Visit, reading: &Reader, wrong: &FormFieldErrors) -> Page {
         let row = reading.schema().by_usual_name(field.attribute)?;
         let mut input = fields::field(row);
         input.value = visit.form.get(&input.name).to_owned();
-        input.error = wrong.get(&row.number).cloned().unwrap_or_default();
+        input.error = wrong.get(&row.number).cloned();
         Some(field.worded(input))
     };
     let mut all: Vec<_> = FIELDS
@@ -256,8 +256,9 @@ fn new_page(visit: &Visit, reading: &Reader, wrong: &FormFieldErrors) -> Page {
         .filter_map(given)
         .collect();
     all.push(HtmlFormField {
-        help: "Names of groups, one on each line. Without a group, everybody may open it."
-            .to_owned(),
+        help: Some(
+            "Names of groups, one on each line. Without a group, everybody may open it.".to_owned(),
+        ),
         input: FormInputType::Lines,
         ..HtmlFormField::new(
             "groups",

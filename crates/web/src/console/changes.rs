@@ -108,8 +108,8 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
                 let to = match record.done {
                     ObjectChangeKind::Created
                     | ObjectChangeKind::Changed
-                    | ObjectChangeKind::Restored => path(record.kind, record.id),
-                    ObjectChangeKind::Deleted | ObjectChangeKind::Purged => String::new(),
+                    | ObjectChangeKind::Restored => Some(path(record.kind, record.id)),
+                    ObjectChangeKind::Deleted | ObjectChangeKind::Purged => None,
                 };
                 let name = match record.name.as_str() {
                     "" => record.id.to_string(),

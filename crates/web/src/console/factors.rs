@@ -269,14 +269,14 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
         to: Url::AddTotp.into(),
         hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
-            help: "Six digits".to_owned(),
-            autocomplete: "one-time-code",
+            help: Some("Six digits".to_owned()),
+            autocomplete: Some("one-time-code"),
             is_required: true,
             has_focus: refused.is_some(),
             // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
             error: refused
                 .as_ref()
-                .map_or_else(String::new, |it| problem::sentence(&it.to_string())),
+                .map(|it| problem::sentence(&it.to_string())),
             ..HtmlFormField::new("code", "Code", "")
         }],
         submit: "Add the app",
@@ -315,8 +315,8 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         to: Url::AddPasskey.into(),
         hidden: vec![("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
-            help: "Optional. It tells your passkeys apart, for example: Laptop".to_owned(),
-            autocomplete: "off",
+            help: Some("Optional. It tells your passkeys apart, for example: Laptop".to_owned()),
+            autocomplete: Some("off"),
             has_focus: true,
             ..HtmlFormField::new("label", "Name", form.get("label"))
         }],

@@ -12,7 +12,7 @@ use quorid_service::{Reader, ServiceError};
 use crate::html::{
     forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
-    page::{FormInputType, HtmlFormField, SuggestionKind},
+    page::{FormInputType, HtmlFormField, SuggestionKind, non_empty},
     problem::sentence,
 };
 
@@ -121,25 +121,25 @@ pub(super) fn fields(
     let fields = rows.map(|row| {
         let mut field = field(row);
         if let Some(help) = requirement_help(row, object) {
-            field.help = help;
+            field.help = Some(help);
         }
         if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
             field.input = FormInputType::DateTime;
-            field.help = format!("Time zone: {}", zone.name());
+            field.help = Some(format!("Time zone: {}", zone.name()));
         }
         let now = in_form(reading, zone, row, object)?;
         field.value.clone_from(&now);
-        field.was = value_fingerprint(&now);
+        field.was = Some(value_fingerprint(&now));
         let sent = given.and_then(|given| Some((given, changed_value(given.form, row)?)));
         if let Some((given, sent)) = sent {
             if given.is_conflict && sent != now {
-                field.error = match now.as_str() {
+                field.error = Some(match now.as_str() {
                     "" => "It has no value now.".to_owned(),
                     now => format!("Current value: {now}"),
-                };
+                });
             }
             if let Some(wrong) = given.wrong.get(&row.number) {
-                field.error.clone_from(wrong);
+                field.error = Some(wrong.clone());
             }
             field.value = sent;
         }
@@ -185,7 +185,7 @@ pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<Ht
         match last.replace(section) == Some(section) {
             true => field,
             false => HtmlFormField {
-                legend: SECTIONS[section].0,
+                legend: Some(SECTIONS[section].0),
                 ..field
             },
         }
@@ -264,7 +264,7 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         _ => (row.number == DEPARTMENT).then_some(SuggestionKind::Departments),
     };
     HtmlFormField {
-        help: help.to_owned(),
+        help: non_empty(help),
         input,
         suggestions,
         is_required: row.required,

@@ -11,7 +11,7 @@ use quorid_directory::{
     AttributeEdit, ClearTextPassword, DirectoryObject, LoginName, MAIL, ObjectSelector,
     PresentedToken, REAL_NAME, RealName, TokenPurpose,
 };
-use quorid_frontend::links::{NEW_PASSWORD, WELCOME};
+use quorid_frontend::links::WELCOME;
 use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
     Caller, ChangeRequest, DirectoryService, LoginCredentials, NewTokenWithSecret, PasswordChange,
@@ -41,7 +41,7 @@ pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
     let address = account.text(MAIL);
     let may_mail = visit.web.mail.is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
-        help: format!("Mails are sent to {address}."),
+        help: Some(format!("Mails are sent to {address}.")),
         input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
         ..HtmlFormField::new("way", "Delivery", "")
     });
@@ -80,7 +80,7 @@ pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         shown.login_name
     );
     let page = Page {
-        lead,
+        lead: Some(lead),
         ..Page::new("Link for a new password")
     };
     let to = path(named.kind(), shown.token.account);
@@ -256,18 +256,18 @@ fn form_page(
 ) -> Result<Page, ServiceError> {
     let account = &holder.account;
     let named = |name: &str, label: &str, now: &str, autocomplete| HtmlFormField {
-        autocomplete,
+        autocomplete: Some(autocomplete),
         is_required: true,
         ..HtmlFormField::new(name, label, form.find(name).unwrap_or(now))
     };
     let mut fields = Vec::new();
-    let mut username = account.login_name().to_owned();
+    let mut username = Some(account.login_name().to_owned());
     if with_names && holder.renames_itself {
-        username.clear();
+        username = None;
         let help =
             "The name with which you log in. It can have letters, digits, and signs such as . - _";
         fields.push(HtmlFormField {
-            help: help.to_owned(),
+            help: Some(help.to_owned()),
             ..named("login_name", "Login name", "", "username")
         });
     }
@@ -277,7 +277,7 @@ fn form_page(
     fields.push(new_password::field(service, Some(&account.id))?);
     fields.push(HtmlFormField {
         input: FormInputType::Password,
-        autocomplete: "new-password",
+        autocomplete: Some("new-password"),
         password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
         is_required: true,
         ..HtmlFormField::new("again", "The same password again", "")

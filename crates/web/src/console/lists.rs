@@ -163,16 +163,16 @@ fn table(
     for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);
         heading.order = match (is_sorted, query.is_descending) {
-            (false, _) => "",
-            (true, false) => "ascending",
-            (true, true) => "descending",
+            (false, _) => None,
+            (true, false) => Some("ascending"),
+            (true, true) => Some("descending"),
         };
         let sorted = ListQuery {
             sort: Some(*column),
             is_descending: is_sorted && !query.is_descending,
             ..query.clone()
         };
-        heading.sort_to = sorted.url(&[]);
+        heading.sort_to = Some(sorted.url(&[]));
     }
     table.selection = selects.then(|| selection::form(query));
     Ok(table)

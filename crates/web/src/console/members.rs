@@ -174,7 +174,7 @@ fn question(
         to: url.into(),
         fields: vec![HtmlFormField {
             input: FormInputType::Password,
-            autocomplete: "current-password",
+            autocomplete: Some("current-password"),
             is_required: true,
             ..HtmlFormField::new("password", "Your password", "")
         }],
@@ -195,14 +195,14 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
     let mut name_field = HtmlFormField {
-        help: "Lower-case letters, digits and hyphens, for example s4.".to_owned(),
+        help: Some("Lower-case letters, digits and hyphens, for example s4.".to_owned()),
         is_required: true,
         ..HtmlFormField::new("name", "Name of the new server", name)
     };
     let mut lost_field = HtmlFormField {
         help:
-            "Name of a lost server, or of one that will be removed. Leave it empty to add a server."
-                .to_owned(),
+            Some("Name of a lost server, or of one that will be removed. Leave it empty to add a server."
+                .to_owned()),
         ..HtmlFormField::new("replace", "Replaces the server", lost)
     };
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
@@ -212,14 +212,14 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     if is_form {
         let cluster = visit.service().cluster().watch().borrow().clone();
         if let Err(bad) = check_name(name) {
-            name_field.error = problem::sentence(&bad.to_string());
+            name_field.error = Some(problem::sentence(&bad.to_string()));
         } else if cluster.named(name).is_some() && name != lost {
-            name_field.error = format!("The cluster has a server named {name} already.");
+            name_field.error = Some(format!("The cluster has a server named {name} already."));
         }
         if !lost.is_empty() && cluster.named(lost).is_none() {
-            lost_field.error = "No server of the cluster has that name.".to_owned();
+            lost_field.error = Some("No server of the cluster has that name.".to_owned());
         }
-        if name_field.error.is_empty() && lost_field.error.is_empty() {
+        if name_field.error.is_none() && lost_field.error.is_none() {
             let mut command = format!("quorid cluster invite {name}");
             match (lost, votes) {
                 ("", "no") => command += " --learner",

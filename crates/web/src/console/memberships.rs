@@ -16,7 +16,7 @@ use super::{
 use crate::{
     html::page::{
         ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-        SuggestionKind, UnfinishedSearchNotice,
+        SuggestionKind, UnfinishedSearchNotice, non_empty,
     },
     url::{Object, Url, below_console},
 };
@@ -99,7 +99,7 @@ fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageFo
     PageForm {
         to,
         fields: vec![HtmlFormField {
-            help: help.to_owned(),
+            help: non_empty(help),
             is_required: true,
             suggestions: Some(kind),
             ..HtmlFormField::new("add", label, "")

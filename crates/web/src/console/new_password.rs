@@ -31,12 +31,12 @@ pub(super) fn field(
 ) -> Result<HtmlFormField, ServiceError> {
     let length_min = length_min(service, account)?;
     Ok(HtmlFormField {
-        help: format!(
+        help: Some(format!(
             "At least {length_min} characters of any kind, for example four words, without the login name."
-        ),
+        )),
         password_length_min: Some(length_min),
         input: FormInputType::NewPassword,
-        autocomplete: NAME,
+        autocomplete: Some(NAME),
         is_required: true,
         ..HtmlFormField::new(NAME, "New password", "")
     })

@@ -115,11 +115,11 @@ pub(super) async fn page(
         page = page.link("App", apps::path(&object.id));
     }
     page.lead = match AccountState::of(&reading, &object) {
-        None | Some(AccountState::Active) => String::new(),
+        None | Some(AccountState::Active) => None,
         // Services log in by tokens.
-        Some(AccountState::WithoutPassword) if object.kind == ObjectKind::Service => String::new(),
-        Some(AccountState::WithoutPassword) => "This account has no password.".to_owned(),
-        Some(state) => format!("This account is {}.", state.label()),
+        Some(AccountState::WithoutPassword) if object.kind == ObjectKind::Service => None,
+        Some(AccountState::WithoutPassword) => Some("This account has no password.".to_owned()),
+        Some(state) => Some(format!("This account is {}.", state.label())),
     };
     if object.kind == ObjectKind::Group {
         page.sections
@@ -156,7 +156,7 @@ pub(super) async fn page(
     if object.kind.is_account() && allowed.password {
         page = page.section(PageSection::new("New password").form(PageForm {
             to: Url::SetPassword(object.id).into(),
-            username: object.login_name().to_owned(),
+            username: Some(object.login_name().to_owned()),
             fields: vec![new_password::field(visit.service(), Some(&object.id))?],
             submit: "Set password",
             ..PageForm::default()
@@ -357,13 +357,13 @@ async fn new_page(
         .map(|row| {
             let mut field = fields::field(row);
             field.value = visit.form.get(&field.name).to_owned();
-            field.error = wrong.get(&row.number).cloned().unwrap_or_default();
+            field.error = wrong.get(&row.number).cloned();
             // A real name is required for people, but not for service accounts, which this web console form can also
             // create.
             field.is_required &= row.kinds.contains(&ObjectKind::Service) || is_group;
             if row.number == LOGIN_NAME {
-                field.autocomplete = "username";
-                field.legend = "Name";
+                field.autocomplete = Some("username");
+                field.legend = Some("Name");
             }
             field
         })
@@ -374,7 +374,7 @@ async fn new_page(
     };
     if is_group {
         fields.push(HtmlFormField {
-            help: "Optional. Names of accounts and groups, one on each line.".to_owned(),
+            help: Some("Optional. Names of accounts and groups, one on each line.".to_owned()),
             input: FormInputType::Lines,
             suggestions: Some(SuggestionKind::Members),
             ..HtmlFormField::new("members", "Members", visit.form.get("members"))
@@ -382,18 +382,20 @@ async fn new_page(
     } else {
         let kinds = vec![("person", "a person"), ("service", "a service")];
         fields.push(HtmlFormField {
-            legend: "Login",
+            legend: Some("Login"),
             input: FormInputType::choice(kinds),
             ..HtmlFormField::new("kind", "For", visit.form.get("kind"))
         });
         fields.push(HtmlFormField {
-            help: "Optional. Without a password, nobody can log in to this account.".to_owned(),
+            help: Some(
+                "Optional. Without a password, nobody can log in to this account.".to_owned(),
+            ),
             is_required: false,
             ..new_password::field(visit.service(), None)?
         });
         fields.push(HtmlFormField {
-            legend: "Memberships",
-            help: "Optional. One name on each line.".to_owned(),
+            legend: Some("Memberships"),
+            help: Some("Optional. One name on each line.".to_owned()),
             input: FormInputType::Lines,
             suggestions: Some(SuggestionKind::Groups),
             ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))

@@ -33,11 +33,11 @@ pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
 pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     let form = PageForm {
         to: Url::OwnPassword.into(),
-        username: visit.visitor.account.login_name().to_owned(),
+        username: Some(visit.visitor.account.login_name().to_owned()),
         fields: vec![
             HtmlFormField {
                 input: FormInputType::Password,
-                autocomplete: "current-password",
+                autocomplete: Some("current-password"),
                 is_required: true,
                 ..HtmlFormField::new("password", "Current password", "")
             },

@@ -7,7 +7,9 @@ use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 use super::{Reply, visit::Visit};
 use crate::{
     html::{
-        page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, time},
+        page::{
+            AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, non_empty, time,
+        },
         scopes,
     },
     url::Url,
@@ -64,7 +66,7 @@ fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
     lines.retain(|line| !line.is_empty());
     vec![
         HtmlTableCell {
-            to: app.address.clone(),
+            to: non_empty(&app.address),
             ..HtmlTableCell::lines(lines)
         },
         HtmlTableCell::lines(may_read.collect()),

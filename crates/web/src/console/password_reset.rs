@@ -33,7 +33,7 @@ pub(super) fn answer(
             to: Url::Forgotten.into(),
             hidden: vec![("next", next.to_owned())],
             fields: vec![HtmlFormField {
-                autocomplete: "username",
+                autocomplete: Some("username"),
                 is_required: true,
                 ..HtmlFormField::new("name", "Login name or mail address", "")
             }],

@@ -2,11 +2,11 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    ObjectKind, ObjectSelector, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSelector,
+    ObjectSelector, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSelector,
 };
 use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
 
-use super::{Reply, objects::path, visit::Visit};
+use super::{Reply, visit::Visit};
 use crate::{
     html::{
         page::{
@@ -131,7 +131,7 @@ fn form(visit: &Visit, to: &str) -> PageForm {
         to: to.to_owned(),
         fields: vec![
             HtmlFormField {
-                help: "For example the machine that uses the token. Optional.".to_owned(),
+                help: Some("For example the machine that uses the token. Optional.".to_owned()),
                 ..HtmlFormField::new("label", "Purpose", given("label"))
             },
             HtmlFormField {
@@ -152,9 +152,9 @@ fn form(visit: &Visit, to: &str) -> PageForm {
 /// Creates the form field in which the visitor enters their own password again.
 pub(super) fn own_password() -> HtmlFormField {
     HtmlFormField {
-        help: "Protects your account if somebody else uses your browser.".to_owned(),
+        help: Some("Protects your account if somebody else uses your browser.".to_owned()),
         input: FormInputType::Password,
-        autocomplete: "current-password",
+        autocomplete: Some("current-password"),
         is_required: true,
         ..HtmlFormField::new("password", "Your own password", "")
     }
@@ -190,7 +190,9 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                     token.expires.map_or("when it is revoked".to_owned(), time),
                 );
             let page = Page {
-                lead: "Copy it now: it is shown only once, and no server stores it.".to_owned(),
+                lead: Some(
+                    "Copy it now: it is shown only once, and no server stores it.".to_owned(),
+                ),
                 ..Page::new("New token")
             };
             let page = page.section(section).link("Back to the tokens", to(named));

@@ -21,7 +21,7 @@ use crate::{Web, url::Url};
 pub(crate) struct Page {
     pub(crate) title: String,
     /// Sentence below the title of a web console page.
-    pub(crate) lead: String,
+    pub(crate) lead: Option<String>,
     /// Message on a web console page about the result of an action, or about an error.
     pub(crate) notice: Option<WebPageNotice>,
     pub(crate) sections: Vec<PageSection>,
@@ -31,8 +31,8 @@ pub(crate) struct Page {
     pub(crate) is_live: bool,
     /// Revision of the directory that a live page shows, if the page depends on nothing else.
     pub(crate) revision: Option<Revision>,
-    /// URL to which the page redirects the browser automatically. Empty for no redirect.
-    pub(crate) next: String,
+    /// URL to which the page redirects the browser automatically. `None` for no redirect.
+    pub(crate) next: Option<String>,
     /// Organisation whose name, logo and colour the page shows.
     pub(crate) brand: WebPageBranding,
     pub(crate) status: StatusCode,
@@ -41,8 +41,8 @@ pub(crate) struct Page {
 /// Branding of the login pages: the organisation's name, logo and colour.
 #[derive(Debug, Default)]
 pub(crate) struct WebPageBranding {
-    /// Name of the organisation in the page header. If it is empty, "Quorid" is shown.
-    pub(crate) name: String,
+    /// Name of the organisation in the page header. Without one, "Quorid" is shown.
+    pub(crate) name: Option<String>,
     pub(crate) has_logo: bool,
     pub(crate) has_color: bool,
     /// Checksum of the logo and the colour. It is part of their URLs, so that browsers do not keep old ones.
@@ -59,8 +59,8 @@ pub(crate) struct WebPageNotice {
 /// Section of a web console page, with an optional heading.
 #[derive(Debug, Default)]
 pub(crate) struct PageSection {
-    pub(crate) title: String,
-    pub(crate) lead: String,
+    pub(crate) title: Option<String>,
+    pub(crate) lead: Option<String>,
     /// Short texts that the page section shows as a list.
     pub(crate) items: Vec<String>,
     pub(crate) facts: Vec<LabeledWebPageValue>,
@@ -137,10 +137,10 @@ pub(crate) struct HtmlTable {
 #[derive(Debug, Default)]
 pub(crate) struct HtmlTableHeading {
     pub(crate) name: &'static str,
-    /// URL of the page with the rows sorted by this column. Empty if they cannot be.
-    pub(crate) sort_to: String,
-    /// `ascending` or `descending` if the rows are sorted by this column, otherwise empty.
-    pub(crate) order: &'static str,
+    /// URL of the page with the rows sorted by this column. `None` if they cannot be.
+    pub(crate) sort_to: Option<String>,
+    /// `ascending` or `descending` if the rows are sorted by this column.
+    pub(crate) order: Option<&'static str>,
 }
 
 /// Notice that a table is the result of a search which has not examined the whole directory.
@@ -156,8 +156,8 @@ pub(crate) struct UnfinishedSearchNotice {
 pub(crate) struct HtmlTableCell {
     pub(crate) column: &'static str,
     pub(crate) lines: Vec<String>,
-    /// URL to which the text of the table cell links. Empty if the text is no link.
-    pub(crate) to: String,
+    /// URL to which the text of the table cell links. `None` if the text is no link.
+    pub(crate) to: Option<String>,
     /// Button in the table cell, for an action on the object of its row.
     pub(crate) button: Option<ButtonForm>,
     /// Id and name of the row's object, if the cell has the box that selects it.
@@ -177,15 +177,15 @@ pub(crate) struct ButtonForm {
 /// HTML form on a page of the web console.
 #[derive(Debug, Default)]
 pub(crate) struct PageForm {
-    /// Id of the form's element, by which inputs outside of it belong to it. Empty if there are none.
-    pub(crate) id: &'static str,
+    /// Id of the form's element, by which inputs outside of it belong to it. `None` if there are none.
+    pub(crate) id: Option<&'static str>,
     pub(crate) to: String,
     /// Whether the browser sends the form by GET, so that the entered values are part of the URL.
     pub(crate) is_search: bool,
     pub(crate) hidden: Vec<(&'static str, String)>,
-    /// Login name of the account whose password the form sets, under which password managers store the password. Empty
+    /// Login name of the account whose password the form sets, under which password managers store the password. `None`
     /// if the form sets none, or has a field for the login name.
-    pub(crate) username: String,
+    pub(crate) username: Option<String>,
     pub(crate) fields: Vec<HtmlFormField>,
     pub(crate) submit: &'static str,
     /// Whether the form has a destructive action, such as deleting an account. Its button is red then.
@@ -226,20 +226,20 @@ pub(crate) struct HtmlFormField {
     pub(crate) name: String,
     pub(crate) label: String,
     pub(crate) value: String,
-    pub(crate) help: String,
-    pub(crate) error: String,
+    pub(crate) help: Option<String>,
+    pub(crate) error: Option<String>,
     pub(crate) input: FormInputType,
-    pub(crate) autocomplete: &'static str,
+    pub(crate) autocomplete: Option<&'static str>,
     pub(crate) is_required: bool,
     /// Minimum length of the new password that the field takes, in characters. `None` for other fields.
     pub(crate) password_length_min: Option<usize>,
     /// Whether the visitor can type into the field at once after the page has loaded.
     pub(crate) has_focus: bool,
-    /// Fingerprint of the form field's original value, with which the server detects an unchanged field. Empty if the
+    /// Fingerprint of the form field's original value, with which the server detects an unchanged field. `None` if the
     /// server need not detect that.
-    pub(crate) was: String,
-    /// Heading of the group of fields that begins with this one. Empty if the field continues a group.
-    pub(crate) legend: &'static str,
+    pub(crate) was: Option<String>,
+    /// Heading of the group of fields that begins with this one. `None` if the field continues a group.
+    pub(crate) legend: Option<&'static str>,
     /// Values that the page's script suggests while the visitor types.
     pub(crate) suggestions: Option<SuggestionKind>,
 }
@@ -305,8 +305,8 @@ impl FormInputType {
 
 impl PageForm {
     /// The fields in groups, each with its heading. The first group may have none.
-    fn groups(&self) -> Vec<(&'static str, &[HtmlFormField])> {
-        let groups = self.fields.chunk_by(|_, next| next.legend.is_empty());
+    fn groups(&self) -> Vec<(Option<&'static str>, &[HtmlFormField])> {
+        let groups = self.fields.chunk_by(|_, next| next.legend.is_none());
         groups.map(|fields| (fields[0].legend, fields)).collect()
     }
 
@@ -326,22 +326,23 @@ impl HtmlFormField {
         }
     }
 
-    /// Value of the HTML attribute `type` for the form field's `input` element. Empty if the field is another element.
-    fn kind(&self) -> &'static str {
+    /// Value of the HTML attribute `type` for the form field's `input` element. `None` if the field is another element.
+    fn kind(&self) -> Option<&'static str> {
         match self.input {
-            FormInputType::Line => "text",
-            FormInputType::Password | FormInputType::NewPassword => "password",
-            FormInputType::File => "file",
-            FormInputType::DateTime => "datetime-local",
-            FormInputType::Color => "color",
-            FormInputType::Checkbox { .. } => "checkbox",
-            FormInputType::Lines | FormInputType::Choice(_) => "",
+            FormInputType::Line => Some("text"),
+            FormInputType::Password | FormInputType::NewPassword => Some("password"),
+            FormInputType::File => Some("file"),
+            FormInputType::DateTime => Some("datetime-local"),
+            FormInputType::Color => Some("color"),
+            FormInputType::Checkbox { .. } => Some("checkbox"),
+            FormInputType::Lines | FormInputType::Choice(_) => None,
         }
     }
 
     /// Whether the field is for a login name or a code, whose letters a phone must not change.
     fn is_verbatim(&self) -> bool {
-        self.autocomplete.starts_with("username") || self.autocomplete == "one-time-code"
+        self.autocomplete
+            .is_some_and(|it| it.starts_with("username") || it == "one-time-code")
     }
 
     fn is_checked(&self) -> bool {
@@ -372,8 +373,8 @@ impl HtmlFormField {
 
     /// Ids of the HTML elements that describe the form field, for the attribute `aria-describedby`.
     fn described_by(&self) -> String {
-        let help = (!self.help.is_empty()).then(|| format!("{}-help", self.name));
-        let error = (!self.error.is_empty()).then(|| format!("{}-error", self.name));
+        let help = self.help.as_ref().map(|_| format!("{}-help", self.name));
+        let error = self.error.as_ref().map(|_| format!("{}-error", self.name));
         let all: Vec<_> = help.into_iter().chain(error).collect();
         all.join(" ")
     }
@@ -398,7 +399,7 @@ impl HtmlTableCell {
 
     pub(crate) fn link(text: impl Into<String>, to: String) -> Self {
         Self {
-            to,
+            to: Some(to),
             ..Self::text(text)
         }
     }
@@ -437,14 +438,14 @@ impl HtmlTable {
     }
 
     fn is_sortable(&self) -> bool {
-        self.head.iter().any(|it| !it.sort_to.is_empty())
+        self.head.iter().any(|it| it.sort_to.is_some())
     }
 }
 
 impl PageSection {
     pub(crate) fn new(title: &str) -> Self {
         Self {
-            title: title.to_owned(),
+            title: non_empty(title),
             ..Self::default()
         }
     }
@@ -469,7 +470,7 @@ impl PageSection {
     }
 
     pub(crate) fn lead(mut self, lead: impl Into<String>) -> Self {
-        self.lead = lead.into();
+        self.lead = non_empty(lead);
         self
     }
 
@@ -513,7 +514,7 @@ impl Page {
     }
 
     pub(crate) fn lead(mut self, lead: impl Into<String>) -> Self {
-        self.lead = lead.into();
+        self.lead = non_empty(lead);
         self
     }
 
@@ -522,7 +523,7 @@ impl Page {
     pub(crate) fn with_branding(mut self, web: &Web) -> Self {
         if let Ok(SsoAvailability::Ready(sso)) = web.service.sso().availability() {
             self.brand = WebPageBranding {
-                name: sso.appearance.name.clone(),
+                name: non_empty(&sso.appearance.name),
                 has_logo: !sso.appearance.logo.is_empty(),
                 has_color: !sso.appearance.color.is_empty(),
                 version: crc32fast::hash(&sso.appearance.logo)
@@ -580,9 +581,14 @@ impl Page {
 /// Creates a page that forwards the browser to `address` automatically.
 pub(crate) fn moving(address: String) -> Page {
     Page {
-        next: address.clone(),
+        next: Some(address.clone()),
         ..Page::new("One moment").link("Continue", address)
     }
+}
+
+/// Returns a text unless it is empty.
+pub(crate) fn non_empty(text: impl Into<String>) -> Option<String> {
+    Some(text.into()).filter(|text| !text.is_empty())
 }
 
 /// Formats a duration for web console pages in the largest unit that fits, such as `90 minutes` or `12 hours`.
@@ -653,15 +659,12 @@ impl WebConsolePageTemplate<'_> {
 
     /// Name in the page header: that of the organisation, or "Quorid".
     fn brand(&self) -> &str {
-        match self.page.brand.name.as_str() {
-            "" => "Quorid",
-            name => name,
-        }
+        self.page.brand.name.as_deref().unwrap_or("Quorid")
     }
 
-    /// CSRF token of the web console session. Empty before the login.
-    fn seal(&self) -> &str {
-        self.frame.as_ref().map_or("", |frame| &frame.seal)
+    /// CSRF token of the web console session. `None` before the login.
+    fn seal(&self) -> Option<&str> {
+        self.frame.as_ref().map(|frame| frame.seal.as_str())
     }
 }
 
@@ -705,8 +708,8 @@ mod tests {
     fn values_of_the_directory_are_escaped() {
         let hostile = "<script>alert(1)</script>\" onfocus=\"x";
         let field = |input| HtmlFormField {
-            help: hostile.to_owned(),
-            error: hostile.to_owned(),
+            help: Some(hostile.to_owned()),
+            error: Some(hostile.to_owned()),
             input,
             ..HtmlFormField::new("a", hostile, hostile)
         };

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{LoginRequirement, OauthAppGrant};
 use quorid_oidc::{
-    DEVICE_PAGE_PATH, DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
+    DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
     device_authorization_response,
 };
 use quorid_service::{ServiceError, Sso};
@@ -124,7 +124,7 @@ fn question(typed: &str) -> Page {
         to: Url::Device.into(),
         fields: vec![HtmlFormField {
             is_required: true,
-            autocomplete: "off",
+            autocomplete: Some("off"),
             ..HtmlFormField::new("user_code", "Code", typed)
         }],
         submit: "Continue",

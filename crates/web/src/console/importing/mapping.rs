@@ -9,7 +9,7 @@ use quorid_formats::{
 use crate::{
     html::{
         forms::FormValues,
-        page::{FormInputType, HtmlFormField, PageForm, shortened},
+        page::{FormInputType, HtmlFormField, PageForm, non_empty, shortened},
     },
     url::Url,
 };
@@ -133,7 +133,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         let names = names.map(|it| (it.name(), it.name()));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
-            help: help(column),
+            help: non_empty(help(column)),
             is_required: automatic.is_none(),
             ..HtmlFormField::new(
                 &field_name(index),

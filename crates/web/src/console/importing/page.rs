@@ -10,6 +10,7 @@ use crate::{
     console::visit::Visit,
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+        non_empty,
     },
     url::Url,
 };
@@ -36,7 +37,7 @@ fn form() -> PageSection {
                 new groups, use `quorid import`.";
     let lines = |name, label, help: &str| HtmlFormField {
         input: FormInputType::Lines,
-        help: help.to_owned(),
+        help: non_empty(help),
         ..HtmlFormField::new(name, label, "")
     };
     PageSection::default().lead(lead).form(PageForm {
@@ -48,7 +49,9 @@ fn form() -> PageSection {
                 ..HtmlFormField::new("file", "File", "")
             },
             HtmlFormField {
-                legend: "Optional: for CSV, the next page asks if it does not recognise a column",
+                legend: Some(
+                    "Optional: for CSV, the next page asks if it does not recognise a column",
+                ),
                 ..lines(
                     "map",
                     "Columns with other names",

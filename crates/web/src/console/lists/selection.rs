@@ -66,7 +66,7 @@ pub(super) fn form(query: &ListQuery) -> PageForm {
         .map(SelectionAction::words)
         .map(|(value, label, _)| (value, label));
     PageForm {
-        id: "selection",
+        id: Some("selection"),
         to: Url::Selection.into(),
         hidden: vec![("list", query.encode(&[]))],
         fields: vec![
