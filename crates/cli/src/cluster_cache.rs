@@ -10,8 +10,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use data_encoding::HEXLOWER;
 use quorid_api::Endpoint;
-use quorid_runtime::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -108,7 +108,7 @@ fn key(servers: &[String], ca: &[u8]) -> String {
     hash.update(sorted.join(","));
     hash.update([0]);
     hash.update(ca);
-    hex::encode(&hash.finalize()[..16])
+    HEXLOWER.encode(&hash.finalize()[..16])
 }
 
 fn read(path: &Path) -> io::Result<CacheEntry> {

@@ -16,10 +16,10 @@ use base64::{
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
 use base64ct::{Base64ShaCrypt, Encoding as _};
+use data_encoding::HEXLOWER;
 use hmac::{Hmac, Mac as _};
 use pbkdf2::pbkdf2_hmac;
 use quorid_directory::StoredHash;
-use quorid_runtime::hex;
 use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
 use sha1::Sha1;
 use sha2::{Sha256, Sha384, Sha512};
@@ -206,7 +206,9 @@ impl BcryptKeyDerivation {
                 let mac = mac.expect("HMAC accepts any key").chain_update(password);
                 ANY_BASE64.encode(mac.finalize().into_bytes()).into_bytes()
             }
-            Self::Django => hex::encode(&digest::<Sha256>([password, &[]])).into_bytes(),
+            Self::Django => HEXLOWER
+                .encode(&digest::<Sha256>([password, &[]]))
+                .into_bytes(),
         }
     }
 }

@@ -7,7 +7,6 @@ pub mod access;
 pub mod atomic_file;
 pub mod audit;
 pub mod build;
-pub mod hex;
 pub mod http_client;
 pub mod revoked;
 pub mod seams;

@@ -1,10 +1,10 @@
 //! Finds the account that a person names on a login page, by login name or mail address.
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
     AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectSelector,
     ObjectView as _, UniqueValueKey, aliases,
 };
-use quorid_runtime::hex;
 use quorid_state::ReadView;
 use sha2::{Digest as _, Sha256};
 
@@ -66,7 +66,7 @@ fn fold(typed: &str) -> String {
 /// and counted like all others; a quick refusal would reveal that the address is unknown.
 fn stand_in(address: &str) -> Option<LoginName> {
     let digest = Sha256::digest(address.to_ascii_lowercase());
-    LoginName::from_stored(format!("mail:{}", hex::encode(&digest[..8]))).ok()
+    LoginName::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
 }
 
 /// Finds an account by its login name, or else by its mail address. Other spellings of either count only if the exact

@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
     AccountToken, AttributeNumber, ChangeRecord, DirectoryHistoryReader as _, DirectoryObject,
     DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord, HolderName,
@@ -12,7 +13,6 @@ use quorid_directory::{
     ObjectSelector, ObjectView as _, Rejection, Revision, Schema, SearchKey, Time, TokenId,
     Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
 };
-use quorid_runtime::hex;
 use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
 
 use super::{
@@ -424,7 +424,7 @@ impl ReadView {
 
     /// SHA-256 digest of the directory's state, in hexadecimal.
     pub fn digest_text(&self) -> Result<String, Fault> {
-        Ok(hex::encode(&self.digest()?))
+        Ok(HEXLOWER.encode(&self.digest()?))
     }
 
     /// Checks that the tables of the directory's state are consistent with each other. Reads the

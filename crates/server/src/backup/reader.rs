@@ -5,11 +5,11 @@ use std::io::{self, BufRead as _, BufReader, Read};
 
 use age::{DecryptError, Decryptor};
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, backup_part::Part};
 use quorid_directory::FeatureLevel;
 use quorid_grpc::backup::chunk_of;
-use quorid_runtime::hex;
 use quorid_state::DirectoryStore;
 use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 use zstd::Decoder;
@@ -308,6 +308,6 @@ pub fn check(
         head: reader.head,
         totals,
         bytes: found.bytes,
-        digest: hex::encode(&found.digest),
+        digest: HEXLOWER.encode(&found.digest),
     })
 }

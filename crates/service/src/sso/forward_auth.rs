@@ -3,9 +3,9 @@
 //! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a cookie has the encrypted
 //! id of the grant.
 
+use data_encoding::HEXLOWER;
 use quorid_directory::TokenId;
 use quorid_oidc::STATE_BYTES_MAX;
-use quorid_runtime::hex;
 use serde::{Deserialize, Serialize};
 
 use super::{ActiveGrant, Issuer, Redeemed, Sso, SsoApp};
@@ -84,7 +84,7 @@ impl ForwardAuth<'_> {
     pub fn nonce(self, browser: &str, state: &str) -> String {
         let login = format!("{browser}{state}");
         let secret = &self.issuer.secret;
-        hex::encode(&secret.derive("forward authentication nonce", login.as_bytes())[..16])
+        HEXLOWER.encode(&secret.derive("forward authentication nonce", login.as_bytes())[..16])
     }
 
     /// Returns the value of the cookie for a new grant.

@@ -1,10 +1,10 @@
 //! Notices that tell apps of the end of a session (OpenID Connect Back-Channel Logout).
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
     LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LogoutNotice, ObjectId, ObjectView as _, Operation, TokenId,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
-use quorid_runtime::hex;
 
 use super::{Sso, SsoAvailability, apps::signing_algorithm};
 use crate::ServiceError;
@@ -58,7 +58,7 @@ impl Sso<'_> {
             &client_id,
             &notice.account.to_string(),
             &notice.session.to_string(),
-            &hex::encode(&random),
+            &HEXLOWER.encode(&random),
             self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();

@@ -1,11 +1,11 @@
 //! Signs and verifies access tokens and ID tokens.
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{LoginMethod, SecondFactorKind};
 use quorid_oidc::{
     ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
     OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient,
 };
-use quorid_runtime::hex;
 
 use super::{ActiveGrant, Issuer, Sso, SsoApp};
 
@@ -38,7 +38,7 @@ impl Sso<'_> {
         } = redeemed;
         let service = self.service;
         let now_ms = service.clock.now().0;
-        let random_id = || hex::encode(&service.random_bytes::<16>());
+        let random_id = || HEXLOWER.encode(&service.random_bytes::<16>());
         let access = OauthAccessTokenClaims {
             client_id: app.registration.client_id.clone(),
             account_id: active.user.sub.clone(),

@@ -1,4 +1,6 @@
 //! Parser for HTML forms with a file (`multipart/form-data`, RFC 7578).
+//!
+//! `multer` would add five crates and save no lines: it drops file names that are not UTF-8.
 
 /// Field of an HTML form that was sent as `multipart/form-data`.
 #[derive(Debug, PartialEq, Eq)]

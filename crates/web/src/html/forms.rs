@@ -1,7 +1,7 @@
 //! Forms that browsers send, and their protection against cross-site request forgery (CSRF).
 
+use data_encoding::HEXLOWER;
 use http::{HeaderMap, Uri, header};
-use quorid_runtime::hex;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
@@ -49,7 +49,7 @@ impl FormValues {
 /// differ.
 pub(crate) fn fingerprint(purpose: &[u8], text: &str) -> String {
     let digest = Sha256::new_with_prefix(purpose).chain_update(text);
-    hex::encode(&digest.finalize()[..16])
+    HEXLOWER.encode(&digest.finalize()[..16])
 }
 
 /// Returns the CSRF token that each form of a session contains.

@@ -7,9 +7,9 @@
 mod target;
 
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
+use data_encoding::HEXLOWER;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorid_oidc::AUTHORIZE_PATH;
-use quorid_runtime::hex;
 use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use self::target::Target;
@@ -118,7 +118,7 @@ fn begin(request: &SsoHttpRequest, app: &SsoApp, callback: &str, target: &Target
     }
     // A new secret would end the logins of other tabs.
     let browser = browser_secret(&request.headers).map_or_else(
-        || hex::encode(&request.service().random_bytes::<SECRET_BYTES>()),
+        || HEXLOWER.encode(&request.service().random_bytes::<SECRET_BYTES>()),
         str::to_owned,
     );
     let forward_auth = request.forward_auth();
