@@ -2,9 +2,6 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
-// The future of a request contains the futures of all layers below, so its type is deeply nested.
-#![recursion_limit = "256"]
-
 pub mod backup;
 pub mod check;
 pub mod config;

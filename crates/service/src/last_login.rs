@@ -32,7 +32,7 @@ impl DirectoryService {
             let command =
                 self.command(&caller.address, Principal::Unauthenticated, None, operation);
             // The future is boxed, because it rarely runs but would enlarge that of every authenticated request.
-            if Box::pin(timeout(STORED_WITHIN, self.node.propose_anywhere(command)))
+            if timeout(STORED_WITHIN, self.node.propose_anywhere(command))
                 .await
                 .is_err()
             {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorid_directory::{DirectoryObject, ObjectId, ObjectView as _, Operation, Principal, Time};
 use quorid_node::{IfNotLeader, PasswordAttemptAtFollower, RaftNode, ServerUnavailable};
-use quorid_runtime::audit::AuditedRequestOutcome;
+use quorid_runtime::{audit::AuditedRequestOutcome, seams::BoxFuture};
 use tracing::info;
 
 use super::{
@@ -20,14 +20,16 @@ use super::{
 impl DirectoryService {
     /// Checks a password, unless the client must wait after earlier wrong passwords. Returns true
     /// if the password is correct. Writes the result to the audit log.
-    pub(super) async fn verify_password(
-        &self,
-        attempt: LoginAttempt<'_>,
-    ) -> Result<bool, ServiceError> {
-        let line = self.login_line(&attempt);
-        let fits = self.verify_unaudited(attempt).await?;
-        self.login_noted(line, fits);
-        Ok(fits)
+    pub(super) fn verify_password<'a>(
+        &'a self,
+        attempt: LoginAttempt<'a>,
+    ) -> BoxFuture<'a, Result<bool, ServiceError>> {
+        Box::pin(async move {
+            let line = self.login_line(&attempt);
+            let fits = self.verify_unaudited(attempt).await?;
+            self.login_noted(line, fits);
+            Ok(fits)
+        })
     }
 
     async fn verify_unaudited(&self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {

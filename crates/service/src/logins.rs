@@ -21,7 +21,10 @@ use quorid_directory::{
     ClearTextPassword, ClientAddress, LoginName, ObjectId, ObjectSelector, ObjectView as _,
     Principal, Revision, StateView as _,
 };
-use quorid_runtime::{access::AccessDenied, seams::RandomByteSource};
+use quorid_runtime::{
+    access::AccessDenied,
+    seams::{BoxFuture, RandomByteSource},
+};
 use sha2::Sha256;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
@@ -97,56 +100,58 @@ impl DirectoryService {
 
     /// Authenticates a client by its login. Also returns whether the login was verified earlier, so
     /// that this time no line was written to the audit log.
-    async fn recognize(
-        &self,
-        caller: &Caller,
-        login: &LoginCredentials,
-    ) -> Result<(Principal, bool), ServiceError> {
-        let (principal, remembered) = match login {
-            LoginCredentials::Password {
-                login_name,
-                password,
-            } => self.recognize_password(caller, login_name, password).await,
-            LoginCredentials::Token {
-                login_name,
-                token,
-                purpose,
-            } => {
-                let login_name = login_name.as_ref();
-                let recognized = self.recognize_token(caller, login_name, token, *purpose);
-                recognized.await
-            }
-            LoginCredentials::Verified {
-                account,
-                password_version,
-            } => {
-                let found = self.node.read()?.object(account)?;
-                let is_valid = found.is_some_and(|found| {
-                    found.password_version == Some(*password_version) && self.may_log_in(&found)
-                });
-                match is_valid {
-                    true => Ok((
-                        Principal::Account {
-                            id: *account,
-                            password: *password_version,
-                        },
-                        true,
-                    )),
-                    false => Err(AccessDenied::PasswordChanged.into()),
+    fn recognize<'a>(
+        &'a self,
+        caller: &'a Caller,
+        login: &'a LoginCredentials,
+    ) -> BoxFuture<'a, Result<(Principal, bool), ServiceError>> {
+        Box::pin(async move {
+            let (principal, remembered) = match login {
+                LoginCredentials::Password {
+                    login_name,
+                    password,
+                } => self.recognize_password(caller, login_name, password).await,
+                LoginCredentials::Token {
+                    login_name,
+                    token,
+                    purpose,
+                } => {
+                    let login_name = login_name.as_ref();
+                    let recognized = self.recognize_token(caller, login_name, token, *purpose);
+                    recognized.await
                 }
+                LoginCredentials::Verified {
+                    account,
+                    password_version,
+                } => {
+                    let found = self.node.read()?.object(account)?;
+                    let is_valid = found.is_some_and(|found| {
+                        found.password_version == Some(*password_version) && self.may_log_in(&found)
+                    });
+                    match is_valid {
+                        true => Ok((
+                            Principal::Account {
+                                id: *account,
+                                password: *password_version,
+                            },
+                            true,
+                        )),
+                        false => Err(AccessDenied::PasswordChanged.into()),
+                    }
+                }
+            }?;
+            self.factors()
+                .check_password_is_enough(caller, &principal)?;
+            // A login in a browser counts when its session begins, because a second factor may still fail.
+            // An LDAP connection may stay logged in for weeks, so each of its requests counts.
+            if let Principal::Account { id, .. } = principal
+                && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
+                && !caller.checks_second_factor
+            {
+                self.record_login(caller, id).await?;
             }
-        }?;
-        self.factors()
-            .check_password_is_enough(caller, &principal)?;
-        // A login in a browser counts when its session begins, because a second factor may still fail.
-        // An LDAP connection may stay logged in for weeks, so each of its requests counts.
-        if let Principal::Account { id, .. } = principal
-            && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
-            && !caller.checks_second_factor
-        {
-            self.record_login(caller, id).await?;
-        }
-        Ok((principal, remembered))
+            Ok((principal, remembered))
+        })
     }
 
     async fn recognize_password(
