@@ -281,6 +281,30 @@ fn only_one_module_of_the_ports_knows_http() {
 }
 
 #[test]
+fn console_and_single_sign_on_meet_only_in_shared_modules() {
+    let sources = sources("web");
+    for (module, forbidden) in [
+        ("console", &["crate::sso"][..]),
+        ("sso", &["crate::console"]),
+        ("login", &["crate::console", "crate::sso"]),
+        ("html", &["crate::console", "crate::sso", "crate::login"]),
+    ] {
+        assert!(sources.iter().any(|it| is_in(&it.path, module)), "{module}");
+        for source in sources.iter().filter(|it| is_in(&it.path, module)) {
+            let named = forbidden.iter().find(|it| source.names(it));
+            assert_eq!(named, None, "{}", source.path);
+        }
+    }
+}
+
+#[test]
+fn no_interface_has_a_planted_bug() {
+    for source in INTERFACES.into_iter().flat_map(sources) {
+        assert!(!source.text.contains("is_planted"), "{}", source.path);
+    }
+}
+
+#[test]
 fn every_log_event_is_in_the_table_of_the_documentation() {
     let mut source = String::new();
     let logging = dependents("tracing");

@@ -39,7 +39,7 @@ use crate::{
     url::{CONSOLE, Url},
 };
 
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub use self::upload::fuzzing;
 use axum::{
     Router,

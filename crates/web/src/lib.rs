@@ -14,7 +14,7 @@ use axum::Router;
 use quorid_frontend::Frontend;
 use quorid_net::ports::LineLimit;
 
-#[cfg(feature = "fuzzing")]
+#[cfg(any(test, feature = "fuzzing"))]
 pub use self::console::fuzzing;
 pub use self::html::prefix::is_plain_path;
 
