@@ -10,6 +10,9 @@
 //! grants and tells their apps.
 //!
 //! Below feature level 13, every stored grant is `Redeemed`, and one that ends is removed.
+//!
+//! **Invariant:** the access of an app, a *grant*, never leaves a final state. No session is removed without a logout
+//! notice for each app that got a grant in it. See docs/decisions/sso.md.
 
 mod logins;
 mod rules;

@@ -37,8 +37,8 @@ Examples:
   quorid demo --tour --stage stage.toml      the same on hosts or in containers
   quorid demo --bench                        speed, memory, disk, and time to recover
 
-The tour needs no input and takes about a minute. Its exit code is 0 only if all checks
-held. deploy/README.md explains stages.";
+The tour needs no input. Its exit code is 0 only if all checks held.
+deploy/README.md explains stages.";
 
 /// Options of `quorid demo`.
 #[derive(Args, Debug)]

@@ -1,5 +1,8 @@
 //! Requests that followers send to the leader for their own clients. The leader trusts a follower's statement about the
 //! identity of the client: a malicious member could also be elected and write anything.
+//!
+//! **Invariant:** the leader does three things for clients of other servers: it proposes a command, it names the
+//! revision for a linearizable read, and it counts wrong passwords. It passes none of these requests on.
 
 use std::{
     sync::{Arc, Weak},

@@ -3,6 +3,9 @@
 //! Raft rules this out while every disk keeps what it acknowledged. It happens when a server returns with an older copy
 //! of its data directory and helps to elect a leader while all who could tell are down. The server that was down may
 //! then have the only copy of acknowledged changes.
+//!
+//! **Invariant:** neither a leader's entries nor its snapshot replace what a server knows to be committed. The server
+//! stops instead, and `salvage` reads its changes. See docs/decisions/consensus.md.
 
 use std::sync::Arc;
 

@@ -11,6 +11,9 @@
 //!
 //! The detection only affects how soon there is a new leader. Safety does not depend on it: a wrong detection causes a
 //! needless election at worst.
+//!
+//! **Invariant:** only two things end a follower's lease early: a planned handover, and a closed connection from the
+//! leader followed by *connection refused* at its port. Resetting a leader's connections does not unseat it.
 
 use std::{
     collections::BTreeSet,

@@ -3,6 +3,20 @@
 //! A command that a client proposes at this server is in the logs of a majority before the caller
 //! gets its outcome. Only this crate uses the consensus engine, `openraft`.
 //!
+//! Modules, by task:
+//!
+//! - Start, form a cluster, replace a lost state: `start`, `bootstrap`, `fetch_state`.
+//! - Messages between servers: `peer_port` and `peer_service` (incoming), `network` and `dialer` (outgoing), `wire`
+//!   (encoding).
+//! - Storage interface of `openraft`: `log_store`, `state_machine`, `checkpoints`, `snapshot`. `log_scrub` removes
+//!   damaged files of the log.
+//! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `receive_heartbeats`,
+//!   `vote_channels`, `engine_ticks`.
+//! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`.
+//! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
+//! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
+//! - Cluster secrets: `share_secrets` (other servers), `secret_store` (disk).
+//!
 //! This crate is internal: its public items may change in any version.
 
 pub mod addresses;

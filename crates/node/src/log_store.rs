@@ -1,4 +1,7 @@
 //! The log storage of `openraft`, on top of a [`DurableRaftLog`].
+//!
+//! **Invariant:** the engine grants a vote, and follows a leader, only through the log's `save_vote`. That records the
+//! vote in memory, for the read barriers of others, before it writes it to disk.
 
 use std::{
     fmt::Debug,

@@ -3,6 +3,10 @@
 //! With this list, a server refuses messages of unknown servers, and of members that run with an older copy of their
 //! data directory. It also notices when it runs with such a copy itself. The server knows the members from its own log
 //! and from other members. Each message of a member states how far its log and votes are on disk.
+//!
+//! **Invariant:** a message of another server reaches the engine only after this module has admitted the sender: it is
+//! a member, and it has everything that it is known to have acknowledged. A vote must be the sender's own, and an entry
+//! must be decodable before it is stored. Revoked certificates open no connection. See docs/decisions/consensus.md.
 
 mod acknowledged;
 mod peer_refusal;

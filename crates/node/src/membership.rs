@@ -1,5 +1,7 @@
 //! Changes of the cluster's membership: adding, removing, replacing and moving servers. The leader
 //! makes these changes through the log, one at a time.
+//!
+//! **Invariant:** a server id is never reused. The highest one is part of the replicated state.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,7 @@
 //! Reasons why a server refuses to start, with hints for its operator.
+//!
+//! **Invariant:** a server does not start if its data directory is empty while the cluster knows its name as a member,
+//! or if it has an identity but no log. Under its old id it could undo votes and changes that it acknowledged.
 
 use quorid_storage::{
     FormatVersionRange, LogCoverage, RaftLogSummary, ServerIdentity, StatePosition,

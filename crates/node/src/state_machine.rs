@@ -1,4 +1,7 @@
 //! The state machine of `openraft`: it applies committed log entries to the directory's state.
+//!
+//! **Invariant:** the log is sent and applied in pieces of bounded size, however far a server is behind. A batch also
+//! ends after 2,500 changed rows. At a start, `openraft` reads the log 64 entries at a time.
 
 use std::{collections::VecDeque, io, sync::Arc};
 

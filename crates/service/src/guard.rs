@@ -1,5 +1,4 @@
-//! Protection against password guessing. Every password passes this module before the server
-//! compares it with a hash.
+//! Protection against password guessing.
 //!
 //! Attackers are refused before the server does expensive work: a refusal costs one look-up in a
 //! table in memory. Existing accounts, unknown login names and accounts that cannot log in get the
@@ -9,6 +8,9 @@
 //! Each server counts the wrong passwords that it has checked. A follower also reports each wrong
 //! password to the Raft leader, and asks the leader before it checks the next one. So attackers get
 //! no more attempts by using all servers.
+//!
+//! **Invariant:** every password passes this module before it is compared with a hash. Only here wrong passwords are
+//! counted, and names without an account are counted like accounts. See docs/decisions/passwords.md.
 
 use std::{
     sync::{

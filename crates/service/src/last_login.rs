@@ -31,7 +31,6 @@ impl DirectoryService {
             let operation = Operation::NoteLogin { account };
             let command =
                 self.command(&caller.address, Principal::Unauthenticated, None, operation);
-            // The future is boxed, because it rarely runs but would enlarge that of every authenticated request.
             if timeout(STORED_WITHIN, self.node.propose_anywhere(command))
                 .await
                 .is_err()

@@ -1,4 +1,7 @@
 //! The read path: waits until this server's state is fresh enough, and authorizes the reader.
+//!
+//! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the answer comes from
+//! the same transaction as the data.
 
 use quorid_directory::{ObjectView as _, Revision};
 use quorid_node::ServerUnavailable;

@@ -2,6 +2,9 @@
 //! record has a file of its own. The tables are in `quorid_storage`, which knows only ordered keys
 //! and bytes.
 //!
+//! **Invariant:** `storage` knows bytes and their order, not their meaning. One list, `TABLES`, defines the name of
+//! each table, whether the digest covers it, and how its rows are checked.
+//!
 //! This crate is internal: its public items may change in any version.
 
 mod change;

@@ -1,5 +1,11 @@
 //! Memberships of groups. Each membership has two rows, so that it can be found both from the group and from the
-//! member. For readers, the staged members of a committed change override these rows.
+//! member.
+//!
+//! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it out, and every reader
+//! of a group's members checks first that the group exists.
+//!
+//! **Invariant:** the staged members of a committed change override the membership rows of their group. Readers get
+//! memberships only from `groups_of` and `list`, and the rules from `CurrentGroupMembers`.
 
 use std::collections::BTreeMap;
 

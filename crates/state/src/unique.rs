@@ -1,4 +1,9 @@
 //! Index of objects by their unique values, such as login names.
+//!
+//! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows there while it can be
+//! restored, and so does the last owner of a reserved login name. So a row may lead to an object that does not have the
+//! value, and readers check. See docs/decisions/objects.md. The index has each value as it is spelled. The exact
+//! spelling decides, and `spelling.rs` in `directory` finds the others.
 
 use quorid_directory::{
     AttributeNumber, AttributeValue, LOGIN_NAME, ObjectId, Schema, UniqueValueKey,

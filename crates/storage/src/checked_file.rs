@@ -12,6 +12,9 @@
 //! The database overwrites no other block that its last commit needs. So the stored checksums of these blocks do not
 //! change either, and a power cut during a write cannot damage them. Blocks that were written after the last sync may
 //! differ from their checksums after a power cut. The database writes these blocks again before it reads them.
+//!
+//! **Invariant:** every block that is read from the state file is compared with its checksum, and every synced commit
+//! of `redb` has two phases. See docs/decisions/storage.md.
 
 use std::{collections::BTreeSet, io};
 

@@ -3,6 +3,9 @@
 //! A snapshot is read from a read view, so the state can change in the meantime. It is sent in chunks, each with rows
 //! of one table in the order of their keys and with a checksum. The receiver loads the chunks into a new file beside
 //! its state. Only a complete snapshot replaces the state.
+//!
+//! **Invariant:** a snapshot replaces the state only when it is complete and synced. The next start removes a partial
+//! one.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 

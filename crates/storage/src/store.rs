@@ -5,6 +5,9 @@
 //!
 //! `redb` shows readers only committed transactions, and a commit costs as much as a few changes. So batches share one
 //! transaction until a reader needs the state. The reader commits the transaction first.
+//!
+//! **Invariant:** a reader sees every batch that was applied before. Batches between two reads share one `redb`
+//! transaction; opening a view commits it first, and if that fails, the server reads nothing more.
 
 use std::sync::{
     Arc,

@@ -2,6 +2,8 @@
 //!
 //! A call encodes its records and updates the log's summary and index in memory. The thread of [`writer`] does all
 //! writes to the disk.
+//!
+//! **Invariant:** votes and entries are in one ordered log, and a vote is on disk before it is granted.
 
 mod entries;
 pub(crate) mod files;
