@@ -11,13 +11,12 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
-use quorid_formats::{is_read_only_attribute, with_text_mark};
+use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
 use super::{
     consistency::ConsistencyOptions, context::Context, destination::CliOutputDestination,
-    errors::CommandFailure, import::AccountFileFormat, record::AccountCliOutput, schema,
-    terminal::to_json,
+    errors::CommandFailure, record::AccountCliOutput, schema, terminal::to_json,
 };
 use entries::LdifExporter;
 

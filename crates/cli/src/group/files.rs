@@ -5,14 +5,16 @@ use std::pin::pin;
 use futures_util::StreamExt as _;
 use quorid_api::{Client, Error, Group, GroupName, Read, Reason};
 use quorid_directory::Schema;
-use quorid_formats::groups::{GroupField, ParsedGroup};
+use quorid_formats::{
+    AccountFileFormat,
+    groups::{GroupField, ParsedGroup},
+};
 
 use crate::{
     context::Context,
     destination::CliOutputDestination,
     errors::CommandFailure,
     export::{ExportFileCliOptions, csv_line, json_line},
-    import::AccountFileFormat,
     record, schema,
 };
 
