@@ -95,7 +95,7 @@ pub use self::{
         ActiveGrant, ActiveToken, ForwardAuth, GrantError, GrantRefusal,
         InvalidLoginPageAppearance, Issuer, LoginPageAppearanceChange, PendingDeviceLogin,
         Redeemed, SignedLogoutNotice, Sso, SsoApp, SsoAppListItem, SsoAvailability,
-        SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
+        SsoConfigurationOverview, SsoUpdate, SsoUpdateError, VerifiedCode,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };

@@ -25,7 +25,7 @@ pub struct Caller {
     /// revoked.
     pub certificate: Option<Issuance>,
     /// Login that the client sent. The server has verified it if `principal` is set.
-    pub login: Option<LoginCredentials>,
+    pub(crate) login: Option<LoginCredentials>,
     /// Principal of the client, if an earlier step of the same request has authenticated it.
     pub(crate) principal: Option<Principal>,
     /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
@@ -59,6 +59,12 @@ impl Caller {
             checks_second_factor: false,
             in_browser: false,
         }
+    }
+
+    /// The login that the client has sent.
+    #[must_use]
+    pub fn login(&self) -> Option<&LoginCredentials> {
+        self.login.as_ref()
     }
 
     /// Replaces the login. The service will verify the new one, even if it has authenticated the client before.

@@ -24,6 +24,7 @@ pub use self::{
     forward_auth::ForwardAuth,
     grants::{
         ActiveGrant,
+        authorization_code::VerifiedCode,
         device::PendingDeviceLogin,
         error::{GrantError, GrantRefusal},
     },

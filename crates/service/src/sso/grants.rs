@@ -1,6 +1,6 @@
 //! Grants: the access of an app to a person's data. Each way to get tokens for one has a module.
 
-mod authorization_code;
+pub(super) mod authorization_code;
 pub(super) mod device;
 pub(super) mod error;
 mod refresh_token;

@@ -180,7 +180,7 @@ impl LivePageEventStream {
     /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,
     /// so that live pages work without a Raft leader.
     fn is_let_in(&mut self) -> bool {
-        let Some(LoginCredentials::Token { token, .. }) = &self.visit.caller.login else {
+        let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;
         };
         let visitor = self.visit.service().visitor_by_own_state(token);

@@ -24,7 +24,7 @@ pub(super) fn password_changed() -> String {
 }
 
 pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
-    if let Some(LoginCredentials::Token { token, .. }) = &visit.caller.login {
+    if let Some(LoginCredentials::Token { token, .. }) = visit.caller.login() {
         visit.service().end_session(&visit.caller, token.id).await?;
     }
     Ok(Reply::LoggedOut)

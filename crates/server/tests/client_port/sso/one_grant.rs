@@ -9,12 +9,13 @@ use futures_util::{
     stream,
 };
 use quorid_directory::{ClientAddress, PresentedToken};
+use quorid_oidc::SecretFromOauthClient;
 use quorid_service::{Caller, SessionUser, SsoAvailability};
 use serde_json::{Value, json};
 
 use super::{
     browser::SsoTestBrowser,
-    testbed::{SsoTestbed, document, encoded, tries, verified},
+    testbed::{CALLBACK, SsoTestbed, VERIFIER, document, encoded, tries, verified},
 };
 
 /// Number of people who log in at the same time.
@@ -105,7 +106,9 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
         panic!("single sign-on is not ready");
     };
     let app = sso.app("gitea").expect("readable").expect("an app");
-    let code = sso.open_code(&issuer, &code).expect("a code");
+    let verifier = SecretFromOauthClient::new(VERIFIER.to_owned());
+    let code = sso.verify_code(&issuer, &app, &code, Some(CALLBACK), Some(&verifier));
+    let code = code.expect("a code");
     let redeem = || sso.redeem_code(&caller, &issuer, &app, &code);
     redeem().await.expect("a grant");
 

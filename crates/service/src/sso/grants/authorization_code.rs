@@ -2,6 +2,8 @@
 //!
 //! No server stores a request or a code: the browser carries them, encrypted with the cluster secret.
 
+use std::ops::Deref;
+
 use quorid_directory::{
     GrantState, OauthAppGrant, ObjectId, PlantedBug, Principal, RequestId, Time, TokenId,
     is_planted,
@@ -18,6 +20,17 @@ use crate::{
     Caller, SessionUser,
     sso::{Issuer, Sso, SsoApp, tokens::Redeemed},
 };
+
+/// Authorization code that has passed [`Sso::verify_code`]. No other can be redeemed.
+pub struct VerifiedCode(AuthorizationCode);
+
+impl Deref for VerifiedCode {
+    type Target = AuthorizationCode;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
 
 impl Sso<'_> {
     /// Encrypts an authorization request for the time in which the person logs in.
@@ -51,13 +64,7 @@ impl Sso<'_> {
         code.seal(&sso.secret, self.service.random_bytes())
     }
 
-    /// Decrypts a code. Fails if it has expired.
-    pub fn open_code(self, sso: &Issuer, text: &str) -> Result<AuthorizationCode, GrantError> {
-        AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
-            .map_err(|reason| GrantError::InvalidCode(reason.into()))
-    }
-
-    /// Decrypts a code, and checks that it was issued for this app, redirect URI and PKCE verifier.
+    /// Decrypts a code, and checks that it is fresh and was issued for this app, redirect URI and PKCE verifier.
     pub fn verify_code(
         self,
         sso: &Issuer,
@@ -65,11 +72,12 @@ impl Sso<'_> {
         text: &str,
         redirect_uri: Option<&str>,
         verifier: Option<&SecretFromOauthClient>,
-    ) -> Result<AuthorizationCode, GrantError> {
-        let code = self.open_code(sso, text)?;
+    ) -> Result<VerifiedCode, GrantError> {
+        let code = AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
+            .map_err(|reason| GrantError::InvalidCode(reason.into()))?;
         code.check_redemption(&app.registration.client_id, redirect_uri, verifier)
             .map_err(GrantError::InvalidCode)?;
-        Ok(code)
+        Ok(VerifiedCode(code))
     }
 
     /// Redeems a verified code: creates a grant that gives the app access to the person's data.
@@ -81,7 +89,7 @@ impl Sso<'_> {
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
-        code: &AuthorizationCode,
+        code: &VerifiedCode,
     ) -> Result<Redeemed, GrantError> {
         let (account, session, mut request) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
         if is_planted(PlantedBug::CodeRedeemedAgain) {
