@@ -39,7 +39,7 @@ pub struct Response {
     _connection: JoinSet<hyper::Result<()>>,
 }
 
-/// Reason why a request has failed. The texts follow the name of the other program.
+/// Reason why a request has failed. In the messages, "it" is the program that was called.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The URL has no host, or needs TLS that the client lacks.

@@ -178,8 +178,8 @@ impl SsoAppFormField {
 }
 
 /// URL path of the page of an app.
-pub(super) fn path(app: &ObjectId) -> String {
-    Url::Object(Object::App(*app)).into()
+pub(super) fn path(app: &ObjectId) -> Url<'static> {
+    Url::Object(Object::App(*app))
 }
 
 /// Lists all apps.
@@ -198,7 +198,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         let groups = reading.groups_that_open(&app.id).await?;
         let groups: Vec<_> = groups.iter().map(|group| group.name().to_owned()).collect();
         rows.push(vec![
-            HtmlTableCell::link(&app.registration.name, path(&app.id)),
+            HtmlTableCell::link(&app.registration.name, path(&app.id).into()),
             HtmlTableCell::text(&app.registration.client_id),
             HtmlTableCell::lines(match groups.is_empty() {
                 true => vec!["everybody".to_owned()],
@@ -345,7 +345,7 @@ pub(super) async fn create(visit: &Visit) -> Result<Reply, ServiceError> {
             let page = page(visit, &named, None).await?;
             Ok(Reply::Page(page.error(problem::status(&error), text)))
         }
-        Ok(_) if is_public => Ok(Reply::To(format!("{}?done=created", path(&app)))),
+        Ok(_) if is_public => Ok(Reply::To(path(&app).done("created"))),
         Ok(_) => with_secret(visit, &named).await,
     }
 }
@@ -457,7 +457,7 @@ pub(super) async fn page(
     }
     let account = objects::path(app.kind, app.id);
     page = page
-        .link("Service account", &account)
+        .link("Service account", account)
         .link("History", Url::History(Object::of(app.kind, app.id)));
     let [settings, addresses] = settings(visit, app.login_name(), None)?;
     page = page.section(settings);
@@ -478,7 +478,7 @@ pub(super) async fn page(
         Some(field.worded(inputs.swap_remove(at)))
     });
     let details = PageForm {
-        to: path(&app.id),
+        to: path(&app.id).into(),
         hidden: vec![("version", app.version.etag())],
         fields: ordered.collect(),
         submit: "Save",
@@ -527,7 +527,10 @@ async fn groups(reading: &Reader, app: &DirectoryObject) -> Result<PageSection, 
             hidden: vec![("remove", group.id.to_string())],
         };
         vec![
-            HtmlTableCell::link(group.name(), objects::path(ObjectKind::Group, group.id)),
+            HtmlTableCell::link(
+                group.name(),
+                objects::path(ObjectKind::Group, group.id).into(),
+            ),
             HtmlTableCell::button(Some(remove)),
         ]
     });
@@ -572,7 +575,7 @@ pub(super) async fn change_groups(
     };
     drop(reading);
     change_group(visit, group, action).await?;
-    Ok(Reply::To(format!("{}?done=saved", path(&app.id))))
+    Ok(Reply::To(path(&app.id).done("saved")))
 }
 
 /// Creates or revokes a client secret.
@@ -581,10 +584,7 @@ pub(super) async fn change_secrets(
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     match tokens::revoke(visit).await? {
-        true => Ok(Reply::To(format!(
-            "{}?done=saved",
-            objects::path_here(visit, named)
-        ))),
+        true => Ok(Reply::To(objects::path_here(visit, named).done("saved"))),
         false => with_secret(visit, named).await,
     }
 }
@@ -612,8 +612,5 @@ pub(super) async fn allow_redirect_uri(
     };
     let change = ChangeRequest::new(named.clone(), vec![edit]);
     visit.service().modify(&visit.caller, change).await?;
-    Ok(Reply::To(format!(
-        "{}?done=saved",
-        objects::path_here(visit, named)
-    )))
+    Ok(Reply::To(objects::path_here(visit, named).done("saved")))
 }

@@ -41,7 +41,7 @@ pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
         }
     };
     let to = path(named.kind(), id);
-    page = page.link(if is_group { "The group" } else { "The account" }, &to);
+    page = page.link(if is_group { "The group" } else { "The account" }, to);
     if let Some(next) = history.next {
         let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
         let query: Vec<_> = [text("own", next.own), text("mention", next.mention)]
@@ -83,7 +83,7 @@ pub(super) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
         .await?;
     Ok(Reply::To(match undone.value.record.object() {
         Some(record) if record.done != ObjectChangeKind::Deleted => {
-            format!("{}?done=reverted", path(record.kind, record.id))
+            path(record.kind, record.id).done("reverted")
         }
         Some(_) | None => Url::Changes.into(),
     }))
@@ -117,7 +117,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
                 };
                 (
                     HtmlTableCell {
-                        to,
+                        to: to.map(String::from),
                         ..HtmlTableCell::text(name)
                     },
                     of_object(visit, &reading, &change, record)?,

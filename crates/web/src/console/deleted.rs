@@ -25,7 +25,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             name: "Restore",
             about: object.name().to_owned(),
             to: Url::Restore.into(),
-            hidden: vec![("object", path(object.kind, object.id))],
+            hidden: vec![("object", path(object.kind, object.id).into())],
         };
         vec![
             HtmlTableCell::text(object.name()),
@@ -58,8 +58,5 @@ pub(super) async fn restore(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let restored = visit.service().restore(&visit.caller, target, None).await?;
     let object = restored.value.object;
-    Ok(Reply::To(format!(
-        "{}?done=restored",
-        path(object.kind, object.id)
-    )))
+    Ok(Reply::To(path(object.kind, object.id).done("restored")))
 }

@@ -142,7 +142,7 @@ fn table(
         }));
         row.push(HtmlTableCell::link(
             object.name(),
-            path(object.kind, object.id),
+            path(object.kind, object.id).into(),
         ));
         for column in &columns[1..] {
             row.push(HtmlTableCell::lines(column.lines(reading, object)?));

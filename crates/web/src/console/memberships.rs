@@ -55,10 +55,10 @@ pub(super) fn groups(
             name: "Remove",
             about: format!("from {}", group.name),
             to: to.clone(),
-            hidden: vec![("remove", path(ObjectKind::Group, group.id))],
+            hidden: vec![("remove", path(ObjectKind::Group, group.id).into())],
         });
         let mut row = vec![
-            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id)),
+            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id).into()),
             HtmlTableCell::text(if group.is_direct {
                 "direct"
             } else {
@@ -123,7 +123,7 @@ pub(super) async fn members(
         text => matches(reading, group, allowed, text).await?,
     };
     let search = PageForm {
-        to: here.clone(),
+        to: here.into(),
         is_search: true,
         fields: vec![HtmlFormField::new("q", "Find accounts and groups", text)],
         submit: "Search",
@@ -246,7 +246,7 @@ fn row(
         name,
         about: object.name().to_owned(),
         to: Url::Members(group.id).into(),
-        hidden: vec![(field, path(object.kind, object.id))],
+        hidden: vec![(field, path(object.kind, object.id).into())],
     };
     if !text.is_empty() {
         button.hidden.push(("q", text.to_owned()));
@@ -256,7 +256,7 @@ fn row(
         ObjectKind::Group | ObjectKind::Service => object.kind.to_string(),
     };
     let mut row = vec![
-        HtmlTableCell::link(object.name(), path(object.kind, object.id)),
+        HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),
         HtmlTableCell::text(about),
         HtmlTableCell::text(if is_member { "yes" } else { "no" }),
     ];
@@ -321,7 +321,7 @@ async fn save(
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
         .finish();
-    Ok(Reply::To(format!("{}?{query}", path_of(shown))))
+    Ok(Reply::To(path_of(shown).with_query(query)))
 }
 
 async fn refuse(

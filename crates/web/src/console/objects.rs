@@ -27,21 +27,21 @@ use crate::{
 };
 
 /// URL path of the web console page for an account or group.
-pub(super) fn path(kind: ObjectKind, id: ObjectId) -> String {
-    Url::Object(Object::of(kind, id)).into()
+pub(super) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
+    Url::Object(Object::of(kind, id))
 }
 
-pub(super) fn path_of(named: &ObjectSelector) -> String {
+pub(super) fn path_of(named: &ObjectSelector) -> Url<'static> {
     match named {
         ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
         ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
     }
 }
 
 /// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
 /// and that of its service account.
-pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> String {
+pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
     if let ObjectSelector::AccountId(id) = named
         && is_app_page(visit)
     {
@@ -135,7 +135,7 @@ pub(super) async fn page(
     let has_form = !fields.is_empty();
     if has_form {
         page = page.section(PageSection::new("Details").form(PageForm {
-            to: path(object.kind, object.id),
+            to: path(object.kind, object.id).into(),
             hidden: vec![
                 ("version", object.version.etag()),
                 (fields::ZONE_FIELD, visit.zone.name().to_owned()),
@@ -240,7 +240,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             ));
         }
         Ok(edits) if edits.is_empty() => {
-            return Ok(Reply::To(path_here(visit, named)));
+            return Ok(Reply::To(path_here(visit, named).into()));
         }
         Ok(edits) => {
             let service = visit.service();
@@ -250,7 +250,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             };
             match service.modify(&visit.caller, change).await {
                 Ok(_) => {
-                    return Ok(Reply::To(format!("{}?done=saved", path_here(visit, named))));
+                    return Ok(Reply::To(path_here(visit, named).done("saved")));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) if problem::is_conflict(&error) => None,
@@ -305,7 +305,7 @@ pub(super) async fn set_password(
             };
             match visit.service().modify(&visit.caller, change).await {
                 Ok(_) => {
-                    return Ok(Reply::To(format!("{}?done=password", path_of(named))));
+                    return Ok(Reply::To(path_of(named).done("password")));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (problem::status(&error), problem::text(&error)),
@@ -493,7 +493,7 @@ pub(super) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                             return Ok(Reply::Page(page.error(problem::status(&error), text)));
                         }
                     }
-                    return Ok(Reply::To(format!("{}?done=created", path(kind, id))));
+                    return Ok(Reply::To(path(kind, id).done("created")));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (problem::status(&error), problem::text(&error)),
