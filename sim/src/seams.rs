@@ -152,4 +152,8 @@ impl RandomByteSource for SimRandomByteSource {
         let mut chance = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         chance.fill(bytes);
     }
+
+    fn is_seeded(&self) -> bool {
+        true
+    }
 }

@@ -4,6 +4,7 @@ mod fingerprint;
 
 use std::fmt;
 
+use crate::assertion::Assertion;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
 use crate::edit::AttributeEdit;
@@ -187,6 +188,9 @@ pub enum Operation {
         /// Id of the account.
         account: ObjectId,
     },
+    /// Uses up a client assertion whose signature a server has verified. Only servers propose this operation; clients
+    /// cannot.
+    UseAssertion(Assertion),
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
     /// `version` field must be the version of the stored configuration, or 0 if there is none.
     ConfigureSso(SsoConfiguration),

@@ -270,6 +270,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::RedeemGrant { .. }
         | Operation::ReleaseGrant { .. }
         | Operation::EndStaleLogins { .. }
+        | Operation::UseAssertion(_)
         | Operation::ConfigureSso(_)
         | Operation::ForgetLogoutNotices(_)
         | Operation::RaiseLevel { .. } => Ok(false),

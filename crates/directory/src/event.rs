@@ -1,5 +1,6 @@
 //! Results of commands: the outcome for the client and the events to store.
 
+use crate::assertion::Assertion;
 use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
 use crate::deleted::{LoginNameReservation, Tombstone};
@@ -266,6 +267,13 @@ pub enum StateChangeEvent {
         session: TokenId,
         /// Id of the app to which the logout notice is addressed.
         app: ObjectId,
+    },
+    /// Stores a client assertion that was used.
+    AssertionStored(Assertion),
+    /// Removes a client assertion that has expired.
+    AssertionRemoved {
+        /// Id of the assertion.
+        id: TokenId,
     },
     /// Raises the feature level of the directory.
     LevelRaised {

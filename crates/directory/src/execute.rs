@@ -250,6 +250,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::RedeemGrant { grant } => self.redeem_grant(grant),
             Operation::ReleaseGrant { grant } => self.release_grant(grant),
             Operation::EndStaleLogins { account } => self.end_stale_logins(account),
+            Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
             Operation::ForgetLogoutNotices(notices) => self.forget_logout_notices(notices),
             Operation::LogIn(login) => self.log_in(login),

@@ -24,7 +24,7 @@ use crate::token::{AccountToken, TokenId, TokenSecretDigest};
 pub(crate) use logins::Logins;
 pub use logins::has_stale_logins;
 pub(crate) use rules::check_new_grant;
-pub use rules::is_grant_valid;
+pub use rules::{grant_parties, is_grant_valid};
 
 /// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the response.
 const RETRY_MS: u64 = 10_000;

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -116,6 +116,8 @@ impl FeatureLevel {
     pub const CONFIRMED_FACTORS: Self = Self(13);
     /// Feature level from which restoring an object does not delay the expiry of its deleted groups and members.
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
+    /// Feature level from which there are APIs, claims for each app, and client assertions.
+    pub const APIS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -207,6 +209,10 @@ impl Operation {
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.
             Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
+            Operation::CreateToken { account: _, token } if token.api.is_some() => {
+                FeatureLevel::APIS
+            }
+            Operation::UseAssertion(_) => FeatureLevel::APIS,
             Operation::CreateToken { account: _, token }
                 if token.grant.as_ref().is_some_and(|it| it.device.is_some()) =>
             {

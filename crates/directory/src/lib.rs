@@ -7,7 +7,10 @@
 //! Values are parsed once, where they enter the server ([`LoginName::parse`] and similar functions). The parsed types
 //! are valid by construction.
 
+mod api;
+mod assertion;
 mod change_record;
+mod claim;
 mod command;
 mod decide;
 mod definition;
@@ -54,10 +57,16 @@ mod token;
 mod value;
 mod view;
 
+pub use api::{
+    ApiAccess, ApiCall, ApiRefusal, called_apis, exchangeable_scopes, grant_value, granted_names,
+    is_api, is_oauth_client,
+};
+pub use assertion::Assertion;
 pub use change_record::{
     AttributeValuesChange, ChangeRecord, GroupMemberChange, GroupWithChangedMembers, ObjectStamps,
     PasswordEffect,
 };
+pub use claim::{Subject, attribute_claims, filter_groups};
 pub use command::{
     Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
     Principal, RequestFingerprint, TokenSelector,
@@ -77,7 +86,7 @@ pub use factor::{
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,
 };
-pub use grant::{GrantState, OauthAppGrant, has_stale_logins, is_grant_valid};
+pub use grant::{GrantState, OauthAppGrant, grant_parties, has_stale_logins, is_grant_valid};
 pub use history::{
     DirectoryHistoryReader, last_record_of_deleted, object_at_version, object_in_first_answer,
 };
@@ -111,22 +120,27 @@ pub use revert::Irreversible;
 pub use revocation::{HolderName, HolderRevocation};
 pub use rights::{Action, PasswordAction, Role, authorize, is_held_by_stranger, roles_of};
 pub use schema::{
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeLabel, AttributeNumber, DEFAULT_HOME_PREFIX,
-    DEPARTMENT, DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, HOME,
-    ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, OPENS_APP,
-    POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SECOND_FACTORS,
-    SIGNING_ALGORITHM, Schema, SchemaAttribute, UnknownAttributeError, WriteAccess, ZONE,
+    ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
+    AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
+    DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GRANTS,
+    GROUP_FILTER, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
+    LOGOUT_URI, MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE,
+    ReadAccess, SECOND_FACTORS, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
+    UnknownAttributeError, WriteAccess, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use spelling::aliases;
 pub use sso::{
-    LoginPageAppearance, LogoutNotice, SigningKeyRotationStep, SsoConfiguration, SsoSigningKey,
-    is_app, may_open_app,
+    AppRefusal, LoginPageAppearance, LogoutNotice, SigningKeyRotationStep, SsoConfiguration,
+    SsoSigningKey, app_refusal, is_app, may_open_app,
 };
 pub use staged::{
     StagedChange, StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
 };
-pub use syntax::{AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, ValueError, token_lifetime_ms};
+pub use syntax::{
+    AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, IDENTITY_SCOPES, OauthSyntax, ValueError,
+    token_lifetime_ms,
+};
 pub use token::{
     AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenEffect, TokenId, TokenLabel,
     TokenPurpose, TokenScope, TokenSecret, TokenSecretDigest, end_sessions,

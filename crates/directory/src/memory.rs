@@ -5,6 +5,7 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
+use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::command::Command;
 use crate::decide::decide;
@@ -55,6 +56,7 @@ pub struct MemoryState {
     sso: Option<SsoConfiguration>,
     login_epoch: Revision,
     logout_notices: BTreeMap<(TokenId, ObjectId), LogoutNotice>,
+    assertions: BTreeMap<TokenId, Assertion>,
     level: FeatureLevel,
     clock: Time,
 }
@@ -225,6 +227,15 @@ impl MemoryState {
             }
             StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
             StateChangeEvent::LoginEpochBegun(epoch) => self.login_epoch = *epoch,
+            StateChangeEvent::AssertionStored(assertion) => {
+                self.assertions.insert(assertion.id, *assertion);
+            }
+            StateChangeEvent::AssertionRemoved { id } => {
+                assert!(
+                    self.assertions.remove(id).is_some(),
+                    "no assertion {id} to remove"
+                );
+            }
             StateChangeEvent::LogoutNoticeStored(notice) => {
                 let key = (notice.session, notice.app);
                 self.logout_notices.insert(key, notice.clone());
@@ -305,6 +316,11 @@ impl MemoryState {
     /// For each holder of revoked certificates, the issue time up to which they are revoked.
     pub fn revoked(&self) -> &BTreeMap<HolderName, Time> {
         &self.revoked
+    }
+
+    /// All stored client assertions, in the order of their ids.
+    pub fn assertions(&self) -> impl Iterator<Item = &Assertion> {
+        self.assertions.values()
     }
 
     /// All stored logout notices, which tell apps that a user's session has ended.
@@ -577,6 +593,18 @@ impl StateView for MemoryState {
 
     fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Infallible> {
         Ok(self.logout_notices.contains_key(&(*session, *app)))
+    }
+
+    fn assertion(&self, id: &TokenId) -> Result<Option<Assertion>, Infallible> {
+        Ok(self.assertions.get(id).copied())
+    }
+
+    fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Infallible> {
+        let later = self
+            .assertions
+            .range(id..)
+            .filter(|(other, _)| *other != id);
+        Ok(later.map(|(_, it)| *it).take(limit).collect())
     }
 
     fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Infallible> {

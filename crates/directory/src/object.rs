@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::claim::check_claims;
 use crate::edit::{AttributeEdit, EditAction};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
@@ -143,7 +144,8 @@ pub struct SearchKey {
 }
 
 impl SearchKey {
-    pub(crate) fn of(attribute: AttributeNumber, value: &AttributeValue) -> Self {
+    /// The index key of a value.
+    pub fn of(attribute: AttributeNumber, value: &AttributeValue) -> Self {
         let key = value.to_string().to_ascii_lowercase().into_bytes();
         Self { attribute, key }
     }
@@ -186,6 +188,12 @@ pub enum SchemaViolation {
     /// No client can change the edited attribute.
     #[error("it is read-only, because the servers maintain it")]
     ReadOnly,
+    /// A claim names an attribute that accounts do not have.
+    #[error("accounts have no attribute with the name after `=`")]
+    ClaimWithoutSource,
+    /// A claim would reveal an attribute that only staff read.
+    #[error("only staff read that attribute; to put it into tokens anyway, use staff_claim")]
+    ClaimForStaff,
 }
 
 impl DirectoryObject {
@@ -204,6 +212,13 @@ impl DirectoryObject {
     pub fn text(&self, attribute: AttributeNumber) -> &str {
         let value = self.values(attribute).first();
         value.and_then(AttributeValue::as_text).unwrap_or_default()
+    }
+
+    /// The texts of an attribute.
+    pub fn texts(&self, attribute: AttributeNumber) -> impl Iterator<Item = &str> {
+        self.values(attribute)
+            .iter()
+            .filter_map(AttributeValue::as_text)
     }
 
     /// Login name of the account; empty for a group.
@@ -415,6 +430,7 @@ impl DirectoryObject {
         if edit.action == EditAction::Assign && !attribute.never_reused {
             return Err(SchemaViolation::Value);
         }
+        check_claims(schema, edit)?;
         let fits = |value| attribute.syntax.accepts(value);
         match edit.action.values().iter().all(fits) {
             true => Ok(attribute),

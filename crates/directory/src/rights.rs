@@ -45,6 +45,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt;
 
+use crate::api::is_api;
 use crate::command::{HashChange, Principal};
 use crate::edit::AttributeEdit;
 use crate::execute::{ExecutionError, reject};
@@ -55,7 +56,7 @@ use crate::model::Time;
 use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey};
 use crate::privacy::VisibleAttributes;
 use crate::rejection::Rejection;
-use crate::schema::{AttributeLabel, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess};
+use crate::schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess};
 use crate::settings::DirectorySetting;
 use crate::sso::is_app;
 use crate::token::TokenPurpose;
@@ -304,6 +305,12 @@ pub(crate) fn check_rights<O: ObjectView>(
             }
             let renames = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
             if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, target)? {
+                return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
+            }
+            // Groups grant scopes and roles by the name of the service. One that its clients know by an address or an
+            // alias would keep working under the name of another, with the grants for that one.
+            let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
+            if level < ObjectAccessLevel::Operator && renames && has_other_name {
                 return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             check_edits(schema, level, edits)

@@ -8,10 +8,11 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 
+use crate::api::ApiAccess;
 use crate::level::FeatureLevel;
 use crate::object::ObjectKind;
 use crate::rights::Role;
-use crate::syntax::AttributeSyntax;
+use crate::syntax::{AttributeSyntax, OauthSyntax};
 
 /// Number by which stored data and the log identify an attribute. A number is never reused for another attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -381,9 +382,32 @@ pub const SECOND_FACTORS: AttributeNumber = AttributeNumber(36);
 pub(crate) const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
 /// Number of the attribute of apps and groups that require a fresh login.
 pub(crate) const NEEDS_FRESH_LOGIN: AttributeNumber = AttributeNumber(38);
+/// Number of the attribute for the audience of an API. A service account with one is an API.
+pub const API_ADDRESS: AttributeNumber = AttributeNumber(39);
+/// Number of the attribute for the scopes that an API has.
+pub const API_SCOPE: AttributeNumber = AttributeNumber(40);
+/// Number of the attribute for the APIs for which a service may get tokens.
+pub const CALLS_API: AttributeNumber = AttributeNumber(41);
+/// Number of the group attribute for the scopes of APIs and the roles in apps that the group's members have.
+pub const GRANTS: AttributeNumber = AttributeNumber(42);
+/// Number of the attribute that copies attributes of accounts into the tokens of an app or an API.
+pub const CLAIM: AttributeNumber = AttributeNumber(43);
+/// Number of the attribute like [`CLAIM`] that may also copy attributes which only staff read.
+pub const STAFF_CLAIM: AttributeNumber = AttributeNumber(44);
+/// Number of the attribute for the patterns of the group names that an app or an API learns.
+pub const GROUP_FILTER: AttributeNumber = AttributeNumber(45);
+/// Number of the attribute that chooses the claim `sub` for an app or an API.
+pub const SUBJECT: AttributeNumber = AttributeNumber(46);
+/// Number of the attribute for further client ids of a service.
+pub const CLIENT_ALIAS: AttributeNumber = AttributeNumber(47);
+/// Number of the attribute for the public keys that verify the client assertions of a service.
+pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
+/// Number of the attribute that lets dynamic client registration hand out the client id of a public app.
+pub const ALLOWS_REGISTRATION: AttributeNumber = AttributeNumber(49);
 
 /// The built-in attributes, in the order of their numbers.
 fn builtin_rows() -> Vec<SchemaAttribute> {
+    use AttributeSyntax::Oauth;
     vec![
         SchemaAttribute {
             kinds: ObjectKind::ACCOUNTS,
@@ -570,7 +594,58 @@ fn builtin_rows() -> Vec<SchemaAttribute> {
         },
         login_requirement(37, "needs_second_factor"),
         login_requirement(38, "needs_fresh_login"),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(39, "api_address", Oauth(OauthSyntax::ApiAddress), 1)
+        },
+        of_clients(
+            40,
+            "api_scope",
+            Oauth(OauthSyntax::Scope),
+            ApiAccess::SCOPES_MAX,
+        ),
+        SchemaAttribute {
+            indexed: true,
+            ..of_clients(41, "calls_api", AttributeSyntax::Reference, 64)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            indexed: true,
+            ..of_clients(42, "grants", Oauth(OauthSyntax::Grant), 256)
+        },
+        of_clients(43, "claim", Oauth(OauthSyntax::Claim), 32),
+        of_clients(44, "staff_claim", Oauth(OauthSyntax::Claim), 32),
+        of_clients(
+            45,
+            "group_filter",
+            AttributeSyntax::Line { bytes_max: 128 },
+            32,
+        ),
+        of_clients(46, "subject", Oauth(OauthSyntax::Subject), 1),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(47, "client_alias", Oauth(OauthSyntax::ClientId), 8)
+        },
+        of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey), 8),
+        SchemaAttribute {
+            indexed: true,
+            ..of_clients(49, "allows_registration", AttributeSyntax::Flag, 1)
+        },
     ]
+}
+
+/// An attribute of apps, APIs and machines that decides which tokens they get.
+fn of_clients(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::APIS,
+        ..of_apps(number, name, syntax)
+    }
 }
 
 /// A flag by which an app or a group sets a requirement for logins.

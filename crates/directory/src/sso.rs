@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::claim::Subject;
 use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, reject};
 use crate::id::ObjectId;
@@ -304,20 +305,56 @@ pub(crate) fn check_apps_of_deleted<V: StateView>(
     Ok(())
 }
 
-/// Whether an account may log in to an app. If any groups list the app, only their members may,
-/// including members of nested groups. Otherwise every person may. An account that a stranger has created
-/// or taken opens no app.
+/// Reason why an account may not open an app or call an API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum AppRefusal {
+    /// A stranger has created or taken the account.
+    #[error("the account was created or got its password without a login")]
+    Stranger,
+    /// Groups list the app, and the account is in none of them.
+    #[error("the account is in none of the groups that may open it")]
+    NotInGroup,
+    /// The app knows people by their mail address, and the account has none.
+    #[error("the account has no mail address, by which it would be known there")]
+    NoSubject,
+}
+
+/// The reason why an account may not log in to an app, if there is one. If any groups list the app, only their members
+/// may, including members of nested groups. Otherwise every person may.
+pub fn app_refusal<O: ObjectView>(
+    objects: &O,
+    app: &DirectoryObject,
+    account: &DirectoryObject,
+) -> Result<Option<AppRefusal>, O::Error> {
+    Ok(if account.is_vouched == Some(false) {
+        Some(AppRefusal::Stranger)
+    } else if !is_in_groups_of_app(objects, &app.id, &account.id)? {
+        Some(AppRefusal::NotInGroup)
+    } else {
+        let lacks_mail =
+            Subject::chosen_by(app) == Subject::Mail && Subject::Mail.of(account).is_none();
+        lacks_mail.then_some(AppRefusal::NoSubject)
+    })
+}
+
+/// Whether an account may log in to an app, by [`app_refusal`]. The app may have been deleted.
 pub fn may_open_app<O: ObjectView>(
     objects: &O,
     app: &ObjectId,
     account: &ObjectId,
 ) -> Result<bool, O::Error> {
-    if objects
-        .object(account)?
-        .is_some_and(|it| it.is_vouched == Some(false))
-    {
-        return Ok(false);
+    match (objects.object(app)?, objects.object(account)?) {
+        (Some(app), Some(account)) => Ok(app_refusal(objects, &app, &account)?.is_none()),
+        (None, Some(account)) if account.is_vouched == Some(false) => Ok(false),
+        (_, _) => is_in_groups_of_app(objects, app, account),
     }
+}
+
+fn is_in_groups_of_app<O: ObjectView>(
+    objects: &O,
+    app: &ObjectId,
+    account: &ObjectId,
+) -> Result<bool, O::Error> {
     let app = AttributeValue::Text(app.to_string());
     let groups = objects.indexed(&SearchKey::of(OPENS_APP, &app))?;
     Ok(groups.is_empty() || is_member_of_any(objects, account, groups)?)

@@ -2,6 +2,7 @@
 
 mod app_tokens;
 mod invisible;
+mod oauth;
 mod of_site;
 mod uri;
 
@@ -18,6 +19,7 @@ use crate::value::AttributeValue;
 pub(crate) use app_tokens::DEFAULT_SIGNING_ALGORITHM;
 pub use app_tokens::{DEFAULT_ID_TOKEN_LIFETIME_MS, token_lifetime_ms};
 use app_tokens::{signing_algorithm, token_lifetime};
+pub use oauth::{IDENTITY_SCOPES, OauthSyntax};
 pub(crate) use of_site::referenced;
 use of_site::{flag, gecos, language, mail, path, phone, reference, ssh_key, time, zone};
 use uri::{redirect_uri, web_address};
@@ -78,6 +80,8 @@ pub enum AttributeSyntax {
     TokenLifetime,
     /// The algorithm that signs tokens (RFC 7518): `RS256` or `ES256`.
     SigningAlgorithm,
+    /// A value for APIs, claims or credentials of OAuth clients.
+    Oauth(OauthSyntax),
 }
 
 /// Error for a text that is not a valid value of an attribute. The error messages do not contain the text.
@@ -184,6 +188,7 @@ impl AttributeSyntax {
             Self::WebAddress => "web_address",
             Self::TokenLifetime => "token_lifetime",
             Self::SigningAlgorithm => "signing_algorithm",
+            Self::Oauth(syntax) => syntax.name(),
         }
     }
 
@@ -204,6 +209,7 @@ impl AttributeSyntax {
         let mut all = bounded
             .into_iter()
             .chain(others)
+            .chain(OauthSyntax::ALL.map(Self::Oauth))
             .chain(Self::for_site_attributes());
         all.find(|syntax| syntax.name() == name)
     }
@@ -231,7 +237,8 @@ impl AttributeSyntax {
             | Self::RedirectUri
             | Self::WebAddress
             | Self::TokenLifetime
-            | Self::SigningAlgorithm => self.normal(text).map(AttributeValue::Text),
+            | Self::SigningAlgorithm
+            | Self::Oauth(_) => self.normal(text).map(AttributeValue::Text),
         }
     }
 
@@ -265,6 +272,7 @@ impl AttributeSyntax {
             Self::WebAddress => web_address(text)?,
             Self::TokenLifetime => token_lifetime(&line()?)?,
             Self::SigningAlgorithm => signing_algorithm(&line()?)?,
+            Self::Oauth(syntax) => syntax.normal(text)?,
         })
     }
 
@@ -292,6 +300,7 @@ impl AttributeSyntax {
             Self::Language => 35,
             Self::Zone => 64,
             Self::SshKey => 8192,
+            Self::Oauth(syntax) => syntax.bytes_max(),
         }
     }
 
@@ -327,7 +336,8 @@ impl AttributeSyntax {
             | Self::RedirectUri
             | Self::WebAddress
             | Self::TokenLifetime
-            | Self::SigningAlgorithm => self.within_bounds(text).is_ok(),
+            | Self::SigningAlgorithm
+            | Self::Oauth(_) => self.within_bounds(text).is_ok(),
         }
     }
 
@@ -375,6 +385,7 @@ impl AttributeSyntax {
                 | Self::WebAddress
                 | Self::TokenLifetime
                 | Self::SigningAlgorithm => text.clone().into_bytes(),
+                Self::Oauth(syntax) => syntax.key(text),
             },
             AttributeValue::Number(number) => number.to_be_bytes().to_vec(),
         }

@@ -12,6 +12,7 @@ mod text;
 use std::fmt;
 use std::str::FromStr;
 
+use crate::api::ApiAccess;
 use crate::factor::{FactorCredential, LoginMethod, SecondFactorKind};
 use crate::grant::{GrantState, OauthAppGrant};
 use crate::id::ObjectId;
@@ -225,6 +226,8 @@ pub struct AccountToken {
     /// The app, session and OAuth scopes for which this token was issued. `None` unless the token's
     /// purpose is `Grant`.
     pub grant: Option<OauthAppGrant>,
+    /// The API of a grant or of a device's pending login; `None` if it has none.
+    pub api: Option<ApiAccess>,
     /// How the person logged in, for a session and for the access that an app got in it. `Password` for other tokens.
     pub login: LoginMethod,
     /// Data with which servers verify a second factor. Only tokens with the purpose `SecondFactor` have it.
@@ -341,6 +344,8 @@ pub struct NewTokenSpec {
     /// The app, session and OAuth scopes for which the new token is issued. `None` unless the
     /// token's purpose is `Grant`.
     pub grant: Option<OauthAppGrant>,
+    /// The API of a grant or of a device's pending login; `None` if it has none.
+    pub api: Option<ApiAccess>,
 }
 
 /// A token that was created or revoked, as a history record contains it.

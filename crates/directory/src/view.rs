@@ -1,5 +1,6 @@
 //! Traits for read access to the directory's state, which the rules need.
 
+use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
 use crate::event::CommandOutcome;
@@ -142,6 +143,12 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// Whether a logout notice is stored for this app and this session.
     fn has_logout_notice(&self, session: &TokenId, app: &ObjectId) -> Result<bool, Self::Error>;
+
+    /// The used client assertion with this id. It may have expired.
+    fn assertion(&self, id: &TokenId) -> Result<Option<Assertion>, Self::Error>;
+
+    /// The used client assertions with the next higher ids, in ascending order, at most `limit`.
+    fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Self::Error>;
 
     /// Feature level of the directory.
     fn level(&self) -> Result<FeatureLevel, Self::Error>;

@@ -50,7 +50,8 @@ impl LdapValueFormat {
             | AttributeSyntax::RedirectUri
             | AttributeSyntax::WebAddress
             | AttributeSyntax::TokenLifetime
-            | AttributeSyntax::SigningAlgorithm => Self::Alike,
+            | AttributeSyntax::SigningAlgorithm
+            | AttributeSyntax::Oauth(_) => Self::Alike,
         }
     }
 }

@@ -91,6 +91,7 @@ pub struct Metrics {
     descriptions: Vec<MetricDescription>,
     requests: IntCounterVec,
     latency: HistogramVec,
+    token_requests: IntCounterVec,
     /// Number of open client connections.
     pub connections: IntGauge,
     /// Number of refused client connections. Reasons are missing TLS, an invalid certificate, and
@@ -179,6 +180,16 @@ impl Metrics {
                 &["method"],
             ),
         );
+        let token_requests = register(
+            described,
+            IntCounterVec::new(
+                Opts::new(
+                    "quorid_sso_token_requests_total",
+                    "Requests to the token endpoint, by grant type and OAuth error",
+                ),
+                &["grant", "result"],
+            ),
+        );
         let forwarded = register(
             described,
             IntCounterVec::new(
@@ -194,6 +205,7 @@ impl Metrics {
         Self {
             requests,
             latency,
+            token_requests,
             connections: gauge("quorid_connections", "Open client connections"),
             connections_refused: counter(
                 "quorid_connections_refused_total",
@@ -372,6 +384,13 @@ impl Metrics {
         self.latency
             .with_label_values(&[method.0])
             .observe(took.as_secs_f64());
+    }
+
+    /// Counts a request to the token endpoint. The result is `ok`, or the name of an OAuth error.
+    pub fn token_requested(&self, grant: &'static str, result: &'static str) {
+        self.token_requests
+            .with_label_values(&[grant, result])
+            .inc();
     }
 
     /// Records the result of the last scheduled backup: an error text, or an empty text after

@@ -2,7 +2,7 @@
 /// single sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcAppRegistration {
-    /// Client id of the app, which is the login name of its service account.
+    /// Client id of the app, which is the login name of its service account, or an alias.
     pub client_id: String,
     /// Name of the app that people see.
     pub name: String,

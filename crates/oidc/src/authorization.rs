@@ -5,8 +5,9 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterSecret, InvalidOauthCodeReason, OauthError, OauthErrorCode, OauthRedirectTarget,
-    OauthResponseMode, OauthScopeSet, OidcAppRegistration, PkceCodeChallenge,
+    ApiRequest, ChosenApi, ClusterSecret, InvalidOauthCodeReason, OauthError, OauthErrorCode,
+    OauthRedirectTarget, OauthResponseMode, OauthScopeSet, OidcAppRegistration, PkceCodeChallenge,
+    api::API_PARAMETERS,
     claims::{PASSWORD_ACR, SECOND_FACTOR_ACR},
     closest_redirect_uri, first_difference,
     parameters::{
@@ -25,7 +26,6 @@ const PARAMETERS: &[ParameterSpec] = &[
     ("redirect_uri", URI_BYTES_MAX),
     ("response_type", WORD_BYTES_MAX),
     ("response_mode", WORD_BYTES_MAX),
-    ("scope", URI_BYTES_MAX),
     ("state", STATE_BYTES_MAX),
     ("nonce", WORD_BYTES_MAX),
     ("prompt", WORD_BYTES_MAX),
@@ -87,8 +87,11 @@ pub struct AuthorizationRequest {
     pub target: OauthRedirectTarget,
     /// Whether the request named its redirect URI. If so, the token request must repeat it.
     pub has_redirect_uri: bool,
-    /// Requested OAuth scopes that this server supports. Never empty.
+    /// Requested scopes of OpenID Connect.
     pub scopes: OauthScopeSet,
+    /// The API for the access token. The caller chooses it by [`OauthAuthorizationRequest::api`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api: Option<ChosenApi>,
     /// The app's OpenID Connect `nonce`, which is copied into the ID token.
     pub nonce: Option<String>,
     /// Values of the parameter `prompt`, with which the app requires or forbids user interaction.
@@ -192,7 +195,8 @@ impl OauthAuthorizationRequest {
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, NonRedirectableError> {
-        let parameters = OauthRequestParameters::read(pairs, PARAMETERS);
+        let parameters =
+            OauthRequestParameters::read(pairs, &[&API_PARAMETERS, PARAMETERS].concat());
         let client_id = parameters
             .text("client_id")
             .map_err(NonRedirectableError::InvalidParameter)?;
@@ -205,6 +209,11 @@ impl OauthAuthorizationRequest {
     /// Client id in the request. The app may not exist.
     pub fn client_id(&self) -> &str {
         &self.client_id
+    }
+
+    /// The API and the scopes that the request names.
+    pub fn api(&self) -> ApiRequest {
+        ApiRequest::read(&self.parameters)
     }
 
     /// Compares the request with the registration of its app.
@@ -308,15 +317,12 @@ impl OauthAuthorizationRequest {
             None => return Err(invalid("The request lacks the parameter response_type.")),
         }
         let scopes = OauthScopeSet::parse(parameters.get("scope")?.unwrap_or_default());
-        if scopes.is_empty() {
-            let text = "The request has no known scope. Add openid to the scopes of the app.";
-            return Err(OauthError::new(OauthErrorCode::InvalidScope, text));
-        }
         Ok(AuthorizationRequest {
             client_id: self.client_id.clone(),
             target,
             has_redirect_uri,
             scopes,
+            api: None,
             nonce: parameters.text("nonce")?,
             prompt: self.prompt()?,
             max_age_s: self.max_age_s()?,

@@ -4,13 +4,10 @@ use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::{
-    ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, JwtVerificationKey, OauthError, OauthErrorCode, OauthScope,
-    OauthScopeSet, OidcIssuerUrl, USERINFO_PATH, is_expired, verify,
-};
+use crate::{ID_TOKEN_TYPE, JwtVerificationKey, OauthScope, OauthScopeSet, OidcIssuerUrl, verify};
 
 /// Claims that an app can receive, for the discovery document.
-pub(crate) const CLAIM_NAMES: [&str; 24] = [
+pub(crate) const CLAIM_NAMES: [&str; 25] = [
     "iss",
     "sub",
     "aud",
@@ -33,6 +30,7 @@ pub(crate) const CLAIM_NAMES: [&str; 24] = [
     "email_verified",
     "phone_number",
     "groups",
+    "roles",
     "amr",
     "acr",
 ];
@@ -45,7 +43,7 @@ pub(crate) const SECOND_FACTOR_ACR: &str = "mfa";
 /// Data of a person, from which the claims for an app are chosen.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OidcUserClaims {
-    /// Account id, which never changes.
+    /// Identifier of the user: the account id, unless the app has chosen another one.
     pub sub: String,
     /// Login name of the user.
     pub preferred_username: String,
@@ -67,6 +65,8 @@ pub struct OidcUserClaims {
     pub groups: Vec<String>,
     /// Time of the account's last change, in seconds since 1970.
     pub updated_at: Option<u64>,
+    /// Claims that an operator has chosen for the app, such as its roles. They need no scope.
+    pub chosen: Map<String, Value>,
 }
 
 impl OidcUserClaims {
@@ -99,12 +99,14 @@ impl OidcUserClaims {
         if scopes.contains(OauthScope::Groups) {
             claims.push(("groups", json!(self.groups)));
         }
-        to_map(claims)
+        let mut all = self.chosen.clone();
+        all.extend(to_map(claims));
+        all
     }
 }
 
 /// Collects claims and leaves out those without a value.
-fn to_map(claims: Vec<(&str, Value)>) -> Map<String, Value> {
+pub(crate) fn to_map(claims: Vec<(&str, Value)>) -> Map<String, Value> {
     let present = claims.into_iter().filter(|(_, value)| !value.is_null());
     present
         .map(|(name, value)| (name.to_owned(), value))
@@ -179,8 +181,8 @@ impl IdTokenClaims<'_> {
 pub struct IdTokenHintClaims {
     /// Client id of the app that received the ID token.
     pub client_id: String,
-    /// Id of the account for which the ID token was issued.
-    pub account_id: String,
+    /// The claim `sub` of the ID token.
+    pub subject: String,
     /// Id of the login session in which the ID token was issued.
     pub session_id: Option<String>,
 }
@@ -193,93 +195,8 @@ impl IdTokenHintClaims {
         (claim("iss")? == issuer.as_str()).then_some(())?;
         Some(Self {
             client_id: claim("aud")?,
-            account_id: claim("sub")?,
+            subject: claim("sub")?,
             session_id: claim("sid"),
         })
-    }
-}
-
-/// Content of an access token (RFC 9068), with which an app reads the data of a person at the userinfo endpoint. It is
-/// signed with the type [`ACCESS_TOKEN_TYPE`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OauthAccessTokenClaims {
-    /// Client id of the app.
-    pub client_id: String,
-    /// Id of the account for which the access token was issued.
-    pub account_id: String,
-    /// OAuth scopes that the access token grants.
-    pub scopes: OauthScopeSet,
-    /// Id of the login session in which the access token was issued.
-    pub session_id: Option<String>,
-    /// Id of the OAuth grant, the stored record of the app's access. When the grant ends, its
-    /// access tokens are refused.
-    pub grant_id: String,
-    /// Unique id of the access token.
-    pub id: String,
-    /// Time at which the access token was issued, in ms since 1970.
-    pub issued_at_ms: u64,
-    /// Time from which the access token is invalid, in ms since 1970.
-    pub expires_at_ms: u64,
-}
-
-impl OauthAccessTokenClaims {
-    /// Claims of the access token.
-    pub fn claims(&self, issuer: &OidcIssuerUrl) -> Map<String, Value> {
-        to_map(vec![
-            ("iss", json!(issuer.as_str())),
-            ("sub", json!(self.account_id)),
-            ("aud", json!(issuer.url(USERINFO_PATH))),
-            ("client_id", json!(self.client_id)),
-            ("scope", json!(self.scopes)),
-            ("sid", json!(self.session_id)),
-            ("grant_id", json!(self.grant_id)),
-            ("jti", json!(self.id)),
-            ("iat", json!(self.issued_at_ms / 1_000)),
-            ("exp", json!(self.expires_at_ms / 1_000)),
-        ])
-    }
-
-    /// Verifies an access token. The caller must still check that its grant exists.
-    pub fn verify(
-        text: &str,
-        issuer: &OidcIssuerUrl,
-        keys: &[JwtVerificationKey],
-        now_ms: u64,
-    ) -> Result<Self, OauthError> {
-        let invalid = |text| OauthError::new(OauthErrorCode::InvalidToken, text);
-        let claims = verify(text, ACCESS_TOKEN_TYPE, keys)
-            .ok_or_else(|| invalid("The access token is invalid."))?;
-        if is_expired(&claims, now_ms) {
-            return Err(invalid("The access token has expired."));
-        }
-        Self::from_claims(&claims, issuer)
-            .ok_or_else(|| invalid("The access token is for another service."))
-    }
-
-    fn from_claims(claims: &Map<String, Value>, issuer: &OidcIssuerUrl) -> Option<Self> {
-        let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
-        let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
-        let is_ours = text("iss")? == issuer.as_str() && text("aud")? == issuer.url(USERINFO_PATH);
-        is_ours.then_some(())?;
-        Some(Self {
-            client_id: text("client_id")?,
-            account_id: text("sub")?,
-            scopes: OauthScopeSet::parse(&text("scope")?),
-            session_id: text("sid"),
-            grant_id: text("grant_id")?,
-            id: text("jti")?,
-            issued_at_ms: time_ms("iat")?,
-            expires_at_ms: time_ms("exp")?,
-        })
-    }
-
-    /// Answer of the introspection endpoint for a valid access token. For any other token, the answer is `{"active":
-    /// false}`.
-    pub fn introspection(&self, issuer: &OidcIssuerUrl, login_name: &str) -> Value {
-        let mut answer = self.claims(issuer);
-        answer.insert("active".to_owned(), json!(true));
-        answer.insert("token_type".to_owned(), json!("Bearer"));
-        answer.insert("username".to_owned(), json!(login_name));
-        Value::Object(answer)
     }
 }

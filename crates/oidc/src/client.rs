@@ -8,8 +8,9 @@ use percent_encoding::percent_decode_str;
 use zeroize::Zeroizing;
 
 use crate::{
-    OauthError, OauthErrorCode, OidcAppRegistration, SecretFromOauthClient,
-    parameters::{OauthRequestParameters, ParameterSpec, REFUSED, WORD_BYTES_MAX},
+    ClientAssertion, OauthError, OauthErrorCode, OidcAppRegistration, SecretFromOauthClient,
+    assertion::JWT_BEARER,
+    parameters::{OauthRequestParameters, ParameterSpec, TOKEN_BYTES_MAX, WORD_BYTES_MAX},
 };
 
 /// Base64 with or without padding, because some clients leave it out.
@@ -23,13 +24,14 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const HEADER_BYTES_MAX: usize = 16 + 2 * WORD_BYTES_MAX * 3 * 4 / 3;
 
 /// Parameters for the authentication of an app.
-pub(crate) const CLIENT_PARAMETERS: [ParameterSpec; 3] = [
+pub(crate) const CLIENT_PARAMETERS: [ParameterSpec; 4] = [
     ("client_id", WORD_BYTES_MAX),
     ("client_secret", WORD_BYTES_MAX),
-    ("client_assertion", REFUSED),
+    ("client_assertion_type", WORD_BYTES_MAX),
+    ("client_assertion", TOKEN_BYTES_MAX),
 ];
 
-/// Client id and secret that an app sent. The secret is not verified yet.
+/// Client id that an app sent, with its secret or its assertion. Neither is verified yet.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct OauthClientCredentials {
@@ -37,6 +39,8 @@ pub struct OauthClientCredentials {
     pub client_id: String,
     /// Client secret, which public apps do not have.
     pub secret: Option<SecretFromOauthClient>,
+    /// A JWT that the app has signed, in place of a secret.
+    pub assertion: Option<ClientAssertion>,
 }
 
 fn invalid_client(description: &str) -> OauthError {
@@ -50,10 +54,13 @@ impl OauthClientCredentials {
         authorization_header: Option<&str>,
         form: &OauthRequestParameters,
     ) -> Result<Self, OauthError> {
-        if form.has("client_assertion") {
-            return Err(invalid_client(
-                "Authentication by client_assertion is not supported.",
-            ));
+        if let Some(assertion) = form.secret("client_assertion")? {
+            if authorization_header.is_some() || form.has("client_secret") {
+                return Err(invalid_client(
+                    "The request has a client secret and a client_assertion. Send one of them.",
+                ));
+            }
+            return Self::from_assertion(assertion, form);
         }
         let form_id = form.text("client_id")?;
         let form_secret = form.secret("client_secret")?;
@@ -63,6 +70,7 @@ impl OauthClientCredentials {
             return Ok(Self {
                 client_id,
                 secret: form_secret,
+                assertion: None,
             });
         };
         let client = Self::from_header(header)?;
@@ -75,6 +83,28 @@ impl OauthClientCredentials {
             return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
         }
         Ok(client)
+    }
+
+    fn from_assertion(
+        text: SecretFromOauthClient,
+        form: &OauthRequestParameters,
+    ) -> Result<Self, OauthError> {
+        if form.get("client_assertion_type")? != Some(JWT_BEARER) {
+            return Err(invalid_client(&format!(
+                "The client_assertion_type must be {JWT_BEARER}"
+            )));
+        }
+        let (assertion, client_id) = ClientAssertion::parse(text)?;
+        if form.get("client_id")?.is_some_and(|id| id != client_id) {
+            return Err(invalid_client(
+                "The client_id is not the sub of the client_assertion.",
+            ));
+        }
+        Ok(Self {
+            client_id,
+            secret: None,
+            assertion: Some(assertion),
+        })
     }
 
     fn from_header(header: &str) -> Result<Self, OauthError> {
@@ -106,6 +136,7 @@ impl OauthClientCredentials {
         Ok(Self {
             client_id,
             secret: Some(secret).filter(|secret| !secret.expose().is_empty()),
+            assertion: None,
         })
     }
 

@@ -7,7 +7,7 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use crate::{
-    AuthorizationRequest, ClusterSecret, OauthError, OauthErrorCode, OauthScopeSet,
+    AuthorizationRequest, ChosenApi, ClusterSecret, OauthError, OauthErrorCode, OauthScopeSet,
     SecretFromOauthClient,
 };
 
@@ -67,6 +67,9 @@ pub struct AuthorizationCode {
     pub has_redirect_uri: bool,
     /// Scopes that the app receives.
     pub scopes: OauthScopeSet,
+    /// The API for the access token, with the scopes that the person has allowed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api: Option<ChosenApi>,
     /// The `nonce` of the authorization request, which is copied into the ID token.
     pub nonce: Option<String>,
     /// PKCE challenge.
@@ -105,7 +108,7 @@ impl AuthorizationCode {
     pub const LIFETIME_MS: u64 = 60 * 1_000;
     const PURPOSE: &str = "authorization code";
 
-    /// Creates the code for a request, with all requested scopes.
+    /// Creates the code for a request, with all requested scopes of OpenID Connect, and without an API.
     pub fn new(
         request: &AuthorizationRequest,
         request_id: [u8; 16],
@@ -122,6 +125,7 @@ impl AuthorizationCode {
             redirect_uri: request.target.redirect_uri.clone(),
             has_redirect_uri: request.has_redirect_uri,
             scopes: request.scopes,
+            api: None,
             nonce: request.nonce.clone(),
             code_challenge: request.code_challenge,
             authenticated_at_ms,

@@ -3,9 +3,12 @@ use serde_json::{Value, json};
 use crate::{
     AUTHORIZE_PATH, DEVICE_PATH, INTROSPECT_PATH, JWKS_PATH, JwtSigningAlgorithm,
     JwtVerificationKey, LOGOUT_PATH, OauthResponseMode, OauthScope, OidcIssuerUrl,
-    OidcPromptParameter, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+    OidcPromptParameter, REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
     claims::{CLAIM_NAMES, PASSWORD_ACR, SECOND_FACTOR_ACR},
-    token::{AUTHORIZATION_CODE_GRANT, DEVICE_CODE_GRANT, REFRESH_TOKEN_GRANT},
+    token::{
+        AUTHORIZATION_CODE_GRANT, CLIENT_CREDENTIALS_GRANT, DEVICE_CODE_GRANT, REFRESH_TOKEN_GRANT,
+        TOKEN_EXCHANGE_GRANT,
+    },
 };
 
 /// Discovery document of an issuer, from which apps configure themselves. It is the same for OpenID Connect and RFC
@@ -15,8 +18,20 @@ pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
         |algorithm: &JwtSigningAlgorithm| keys.iter().any(|it| it.algorithm() == *algorithm);
     let algorithms = JwtSigningAlgorithm::ALL.into_iter().filter(has_key);
     let algorithms: Vec<_> = algorithms.map(JwtSigningAlgorithm::as_str).collect();
-    let client_secret_methods = ["client_secret_basic", "client_secret_post"];
-    let client_methods = ["client_secret_basic", "client_secret_post", "none"];
+    let confidential_methods = [
+        "client_secret_basic",
+        "client_secret_post",
+        "private_key_jwt",
+    ];
+    let client_methods = [&confidential_methods[..], &["none"]].concat();
+    let assertion_algorithms = JwtSigningAlgorithm::ALL.map(JwtSigningAlgorithm::as_str);
+    let grant_types = [
+        AUTHORIZATION_CODE_GRANT,
+        REFRESH_TOKEN_GRANT,
+        DEVICE_CODE_GRANT,
+        CLIENT_CREDENTIALS_GRANT,
+        TOKEN_EXCHANGE_GRANT,
+    ];
     json!({
         "issuer": issuer.as_str(),
         "authorization_endpoint": issuer.url(AUTHORIZE_PATH),
@@ -27,19 +42,24 @@ pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
         "revocation_endpoint": issuer.url(REVOKE_PATH),
         "end_session_endpoint": issuer.url(LOGOUT_PATH),
         "device_authorization_endpoint": issuer.url(DEVICE_PATH),
+        "registration_endpoint": issuer.url(REGISTER_PATH),
         "scopes_supported": OauthScope::ALL.map(OauthScope::as_str),
         "claims_supported": CLAIM_NAMES,
         "acr_values_supported": [PASSWORD_ACR, SECOND_FACTOR_ACR],
         "response_types_supported": ["code"],
         "response_modes_supported": OauthResponseMode::ALL.map(OauthResponseMode::as_str),
-        "grant_types_supported": [AUTHORIZATION_CODE_GRANT, REFRESH_TOKEN_GRANT, DEVICE_CODE_GRANT],
+        "grant_types_supported": grant_types,
         "subject_types_supported": ["public"],
         "id_token_signing_alg_values_supported": algorithms,
         "code_challenge_methods_supported": ["S256"],
         "prompt_values_supported": OidcPromptParameter::ALL.map(OidcPromptParameter::as_str),
         "token_endpoint_auth_methods_supported": client_methods,
         "revocation_endpoint_auth_methods_supported": client_methods,
-        "introspection_endpoint_auth_methods_supported": client_secret_methods,
+        "introspection_endpoint_auth_methods_supported": confidential_methods,
+        "token_endpoint_auth_signing_alg_values_supported": assertion_algorithms,
+        "revocation_endpoint_auth_signing_alg_values_supported": assertion_algorithms,
+        "introspection_endpoint_auth_signing_alg_values_supported": assertion_algorithms,
+        "client_id_metadata_document_supported": true,
         "authorization_response_iss_parameter_supported": true,
         "backchannel_logout_supported": true,
         "backchannel_logout_session_supported": true,

@@ -20,6 +20,12 @@ pub enum OauthErrorCode {
     UnsupportedResponseType,
     /// The request has no scope that exists, or more scopes than were granted.
     InvalidScope,
+    /// The requested API is unknown, or the client may not call it (RFC 8707).
+    InvalidTarget,
+    /// No app that allows registration has the redirect URIs (RFC 7591).
+    InvalidRedirectUri,
+    /// A request for registration cannot be read (RFC 7591).
+    InvalidClientMetadata,
     /// The user refused consent, or is not allowed to use the app.
     AccessDenied,
     /// The server has a fault.
@@ -67,6 +73,9 @@ impl OauthErrorCode {
             Self::UnsupportedGrantType => "unsupported_grant_type",
             Self::UnsupportedResponseType => "unsupported_response_type",
             Self::InvalidScope => "invalid_scope",
+            Self::InvalidTarget => "invalid_target",
+            Self::InvalidRedirectUri => "invalid_redirect_uri",
+            Self::InvalidClientMetadata => "invalid_client_metadata",
             Self::AccessDenied => "access_denied",
             Self::ServerError => "server_error",
             Self::TemporarilyUnavailable => "temporarily_unavailable",
@@ -149,6 +158,9 @@ impl OauthError {
             | Code::UnsupportedGrantType
             | Code::UnsupportedResponseType
             | Code::InvalidScope
+            | Code::InvalidTarget
+            | Code::InvalidRedirectUri
+            | Code::InvalidClientMetadata
             | Code::AccessDenied
             | Code::InteractionRequired
             | Code::LoginRequired

@@ -4,8 +4,9 @@ use crate::{
     AuthorizationCode, AuthorizationResponse, ClusterSecret, DeviceAuthorizationRequest,
     DeviceLoginUserCode, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey,
     OauthAuthorizationError, OauthAuthorizationRequest, OauthRedirectTarget, OauthTokenRequest,
-    OidcAppRegistration, OidcIssuerUrl, OidcLogoutRequest, PendingAuthorization, TokenSubmission,
-    bearer_token, closest_redirect_uri, first_difference, redirect_uri_matches, verify,
+    OidcAppRegistration, OidcIssuerUrl, OidcLogoutRequest, PendingAuthorization, SignatureNonces,
+    TokenSubmission, bearer_token, closest_redirect_uri, first_difference, redirect_uri_matches,
+    verify,
 };
 
 const NOW_MS: u64 = 1_800_000_000_000;
@@ -61,7 +62,7 @@ pub fn check(data: &[u8]) {
                 assert_eq!(key.to_bytes(), bytes);
             }
             for algorithm in JwtSigningAlgorithm::ALL {
-                let _ = JwtSigningKey::from_pkcs8(algorithm, bytes);
+                let _ = JwtSigningKey::from_pkcs8(algorithm, bytes, SignatureNonces::Random);
             }
         }
     }
@@ -105,7 +106,6 @@ fn check_authorization(bytes: &[u8]) {
     match request.check(&app()) {
         Ok(request) => {
             check_target(&request.target);
-            assert!(!request.scopes.is_empty());
             let secret = ClusterSecret::new([1; 32]);
             let pending = PendingAuthorization {
                 request,

@@ -12,6 +12,8 @@ pub const JWKS_PATH: &str = "/oauth2/jwks";
 pub const INTROSPECT_PATH: &str = "/oauth2/introspect";
 /// Path at which an app revokes a token (RFC 7009).
 pub const REVOKE_PATH: &str = "/oauth2/revoke";
+/// Path at which a client asks for a client id (RFC 7591).
+pub const REGISTER_PATH: &str = "/oauth2/register";
 /// Path to which an app sends a browser for a logout.
 pub const LOGOUT_PATH: &str = "/oauth2/logout";
 /// Path at which a device without a browser asks for a code (RFC 8628).

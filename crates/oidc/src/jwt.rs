@@ -26,8 +26,8 @@ struct OutgoingJwtHeader<'a> {
 #[derive(Deserialize)]
 struct IncomingJwtHeader {
     alg: String,
-    kid: String,
-    typ: String,
+    kid: Option<String>,
+    typ: Option<String>,
     /// Critical JWT header extensions, which a receiver must understand. This crate supports none.
     crit: Option<Value>,
 }
@@ -39,9 +39,8 @@ fn encode_json(value: &impl Serialize) -> String {
 
 impl JwtSigningKey {
     /// Signs claims as a JWT. The type is one of [`ID_TOKEN_TYPE`], [`ACCESS_TOKEN_TYPE`] and [`LOGOUT_TOKEN_TYPE`], so
-    /// that a token cannot be used for another purpose. ES256 mixes the random salt into its signature; RS256 ignores
-    /// it.
-    pub fn sign(&self, typ: &str, claims: &impl Serialize, salt: [u8; 32]) -> String {
+    /// that a token cannot be used for another purpose.
+    pub fn sign(&self, typ: &str, claims: &impl Serialize) -> String {
         let public = self.public();
         let header = OutgoingJwtHeader {
             alg: public.algorithm().as_str(),
@@ -49,33 +48,61 @@ impl JwtSigningKey {
             typ,
         };
         let mut text = encode_json(&header) + "." + &encode_json(claims);
-        let signature = self.signature(text.as_bytes(), salt);
+        let signature = self.signature(text.as_bytes());
         text.push('.');
         text + &BASE64_URL_SAFE_NO_PAD.encode(signature)
     }
 }
 
-/// Verifies the signature and type of a JWT, and returns its claims. They may have expired; see [`is_expired`].
-///
-/// The key defines the algorithm. The token only names it, and must name the right one.
-pub fn verify(text: &str, typ: &str, keys: &[JwtVerificationKey]) -> Option<Map<String, Value>> {
-    if text.len() > JWT_BYTES_MAX {
-        return None;
-    }
-    let decode = |part| BASE64_URL_SAFE_NO_PAD.decode(part).ok();
-    let (signed, signature) = text.rsplit_once('.')?;
-    let (header, claims) = signed.split_once('.')?;
-    let header: IncomingJwtHeader = serde_json::from_slice(&decode(header)?).ok()?;
-    let key = keys.iter().find(|key| key.id() == header.kid)?;
-    let is_expected =
-        header.typ == typ && header.alg == key.algorithm().as_str() && header.crit.is_none();
-    let is_valid = is_expected && key.verifies(signed.as_bytes(), &decode(signature)?);
-    is_valid.then_some(())?;
-    serde_json::from_slice(&decode(claims)?).ok()
+/// A JWT whose signature is not verified yet.
+pub(crate) struct Jwt<'a> {
+    header: IncomingJwtHeader,
+    /// The encoded header and claims, which the signature covers.
+    signed: &'a str,
+    claims: &'a str,
+    signature: Vec<u8>,
 }
 
-/// Whether the claims of a token have expired. Claims without an expiry count as expired.
-pub fn is_expired(claims: &Map<String, Value>, now_ms: u64) -> bool {
-    let expiry_s = claims.get("exp").and_then(Value::as_u64);
-    expiry_s.is_none_or(|expiry_s| now_ms / 1_000 >= expiry_s)
+impl<'a> Jwt<'a> {
+    pub(crate) fn split(text: &'a str) -> Option<Self> {
+        if text.len() > JWT_BYTES_MAX {
+            return None;
+        }
+        let (signed, signature) = text.rsplit_once('.')?;
+        let (header, claims) = signed.split_once('.')?;
+        Some(Self {
+            header: serde_json::from_slice(&decode(header)?).ok()?,
+            signed,
+            claims,
+            signature: decode(signature)?,
+        })
+    }
+
+    pub(crate) fn typ(&self) -> Option<&str> {
+        self.header.typ.as_deref()
+    }
+
+    pub(crate) fn claims(&self) -> Option<Map<String, Value>> {
+        serde_json::from_slice(&decode(self.claims)?).ok()
+    }
+
+    /// The key defines the algorithm. The token only names it, and must name the right one.
+    pub(crate) fn is_signed_by(&self, key: &JwtVerificationKey) -> bool {
+        self.header.alg == key.algorithm().as_str()
+            && self.header.crit.is_none()
+            && key.verifies(self.signed.as_bytes(), &self.signature)
+    }
+}
+
+fn decode(part: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(part).ok()
+}
+
+/// Verifies the signature and type of a JWT of this issuer, and returns its claims. They may have expired.
+pub fn verify(text: &str, typ: &str, keys: &[JwtVerificationKey]) -> Option<Map<String, Value>> {
+    let jwt = Jwt::split(text)?;
+    let key = keys
+        .iter()
+        .find(|key| Some(key.id()) == jwt.header.kid.as_deref())?;
+    (jwt.typ() == Some(typ) && jwt.is_signed_by(key)).then(|| jwt.claims())?
 }

@@ -2,14 +2,20 @@
 
 use std::convert::Infallible;
 
-use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use p256::{
-    ecdsa::{Signature, signature::RandomizedSigner as _},
-    elliptic_curve::Generate as _,
-    pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _},
+use base64::{
+    Engine as _,
+    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
 };
-use ring::signature;
-use rsa::rand_core::{TryCryptoRng, TryRng};
+use p256::{
+    ecdsa::{Signature, signature::Signer as _},
+    elliptic_curve::Generate as _,
+    pkcs8::{DecodePrivateKey as _, DecodePublicKey as _, EncodePrivateKey as _},
+};
+use ring::{rand::SystemRandom, signature};
+use rsa::{
+    rand_core::{TryCryptoRng, TryRng},
+    traits::PublicKeyParts as _,
+};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
@@ -97,13 +103,21 @@ pub fn generate_key(
 
 enum PrivateKey {
     Rsa(Box<ring::rsa::KeyPair>),
-    /// `ring` draws the nonces of its ECDSA signatures from the operating system. The crate `p256` takes them from the
-    /// caller, so that the simulation stays deterministic.
-    P256(p256::ecdsa::SigningKey),
+    P256(Box<signature::EcdsaKeyPair>),
+    RepeatableP256(p256::ecdsa::SigningKey),
 }
 
-/// Private key that signs tokens. Its `Debug` output contains the id of its public key only. An ES256 key is wiped from
-/// memory after use, an RS256 key is not, because `ring` does not do so.
+/// Source of the nonces of ES256 signatures.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SignatureNonces {
+    /// The operating system, from which `ring` draws them.
+    Random,
+    /// The key and the message (RFC 6979), so that a simulation repeats. The crate `p256` signs, several times more slowly.
+    Repeatable,
+}
+
+/// Private key that signs tokens. Its `Debug` output contains the id of its public key only. `ring` does not wipe it from
+/// memory after use.
 pub struct JwtSigningKey {
     private: PrivateKey,
     public: JwtVerificationKey,
@@ -119,6 +133,7 @@ impl JwtSigningKey {
     pub fn from_pkcs8(
         algorithm: JwtSigningAlgorithm,
         bytes: &[u8],
+        nonces: SignatureNonces,
     ) -> Result<Self, InvalidJwtSigningKey> {
         let (private, key) = match algorithm {
             JwtSigningAlgorithm::Rs256 => {
@@ -136,10 +151,21 @@ impl JwtSigningKey {
                 let pair = pair.map_err(|_| InvalidJwtSigningKey(algorithm))?;
                 let point = pair.verifying_key().to_sec1_point(false);
                 let key = PublicKey::from_point(point.as_bytes());
-                (
-                    PrivateKey::P256(pair),
-                    key.ok_or(InvalidJwtSigningKey(algorithm))?,
-                )
+                let private = match nonces {
+                    SignatureNonces::Repeatable => PrivateKey::RepeatableP256(pair),
+                    SignatureNonces::Random => {
+                        let pair = signature::EcdsaKeyPair::from_private_key_and_public_key(
+                            &signature::ECDSA_P256_SHA256_FIXED_SIGNING,
+                            &Zeroizing::new(pair.to_bytes()),
+                            point.as_bytes(),
+                            &SystemRandom::new(),
+                        );
+                        PrivateKey::P256(Box::new(
+                            pair.map_err(|_| InvalidJwtSigningKey(algorithm))?,
+                        ))
+                    }
+                };
+                (private, key.ok_or(InvalidJwtSigningKey(algorithm))?)
             }
         };
         Ok(Self {
@@ -153,12 +179,12 @@ impl JwtSigningKey {
         &self.public
     }
 
-    pub(crate) fn signature(&self, message: &[u8], salt: [u8; 32]) -> Vec<u8> {
+    pub(crate) fn signature(&self, message: &[u8]) -> Vec<u8> {
         match &self.private {
             PrivateKey::Rsa(pair) => {
                 let mut signature = vec![0; pair.public().modulus_len()];
                 // The padding of RS256 is not random, so `ring` draws no random bytes here.
-                let random = ring::rand::SystemRandom::new();
+                let random = SystemRandom::new();
                 pair.sign(
                     &signature::RSA_PKCS1_SHA256,
                     &random,
@@ -168,15 +194,15 @@ impl JwtSigningKey {
                 .expect("the buffer is as long as the modulus");
                 signature
             }
-            PrivateKey::P256(key) => {
-                let mut fill = |bytes: &mut [u8]| {
-                    bytes
-                        .iter_mut()
-                        .zip(salt.iter().cycle())
-                        .for_each(|(byte, salt)| *byte = *salt);
-                };
-                let signature: Signature =
-                    key.sign_with_rng(&mut RustCryptoRngAdapter(&mut fill), message);
+            PrivateKey::P256(pair) => {
+                let signature = pair.sign(&SystemRandom::new(), message);
+                signature
+                    .expect("the operating system has random bytes")
+                    .as_ref()
+                    .to_vec()
+            }
+            PrivateKey::RepeatableP256(key) => {
+                let signature: Signature = key.sign(message);
                 signature.to_bytes().to_vec()
             }
         }
@@ -248,6 +274,19 @@ impl JwtVerificationKey {
             id: encode(&Sha256::digest(canonical)),
             key,
         }
+    }
+
+    /// Reads the base64 of a `SubjectPublicKeyInfo`. Returns `None` unless it is a key of RSA or P-256.
+    pub fn from_spki(base64: &str) -> Option<Self> {
+        let der = BASE64_STANDARD.decode(base64).ok()?;
+        if let Ok(key) = p256::ecdsa::VerifyingKey::from_public_key_der(&der) {
+            return PublicKey::from_point(key.to_sec1_point(false).as_bytes()).map(Self::new);
+        }
+        let key = rsa::PublicKey::from_public_key_der(&der).ok()?;
+        let (modulus, exponent) = (key.n_bytes().into_vec(), key.e_bytes().into_vec());
+        RSA_MODULUS_BYTES
+            .contains(&modulus.len())
+            .then(|| Self::new(PublicKey::Rsa { modulus, exponent }))
     }
 
     /// Id of the key, which tokens name: its thumbprint by RFC 7638.

@@ -1,5 +1,5 @@
 //! The protocol core of single sign-on: OpenID Connect and OAuth 2 as pure functions without I/O, clock or randomness.
-//! Times and random bytes are arguments.
+//! Times and random bytes are arguments, except for the [nonces of signatures](SignatureNonces).
 //!
 //! A login at an app has these steps:
 //!
@@ -13,7 +13,10 @@
 //! Requests and codes are encrypted with the [`ClusterSecret`], which every server has. So any server can continue a
 //! login that another one started, and nothing is stored for it.
 
+mod access_token;
+mod api;
 mod app;
+mod assertion;
 mod authorization;
 mod claims;
 mod client;
@@ -29,18 +32,22 @@ mod keys;
 mod logout;
 mod parameters;
 mod redirect_uri;
+mod registration;
 mod response;
 mod scopes;
 mod secret;
 mod secret_text;
 mod token;
 
+pub use access_token::{Actor, ApiClaims, OauthAccessTokenClaims, TokenOrigin};
+pub use api::{ApiRequest, ChosenApi};
 pub use app::OidcAppRegistration;
+pub use assertion::{ClientAssertion, VerifiedAssertion};
 pub use authorization::{
     AuthorizationRequest, NonRedirectableError, OauthAuthorizationError, OauthAuthorizationRequest,
     OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX,
 };
-pub use claims::{IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims, OidcUserClaims};
+pub use claims::{IdTokenClaims, IdTokenHintClaims, OidcUserClaims};
 pub use client::OauthClientCredentials;
 pub use code::{AuthorizationCode, InvalidOauthCodeReason, PkceCodeChallenge};
 pub use device::{DeviceLoginUserCode, InvalidDeviceLoginUserCode, device_authorization_response};
@@ -49,15 +56,16 @@ pub use error::{OauthError, OauthErrorCode};
 pub use issuer::{
     AUTHORIZE_PATH, DEVICE_PAGE_PATH, DEVICE_PATH, INTROSPECT_PATH, InvalidOidcIssuerUrl,
     JWKS_PATH, LOGOUT_PATH, OAUTH_METADATA_PATH, OPENID_CONFIGURATION_PATH, OidcIssuerUrl,
-    REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+    REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
 };
-pub use jwt::{ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, LOGOUT_TOKEN_TYPE, is_expired, verify};
+pub use jwt::{ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, LOGOUT_TOKEN_TYPE, verify};
 pub use keys::{
-    InvalidJwtSigningKey, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, generate_key,
-    key_set,
+    InvalidJwtSigningKey, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, SignatureNonces,
+    generate_key, key_set,
 };
 pub use logout::{OidcLogoutRequest, logout_token_claims};
 pub use redirect_uri::{closest_redirect_uri, first_difference, redirect_uri_matches};
+pub use registration::RegistrationRequest;
 pub use response::{AuthorizationResponse, OauthRedirectTarget, OauthResponseMode};
 pub use scopes::{OauthScope, OauthScopeSet};
 pub use secret::ClusterSecret;

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     OauthError, OidcAppRegistration, OidcIssuerUrl,
+    claims::to_map,
     parameters::{OauthRequestParameters, TOKEN_BYTES_MAX, URI_BYTES_MAX, WORD_BYTES_MAX},
     redirect_uri_matches,
     response::append,
@@ -77,18 +78,18 @@ impl OidcLogoutRequest {
 }
 
 /// Claims of a logout notice for one app (back-channel logout). They are signed with the type
-/// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique.
+/// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique. Without a subject, the session alone names the login.
 pub fn logout_token_claims(
     issuer: &OidcIssuerUrl,
     client_id: &str,
-    account_id: &str,
+    subject: Option<&str>,
     session_id: &str,
     id: &str,
     issued_at_ms: u64,
 ) -> Map<String, Value> {
-    let claims = [
+    to_map(vec![
         ("iss", json!(issuer.as_str())),
-        ("sub", json!(account_id)),
+        ("sub", json!(subject)),
         ("aud", json!(client_id)),
         ("iat", json!(issued_at_ms / 1_000)),
         (
@@ -101,9 +102,5 @@ pub fn logout_token_claims(
             "events",
             json!({ "http://schemas.openid.net/event/backchannel-logout": {} }),
         ),
-    ];
-    claims
-        .map(|(name, value)| (name.to_owned(), value))
-        .into_iter()
-        .collect()
+    ])
 }

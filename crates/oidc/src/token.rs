@@ -5,16 +5,26 @@ use std::borrow::Cow;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    OauthClientCredentials, OauthError, OauthErrorCode, OauthScopeSet, SecretFromOauthClient,
+    ApiRequest, OauthClientCredentials, OauthError, OauthErrorCode, OauthScopeSet,
+    SecretFromOauthClient,
+    api::API_PARAMETERS,
     client::CLIENT_PARAMETERS,
     parameters::{
-        OauthRequestParameters, ParameterSpec, TOKEN_BYTES_MAX, URI_BYTES_MAX, WORD_BYTES_MAX,
+        OauthRequestParameters, ParameterSpec, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
+        WORD_BYTES_MAX,
     },
 };
 
 pub(crate) const AUTHORIZATION_CODE_GRANT: &str = "authorization_code";
 pub(crate) const REFRESH_TOKEN_GRANT: &str = "refresh_token";
 pub(crate) const DEVICE_CODE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
+pub(crate) const CLIENT_CREDENTIALS_GRANT: &str = "client_credentials";
+pub(crate) const TOKEN_EXCHANGE_GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+/// The types by which a token exchange may name an access token (RFC 8693, section 3).
+const ACCESS_TOKEN_URNS: [&str; 2] = [
+    "urn:ietf:params:oauth:token-type:access_token",
+    "urn:ietf:params:oauth:token-type:jwt",
+];
 
 /// Request for tokens.
 #[derive(Debug, Clone)]
@@ -24,6 +34,8 @@ pub struct OauthTokenRequest {
     pub client: OauthClientCredentials,
     /// Code or refresh token that the app exchanges for new tokens.
     pub grant: OauthGrantToRedeem,
+    /// The API and the scopes that the request names.
+    pub api: ApiRequest,
 }
 
 /// Code or token that an app exchanges for new tokens.
@@ -50,14 +62,58 @@ pub enum OauthGrantToRedeem {
         /// The device code, which the device received together with the user code.
         code: SecretFromOauthClient,
     },
+    /// Nothing but the credentials of a machine, which wants a token for itself.
+    ClientCredentials,
+    /// An access token that an API has received, and trades for one to another API (RFC 8693).
+    TokenExchange {
+        /// The received access token.
+        subject_token: SecretFromOauthClient,
+        /// Type of the new token, as the response must name it.
+        issued_type: &'static str,
+    },
 }
 
-/// Reads the `known` parameters of a form, and those with which the app authenticates.
+impl OauthGrantToRedeem {
+    /// Short name of the grant type, for metrics.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::AuthorizationCode { .. } => AUTHORIZATION_CODE_GRANT,
+            Self::RefreshToken { .. } => REFRESH_TOKEN_GRANT,
+            Self::DeviceCode { .. } => "device_code",
+            Self::ClientCredentials => CLIENT_CREDENTIALS_GRANT,
+            Self::TokenExchange { .. } => "token_exchange",
+        }
+    }
+
+    fn exchange(form: &OauthRequestParameters) -> Result<Self, OauthError> {
+        let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidRequest, text);
+        let token_type = |name, default| {
+            let sent = form.get(name)?.or(default);
+            let known = ACCESS_TOKEN_URNS.into_iter().find(|it| Some(*it) == sent);
+            known.ok_or_else(|| invalid(&format!("The {name} must be {}", ACCESS_TOKEN_URNS[0])))
+        };
+        if form.has("actor_token") {
+            return Err(invalid(
+                "An actor_token is not supported: the client is the actor.",
+            ));
+        }
+        token_type("subject_token_type", None)?;
+        Ok(Self::TokenExchange {
+            subject_token: form.required_secret("subject_token")?,
+            issued_type: token_type("requested_token_type", Some(ACCESS_TOKEN_URNS[0]))?,
+        })
+    }
+}
+
+/// Reads the `known` parameters of a form, and those with which the app authenticates and chooses an API.
 fn read_form<'a>(
     pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     known: &[ParameterSpec],
 ) -> OauthRequestParameters {
-    OauthRequestParameters::read(pairs, &[&CLIENT_PARAMETERS, known].concat())
+    OauthRequestParameters::read(
+        pairs,
+        &[&CLIENT_PARAMETERS[..], &API_PARAMETERS, known].concat(),
+    )
 }
 
 impl OauthTokenRequest {
@@ -72,8 +128,11 @@ impl OauthTokenRequest {
             ("redirect_uri", URI_BYTES_MAX),
             ("code_verifier", WORD_BYTES_MAX),
             ("refresh_token", TOKEN_BYTES_MAX),
-            ("scope", URI_BYTES_MAX),
             ("device_code", TOKEN_BYTES_MAX),
+            ("subject_token", TOKEN_BYTES_MAX),
+            ("subject_token_type", WORD_BYTES_MAX),
+            ("requested_token_type", WORD_BYTES_MAX),
+            ("actor_token", REFUSED),
         ];
         let form = read_form(form, &known);
         let client = OauthClientCredentials::parse(authorization_header, &form)?;
@@ -90,6 +149,12 @@ impl OauthTokenRequest {
             Some(DEVICE_CODE_GRANT) => OauthGrantToRedeem::DeviceCode {
                 code: form.required_secret("device_code")?,
             },
+            Some(CLIENT_CREDENTIALS_GRANT) => form
+                .get("scope")
+                .and(Ok(OauthGrantToRedeem::ClientCredentials))?,
+            Some(TOKEN_EXCHANGE_GRANT) => {
+                form.get("scope").and(OauthGrantToRedeem::exchange(&form))?
+            }
             Some(other) => {
                 let text = format!("The grant_type {other} is not supported.");
                 return Err(OauthError::new(OauthErrorCode::UnsupportedGrantType, &text));
@@ -99,7 +164,8 @@ impl OauthTokenRequest {
                 return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
             }
         };
-        Ok(Self { client, grant })
+        let api = ApiRequest::read(&form);
+        Ok(Self { client, grant, api })
     }
 }
 
@@ -135,8 +201,8 @@ impl TokenSubmission {
 pub struct DeviceAuthorizationRequest {
     /// Credentials of the app on the device. They must be verified.
     pub client: OauthClientCredentials,
-    /// Requested OAuth scopes that this server supports. Never empty.
-    pub scopes: OauthScopeSet,
+    /// The API and the scopes that the request names.
+    pub api: ApiRequest,
 }
 
 impl DeviceAuthorizationRequest {
@@ -145,14 +211,11 @@ impl DeviceAuthorizationRequest {
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, OauthError> {
-        let form = read_form(form, &[("scope", URI_BYTES_MAX)]);
+        let form = read_form(form, &[]);
         let client = OauthClientCredentials::parse(authorization_header, &form)?;
-        let scopes = OauthScopeSet::parse(form.get("scope")?.unwrap_or_default());
-        if scopes.is_empty() {
-            let text = "The request has no known scope. Add openid to the scopes of the app.";
-            return Err(OauthError::new(OauthErrorCode::InvalidScope, text));
-        }
-        Ok(Self { client, scopes })
+        form.get("scope")?;
+        let api = ApiRequest::read(&form);
+        Ok(Self { client, api })
     }
 }
 
@@ -195,8 +258,10 @@ pub struct OauthTokenResponse {
     pub refresh_token: Option<SecretFromOauthClient>,
     /// ID token in signed form, if the scope `openid` was granted.
     pub id_token: Option<SecretFromOauthClient>,
-    /// OAuth scopes that the issued access token grants.
-    pub scopes: OauthScopeSet,
+    /// Scopes of the access token, separated by spaces.
+    pub scope: String,
+    /// Type of the access token, after a token exchange.
+    pub issued_type: Option<&'static str>,
 }
 
 impl OauthTokenResponse {
@@ -206,7 +271,11 @@ impl OauthTokenResponse {
         body.insert("access_token".to_owned(), json!(self.access_token.expose()));
         body.insert("token_type".to_owned(), json!("Bearer"));
         body.insert("expires_in".to_owned(), json!(self.expires_in_s));
-        body.insert("scope".to_owned(), json!(self.scopes.to_string()));
+        body.insert("scope".to_owned(), json!(self.scope));
+        body.extend(
+            self.issued_type
+                .map(|it| ("issued_token_type".to_owned(), json!(it))),
+        );
         for (name, token) in [
             ("refresh_token", &self.refresh_token),
             ("id_token", &self.id_token),

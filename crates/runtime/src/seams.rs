@@ -75,6 +75,11 @@ pub trait Clock: Send + Sync + 'static {
 pub trait RandomByteSource: Send + Sync + 'static {
     /// Fills `bytes` with random bytes.
     fn fill(&self, bytes: &mut [u8]);
+
+    /// Whether a seed determines the bytes, as in a simulation. Then no library may draw others by itself.
+    fn is_seeded(&self) -> bool {
+        false
+    }
 }
 
 /// Network of a server: opens and accepts connections.

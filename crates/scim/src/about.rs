@@ -196,7 +196,8 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
         | AttributeSyntax::RedirectUri
         | AttributeSyntax::WebAddress
         | AttributeSyntax::TokenLifetime
-        | AttributeSyntax::SigningAlgorithm => "string",
+        | AttributeSyntax::SigningAlgorithm
+        | AttributeSyntax::Oauth(_) => "string",
     };
     let mutability = match row.is_read_only() {
         true => "readOnly",

@@ -5,6 +5,7 @@
 //! service. So no interface can omit the audit lines.
 
 mod logins;
+mod oauth;
 
 use std::collections::BTreeSet;
 
@@ -124,9 +125,7 @@ impl DirectoryService {
         if !is_by_rights(error) {
             return answer;
         }
-        let second = self.clock.now().0 / 1_000;
-        let left_out = self.refusals.lock().next(second);
-        if let Some(left_out) = left_out {
+        if let Some(left_out) = self.admit_refusal() {
             let mut line = line();
             line.outcome = AuditedRequestOutcome::Refused;
             let reason = match line.reason.as_str() {
@@ -162,6 +161,12 @@ impl DirectoryService {
             audit.add(line);
         }
         answer
+    }
+
+    /// Counts a line that anybody can cause. Returns none if there were too many in this second, and otherwise the number
+    /// of those that were left out before it.
+    fn admit_refusal(&self) -> Option<u64> {
+        self.refusals.lock().next(self.clock.now().0 / 1_000)
     }
 
     /// Creates the audit line for a change of the cluster, or for an operation on the whole state
@@ -390,6 +395,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             "end_logins",
             selector_line(&ObjectSelector::AccountId(*account)),
         ),
+        Operation::UseAssertion(assertion) => ("use_assertion", named(&assertion.id.to_string())),
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::ForgetLogoutNotices(_) => ("tell_apps", AuditLine::default()),
         Operation::LogIn(login) => {

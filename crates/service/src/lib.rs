@@ -92,10 +92,11 @@ pub use self::{
     },
     sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
     sso::{
-        ActiveGrant, ActiveToken, ForwardAuth, GrantError, GrantRefusal,
-        InvalidLoginPageAppearance, Issuer, LoginPageAppearanceChange, PendingDeviceLogin,
-        Redeemed, SignedLogoutNotice, Sso, SsoApp, SsoAppListItem, SsoAvailability,
-        SsoConfigurationOverview, SsoUpdate, SsoUpdateError, VerifiedCode,
+        ActiveGrant, AuthenticatedClient, ForwardAuth, GrantError, GrantRefusal,
+        InvalidLoginPageAppearance, Issuer, LoginApi, LoginPageAppearanceChange,
+        PendingDeviceLogin, Preview, PreviewRequest, Redeemed, SignedLogoutNotice, Sso, SsoApp,
+        SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
+        VerifiedCode,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };

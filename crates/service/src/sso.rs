@@ -5,21 +5,28 @@
 //! log in to them, and which data they get. It also makes all codes and tokens: no front end has the cluster secret or a
 //! signing key.
 
+mod access;
+mod apis;
 mod appearance;
 mod apps;
+mod clients;
 mod configure;
 mod forward_auth;
 mod grants;
 mod introspection;
 mod issuer;
 mod logout_notices;
+mod preview;
+mod profile;
 mod revocation;
 mod stale_logins;
 mod tokens;
 
 pub use self::{
+    apis::LoginApi,
     appearance::{InvalidLoginPageAppearance, LoginPageAppearanceChange},
     apps::{SsoApp, SsoAppListItem},
+    clients::AuthenticatedClient,
     configure::{SsoConfigurationOverview, SsoUpdate, SsoUpdateError},
     forward_auth::ForwardAuth,
     grants::{
@@ -28,9 +35,9 @@ pub use self::{
         device::PendingDeviceLogin,
         error::{GrantError, GrantRefusal},
     },
-    introspection::ActiveToken,
     issuer::{Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,
+    preview::{Preview, PreviewRequest},
     tokens::Redeemed,
 };
 use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache};

@@ -51,6 +51,7 @@ impl TokenCreationRequest {
                 label: self.label,
                 lifetime_ms: self.lifetime_ms,
                 grant: None,
+                api: None,
             },
         }
     }

@@ -109,6 +109,7 @@ stored_oneof! {
         RedeemGrant { grant } => RedeemGrant(grant),
         ReleaseGrant { grant } => ReleaseGrant(grant),
         EndStaleLogins { account } => EndStaleLogins(account),
+        UseAssertion(assertion) => UseAssertion(assertion),
         ConfigureSso(sso) => ConfigureSso(sso),
         ForgetLogoutNotices(keys) => ForgetLogoutNotices(proto::ForgetLogoutNotices { keys }),
         LogIn(login) => LogIn(login),

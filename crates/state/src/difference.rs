@@ -74,6 +74,10 @@ impl ReadView {
         {
             return Ok(Some("the notices about ended sessions differ"));
         }
+        let assertions = crate::assertion::list(self.rows(), None, usize::MAX)?;
+        if !assertions.iter().eq(model.assertions()) {
+            return Ok(Some("the used assertions differ"));
+        }
         let Ok(level) = model.level();
         if self.level()? != level {
             return Ok(Some("the feature level differs"));

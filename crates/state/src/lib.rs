@@ -7,6 +7,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+mod assertion;
 mod change;
 mod codec;
 mod command;
@@ -101,6 +102,7 @@ const TABLES: StateTableDefinitions = &[
     &last_login::TABLE,
     &staged::TABLE,
     &staged::MEMBERS,
+    &assertion::TABLE,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

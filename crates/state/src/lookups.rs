@@ -177,6 +177,18 @@ macro_rules! uncached_lookups {
             Ok(found.is_some())
         }
 
+        fn assertion(&self, id: &TokenId) -> Result<Option<quorid_directory::Assertion>, Fault> {
+            $crate::assertion::find(self.rows(), id)
+        }
+
+        fn assertions_after(
+            &self,
+            id: &TokenId,
+            limit: usize,
+        ) -> Result<Vec<quorid_directory::Assertion>, Fault> {
+            $crate::assertion::list(self.rows(), Some(id), limit)
+        }
+
         fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
             outcome::find(self.rows(), request)
         }

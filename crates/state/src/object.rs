@@ -55,23 +55,41 @@ pub(super) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bo
     Ok(found.is_some())
 }
 
-/// The text of a required attribute of an object; `None` if there is no such object. Decodes only the attributes,
-/// because the group names of an account are read in this way, and an account may be in a thousand groups.
+/// The texts of some attributes of an object; `None` if there is no such object. Decodes only the attributes, because the
+/// groups of an account are read in this way, and an account may be in a thousand groups.
+pub(super) fn texts_of<const N: usize>(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    attributes: [AttributeNumber; N],
+) -> Result<Option<[Vec<String>; N]>, Fault> {
+    rows.get(&TABLE, id.as_bytes(), |bytes| {
+        let read = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
+        let mut texts = [const { Vec::new() }; N];
+        for stored in read.attributes {
+            let Some(at) = attributes.iter().position(|it| it.0 == stored.number) else {
+                continue;
+            };
+            for value in stored.values {
+                let AttributeValue::Text(text) = load(value)? else {
+                    return Err(missing("text of an attribute"));
+                };
+                texts[at].push(text);
+            }
+        }
+        Ok(texts)
+    })
+}
+
+/// The text of a required attribute of an object; `None` if there is no such object.
 pub(super) fn text_of(
     rows: &impl StateTableReader,
     id: &ObjectId,
     attribute: AttributeNumber,
 ) -> Result<Option<String>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), |bytes| {
-        let read = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
-        let found = read.attributes.into_iter();
-        let mut found = found.filter(|it| AttributeNumber(it.number) == attribute);
-        let value = found.next().and_then(|mut found| found.values.pop());
-        match load(value.ok_or_else(|| missing("name of an object"))?)? {
-            AttributeValue::Text(text) => Ok(text),
-            AttributeValue::Number(_) => Err(missing("name of an object")),
-        }
-    })
+    let texts = texts_of(rows, id, [attribute])?;
+    texts
+        .map(|[mut texts]| texts.pop().ok_or_else(|| missing("name of an object")))
+        .transpose()
 }
 
 /// Stores an account or group, and updates its rows in the index of attribute values.

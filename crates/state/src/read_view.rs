@@ -7,11 +7,12 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    AccountToken, AttributeNumber, ChangeRecord, DirectoryHistoryReader as _, DirectoryObject,
-    DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord, HolderName,
-    LOGIN_NAME, LoginNameReservation, LogoutNotice, ObjectChangeSummary, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Rejection, Revision, Schema, SearchKey, Time, TokenId,
-    Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted, object_in_first_answer,
+    AccountToken, AttributeNumber, AttributeValue, ChangeRecord, DirectoryHistoryReader as _,
+    DirectoryObject, DirectorySetting, FeatureLevel, GRANTS, GROUP_NAME, GroupMembership,
+    HistoryRecord, HolderName, LOGIN_NAME, LoginNameReservation, LogoutNotice, ObjectChangeSummary,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Rejection, Revision, Schema, SearchKey,
+    Time, TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
+    object_in_first_answer,
 };
 use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
 
@@ -176,6 +177,20 @@ impl ReadView {
         named.find_in(self, |id| self.object(id))
     }
 
+    /// The object that has this text as the value of a unique attribute.
+    pub fn holder_of(
+        &self,
+        attribute: AttributeNumber,
+        text: &str,
+    ) -> Result<Option<DirectoryObject>, Fault> {
+        let Some(row) = self.schema.by_number(attribute) else {
+            return Ok(None);
+        };
+        let key = row.syntax.key(&AttributeValue::Text(text.to_owned()));
+        let holder = self.unique_value_owner(&UniqueValueKey { attribute, key })?;
+        holder.map_or(Ok(None), |id| self.object(&id))
+    }
+
     /// The deleted account or group that the selector names. Returns a rejection if it cannot be restored or is of the
     /// other kind.
     pub fn find_deleted(
@@ -316,6 +331,23 @@ impl ReadView {
         Ok(names)
     }
 
+    /// The names and the values of `grants` of all groups of which the object is a member.
+    pub fn group_names_and_grants_of(
+        &self,
+        member: &ObjectId,
+    ) -> Result<(Vec<String>, Vec<String>), Fault> {
+        let (mut names, mut grants) = (Vec::new(), Vec::new());
+        for group in self.all_groups_of(member)? {
+            if let Some([name, granted]) =
+                object::texts_of(&*self.rows, &group, [GROUP_NAME, GRANTS])?
+            {
+                names.extend(name);
+                grants.extend(granted);
+            }
+        }
+        Ok((names, grants))
+    }
+
     /// The text of a required attribute of an object; `None` if there is no such object.
     pub fn text_of(
         &self,
@@ -389,6 +421,11 @@ impl ReadView {
     /// revoked.
     pub fn revoked(&self) -> Result<BTreeMap<HolderName, Time>, Fault> {
         revocation::all(&*self.rows)
+    }
+
+    /// Revision of the last change of the configuration of single sign-on; `None` if it was never set up.
+    pub fn sso_version(&self) -> Result<Option<Revision>, Fault> {
+        sso::version(&*self.rows)
     }
 
     /// Up to `limit` pending back-channel logout notices that follow the session and app `after`.

@@ -63,6 +63,8 @@ stored_oneof! {
         PosixName => PosixName(proto::Nothing {}),
         OnlyGroupOfApp => OnlyGroupOfApp(proto::Nothing {}),
         ReadOnly => ReadOnly(proto::Nothing {}),
+        ClaimWithoutSource => ClaimWithoutSource(proto::Nothing {}),
+        ClaimForStaff => ClaimForStaff(proto::Nothing {}),
     }
 }
 

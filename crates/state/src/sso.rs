@@ -2,7 +2,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    LoginPageAppearance, LogoutNotice, ObjectId, SsoConfiguration, SsoSigningKey, Time, TokenId,
+    LoginPageAppearance, LogoutNotice, ObjectId, Revision, SsoConfiguration, SsoSigningKey, Time,
+    TokenId,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -43,6 +44,20 @@ pub(super) fn configuration(
     rows: &impl StateTableReader,
 ) -> Result<Option<SsoConfiguration>, Fault> {
     rows.get(&TABLE, KEY, decode)
+}
+
+/// The field `version` of `SsoConfiguration` alone.
+#[derive(prost::Message)]
+struct Version {
+    #[prost(uint64, tag = "4")]
+    version: u64,
+}
+
+/// Version of the configuration. Each request of single sign-on reads it, so keys and logo are not decoded.
+pub(super) fn version(rows: &impl StateTableReader) -> Result<Option<Revision>, Fault> {
+    rows.get(&TABLE, KEY, |value| {
+        Ok(Revision(Version::decode(value).or_fault(READING)?.version))
+    })
 }
 
 pub(super) fn put(batch: &mut TableWriteBatch<'_>, sso: &SsoConfiguration) -> Result<(), Fault> {

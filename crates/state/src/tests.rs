@@ -122,6 +122,7 @@ fn create_token(id: u8, number: u8) -> Operation {
             label: TokenLabel::parse("web1").expect("valid"),
             lifetime_ms: number.is_multiple_of(2).then_some(5),
             grant: None,
+            api: None,
         },
     }
 }

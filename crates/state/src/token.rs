@@ -2,8 +2,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AccountToken, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind, TokenEffect,
-    TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+    AccountToken, ApiAccess, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
+    TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -145,7 +145,7 @@ fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(
 stored_struct! {
     AccountToken as Token {
         id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
-        grant, login, credential, epoch,
+        grant, api, login, credential, epoch,
     }
 }
 
@@ -154,6 +154,8 @@ stored_struct! {
         app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device,
     }
 }
+
+stored_struct! { ApiAccess as ApiAccess { api, scopes } }
 
 stored_struct! { TokenEffect as TokenChange { id, purpose, label, created } }
 
@@ -259,6 +261,7 @@ impl ProtobufFieldCodec<proto::CreateToken> for NewTokenSpec {
             label: self.label.store(),
             lifetime_ms: self.lifetime_ms,
             grant: self.grant.store(),
+            api: self.api.store(),
         }
     }
 
@@ -271,6 +274,7 @@ impl ProtobufFieldCodec<proto::CreateToken> for NewTokenSpec {
             label: load(message.label)?,
             lifetime_ms: message.lifetime_ms,
             grant: load(message.grant)?,
+            api: load(message.api)?,
         };
         check_grant(token.purpose, token.grant.as_ref())?;
         Ok(token)

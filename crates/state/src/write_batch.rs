@@ -15,7 +15,7 @@ use quorid_storage::{
 };
 
 use super::{
-    change,
+    assertion, change,
     command::PartlyDecodedLogCommand,
     expirations, last_login,
     lookups::uncached_lookups,
@@ -303,6 +303,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::LogoutNoticeRemoved { session, app } => self
                 .batch
                 .remove(&sso::NOTICES, &sso::notice_key(session, app)),
+            StateChangeEvent::AssertionStored(it) => assertion::put(self.batch, it),
+            StateChangeEvent::AssertionRemoved { id } => {
+                self.batch.remove(&assertion::TABLE, id.as_bytes())
+            }
             StateChangeEvent::LevelRaised { to } => {
                 self.level = *to;
                 self.level_changed = true;

@@ -5,6 +5,7 @@
 
 mod apps;
 mod authorize;
+mod consent;
 mod devices;
 mod errors;
 mod forward_auth;
@@ -33,7 +34,7 @@ use quorid_runtime::traces;
 use quorid_service::{Caller, DirectoryService, Fault, ForwardAuth, Issuer, SsoAvailability};
 use serde_json::Value as Json;
 
-use self::errors::{OauthEndpointError, for_app};
+use self::errors::for_app;
 use crate::{Web, url::CONSOLE};
 
 /// Time-out for a request to a single sign-on endpoint.
@@ -58,6 +59,8 @@ enum SsoEndpoint {
     UserInfo,
     Introspect,
     Revoke,
+    /// Hands out the client id of an app that allows registration.
+    Register,
     LogOut,
     LogIn,
     /// Begins the login of a device without a browser.
@@ -102,6 +105,7 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
     ),
     ("oauth2/introspect", &[("POST", SsoEndpoint::Introspect)]),
     ("oauth2/revoke", &[("POST", SsoEndpoint::Revoke)]),
+    ("oauth2/register", &[("POST", SsoEndpoint::Register)]),
     (
         "oauth2/logout",
         &[("GET", SsoEndpoint::LogOut), ("POST", SsoEndpoint::LogOut)],
@@ -133,6 +137,7 @@ impl SsoEndpoint {
             Self::UserInfo => "sso/userinfo",
             Self::Introspect => "sso/introspect",
             Self::Revoke => "sso/revoke",
+            Self::Register => "sso/register",
             Self::LogOut => "sso/logout",
             Self::Device | Self::DevicePage => "sso/device",
             Self::ForwardAuth => "sso/forward_auth",
@@ -144,7 +149,12 @@ impl SsoEndpoint {
     /// no cookies.
     const fn is_for_scripts(self) -> bool {
         match self {
-            Self::Discovery | Self::Keys | Self::Token | Self::UserInfo | Self::Revoke => true,
+            Self::Discovery
+            | Self::Keys
+            | Self::Token
+            | Self::UserInfo
+            | Self::Revoke
+            | Self::Register => true,
             Self::Authorize
             | Self::Resume
             | Self::Consent
@@ -182,7 +192,7 @@ struct SsoHttpRequest {
     headers: HeaderMap,
     uri: http::Uri,
     is_post: bool,
-    /// URL-encoded request parameters: the query string for GET, the body for POST.
+    /// The query string for GET, the body for POST. It is URL-encoded, except for a registration.
     parameters: Vec<u8>,
 }
 
@@ -351,6 +361,12 @@ async fn respond(
         SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),
         SsoEndpoint::Introspect => return for_app(apps::introspect(&request).await),
         SsoEndpoint::Revoke => return for_app(apps::revoke(&request).await),
+        SsoEndpoint::Register => {
+            return match apps::register(&request).await {
+                Ok(client) => document_response(StatusCode::CREATED, &client),
+                refused => for_app(refused),
+            };
+        }
         SsoEndpoint::Device => return for_app(devices::begin(&request).await),
         SsoEndpoint::DevicePage => devices::page(&request).await,
         SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
@@ -391,7 +407,8 @@ fn document_response(status: StatusCode, document: &Json) -> Response {
 mod tests {
     use quorid_oidc::{
         AUTHORIZE_PATH, DEVICE_PAGE_PATH, DEVICE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH,
-        OAUTH_METADATA_PATH, OPENID_CONFIGURATION_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+        OAUTH_METADATA_PATH, OPENID_CONFIGURATION_PATH, REGISTER_PATH, REVOKE_PATH, TOKEN_PATH,
+        USERINFO_PATH,
     };
 
     use super::*;
@@ -407,6 +424,7 @@ mod tests {
             (USERINFO_PATH, SsoEndpoint::UserInfo),
             (INTROSPECT_PATH, SsoEndpoint::Introspect),
             (REVOKE_PATH, SsoEndpoint::Revoke),
+            (REGISTER_PATH, SsoEndpoint::Register),
             (LOGOUT_PATH, SsoEndpoint::LogOut),
             (DEVICE_PATH, SsoEndpoint::Device),
             (DEVICE_PAGE_PATH, SsoEndpoint::DevicePage),

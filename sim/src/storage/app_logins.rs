@@ -190,6 +190,7 @@ pub(super) fn new_token(
         label: TokenLabel::default(),
         lifetime_ms: None,
         grant: None,
+        api: None,
     }
 }
 

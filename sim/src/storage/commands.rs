@@ -124,6 +124,7 @@ impl RandomRaftLogEntryGenerator {
             label: TokenLabel::default(),
             lifetime_ms: self.chance.percent(50).then_some(50),
             grant: None,
+            api: None,
         }
     }
 
@@ -370,7 +371,8 @@ impl RandomRaftLogEntryGenerator {
             | AttributeSyntax::RedirectUri
             | AttributeSyntax::WebAddress
             | AttributeSyntax::TokenLifetime
-            | AttributeSyntax::SigningAlgorithm => {
+            | AttributeSyntax::SigningAlgorithm
+            | AttributeSyntax::Oauth(_) => {
                 format!("{}-{}", attribute.name, self.chance.in_range(1..=NAMES))
             }
         })

@@ -129,6 +129,9 @@ impl Command {
             Operation::RedeemGrant { grant } => hash.tag(30).bytes(grant.as_bytes()),
             Operation::ReleaseGrant { grant } => hash.tag(31).bytes(grant.as_bytes()),
             Operation::EndStaleLogins { account } => hash.tag(32).bytes(account.as_bytes()),
+            Operation::UseAssertion(it) => {
+                hash.tag(33).bytes(it.id.as_bytes()).number(it.expires.0)
+            }
             // The fingerprint omits the signing keys, because a server generates new ones for a
             // retry.
             Operation::ConfigureSso(sso) => {
@@ -246,6 +249,7 @@ impl RequestFieldHasher {
             label,
             lifetime_ms,
             grant,
+            api,
         } = token;
         self.tag(match purpose {
             TokenPurpose::Program => 1,
@@ -266,6 +270,10 @@ impl RequestFieldHasher {
                 hash.bytes(device.as_bytes());
             }
             hash.text(&grant.scopes).number(grant.logged_in.0)
+        });
+        self.each(api, |hash, api| {
+            hash.bytes(api.api.as_bytes());
+            hash.list(&api.scopes, |hash, scope| hash.text(scope))
         })
     }
 

@@ -102,6 +102,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             used: None,
             idle_max_ms: None,
             grant: None,
+            api: None,
             login: LoginMethod::Password,
             credential: Some(FactorCredential {
                 is_unconfirmed: new.credential.is_unconfirmed && !is_confirmed,

@@ -11,7 +11,7 @@ use crate::model::Time;
 use crate::object::DirectoryObject;
 use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
-use crate::sso::{is_app, may_open_app};
+use crate::sso::{app_refusal, is_app, may_open_app};
 use crate::token::{AccountToken, TokenId, TokenSecretDigest, revocation_events};
 use crate::view::{ObjectView, StateView};
 
@@ -145,33 +145,44 @@ fn is_strong_enough<O: ObjectView>(
         || !LoginRequirement::SecondFactor.applies_at_app(objects, account, app)?)
 }
 
-/// Whether an app's OAuth grant is still valid: it has not ended, the person may log in
-/// and has access to the app, and the session has not ended unless the grant outlives it.
+/// Whether an app's OAuth grant is still valid, by [`grant_parties`].
 pub fn is_grant_valid<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
     now: Time,
 ) -> Result<bool, O::Error> {
+    Ok(grant_parties(objects, token, now)?.is_some())
+}
+
+/// The app and the person of a valid grant: it has not ended, the person may log in and has access to the app, and the
+/// session has not ended unless the grant outlives it.
+pub fn grant_parties<O: ObjectView>(
+    objects: &O,
+    token: &AccountToken,
+    now: Time,
+) -> Result<Option<(DirectoryObject, DirectoryObject)>, O::Error> {
     let Some(grant) = token.grant.as_ref().filter(|it| !it.state.is_final()) else {
-        return Ok(false);
+        return Ok(None);
     };
     if token.has_ended(objects, now)? {
-        return Ok(false);
+        return Ok(None);
     }
-    if is_planted(PlantedBug::AppLoginUnchecked) {
-        return Ok(true);
-    }
-    let session = objects.token(&grant.session)?;
-    let has_session = session.is_some_and(|session| !session.is_expired(now));
-    if !has_session && !grant.outlives_session() {
-        return Ok(false);
-    }
-    let (person, app) = (objects.object(&token.account)?, objects.object(&grant.app)?);
-    let is_active = |object: &DirectoryObject| object.may_log_in(now);
-    let Some(app) = app.filter(|app| is_app(app) && is_active(app)) else {
-        return Ok(false);
+    let Some((app, person)) = objects
+        .object(&grant.app)?
+        .zip(objects.object(&token.account)?)
+    else {
+        return Ok(None);
     };
-    Ok(person.as_ref().is_some_and(is_active)
-        && may_open_app(objects, &grant.app, &token.account)?
-        && is_strong_enough(objects, token.login, &token.account, &app)?)
+    let has_session = grant.outlives_session()
+        || objects
+            .token(&grant.session)?
+            .is_some_and(|it| !it.is_expired(now));
+    let is_valid = is_planted(PlantedBug::AppLoginUnchecked)
+        || has_session
+            && is_app(&app)
+            && app.may_log_in(now)
+            && person.may_log_in(now)
+            && app_refusal(objects, &app, &person)?.is_none()
+            && is_strong_enough(objects, token.login, &token.account, &app)?;
+    Ok(is_valid.then_some((app, person)))
 }

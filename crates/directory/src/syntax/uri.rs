@@ -24,8 +24,13 @@ const REFUSED_SCHEMES: [&str; 7] = [
 pub(super) fn redirect_uri(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     within(text, AttributeSyntax::RedirectUri.bytes_max())?;
+    absolute(text, REDIRECT_URI)
+}
+
+/// Checks an absolute URI without fragment and wildcards.
+pub(super) fn absolute(text: &str, expected: &'static str) -> Result<String, ValueError> {
     let is_allowed = |c: char| c.is_ascii_graphic() && !"#*\"<>\\^`{|}".contains(c);
-    all(text, REDIRECT_URI, is_allowed)?;
+    all(text, expected, is_allowed)?;
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme
@@ -34,8 +39,8 @@ pub(super) fn redirect_uri(text: &str) -> Result<String, ValueError> {
     let is_refused = REFUSED_SCHEMES
         .iter()
         .any(|it| scheme.eq_ignore_ascii_case(it));
-    shape(is_scheme && !is_refused, REDIRECT_URI)?;
-    shape(!is_web(scheme) || has_host(rest), REDIRECT_URI)?;
+    shape(is_scheme && !is_refused, expected)?;
+    shape(!is_web(scheme) || has_host(rest), expected)?;
     Ok(text.to_owned())
 }
 

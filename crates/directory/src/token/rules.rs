@@ -154,6 +154,7 @@ pub(crate) fn new_token_events<V: StateView>(
         used: None,
         idle_max_ms,
         grant: new.grant.clone(),
+        api: new.api.clone(),
         login,
         credential: None,
         epoch: if new.purpose.is_login() {

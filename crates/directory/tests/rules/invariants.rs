@@ -322,6 +322,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::LogoutNoticeStored(_)
         | StateChangeEvent::LogoutNoticeRemoved { .. }
+        | StateChangeEvent::AssertionStored(_)
+        | StateChangeEvent::AssertionRemoved { .. }
         | StateChangeEvent::ClockSet { .. } => None,
     });
     let done = stored.next();

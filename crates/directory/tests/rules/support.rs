@@ -193,6 +193,7 @@ pub(crate) fn new_token(number: u8, scope: TokenScope) -> NewTokenSpec {
         label: TokenLabel::parse(&format!("token {number}")).expect("a label"),
         lifetime_ms: None,
         grant: None,
+        api: None,
     }
 }
 

@@ -1,8 +1,9 @@
 //! Tests of claims, ID tokens and access tokens.
 
 use quorid_oidc::{
-    ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
-    OauthScope, OauthScopeSet, OidcIssuerUrl, OidcUserClaims, discovery, verify,
+    ACCESS_TOKEN_TYPE, Actor, ApiClaims, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims,
+    OauthAccessTokenClaims, OauthScope, OauthScopeSet, OidcIssuerUrl, OidcUserClaims, TokenOrigin,
+    discovery, verify,
 };
 use serde_json::{Value, json};
 
@@ -25,7 +26,9 @@ fn access_token() -> OauthAccessTokenClaims {
         account_id: "0198".to_owned(),
         scopes: OauthScopeSet::parse("openid email"),
         session_id: Some("session".to_owned()),
-        grant_id: "grant".to_owned(),
+        subject: "0198".to_owned(),
+        origin: TokenOrigin::Grant("grant".to_owned()),
+        api: None,
         id: "1".to_owned(),
         issued_at_ms: NOW_MS,
         expires_at_ms: NOW_MS + 600_000,
@@ -118,30 +121,23 @@ fn an_id_token_has_the_claims_of_the_login_and_of_the_person() {
 #[test]
 fn an_expired_id_token_still_names_the_person() {
     let keys = [KEY.public().clone()];
-    let text = KEY.sign(ID_TOKEN_TYPE, &id_token(&ana()).claims(&issuer()), [1; 32]);
+    let text = KEY.sign(ID_TOKEN_TYPE, &id_token(&ana()).claims(&issuer()));
     let hint = IdTokenHintClaims::verify(&text, &issuer(), &keys).expect("valid");
-    assert_eq!([hint.client_id, hint.account_id], ["grafana", "0198"]);
+    assert_eq!([hint.client_id, hint.subject], ["grafana", "0198"]);
     assert_eq!(hint.session_id.as_deref(), Some("session"));
     let other = OidcIssuerUrl::parse("https://other.example.org").unwrap();
     assert_eq!(IdTokenHintClaims::verify(&text, &other, &keys), None);
-    let access = KEY.sign(
-        ACCESS_TOKEN_TYPE,
-        &access_token().claims(&issuer()),
-        [1; 32],
-    );
+    let access = KEY.sign(ACCESS_TOKEN_TYPE, &access_token().claims(&issuer()));
     assert_eq!(IdTokenHintClaims::verify(&access, &issuer(), &keys), None);
 }
 
 #[test]
 fn an_access_token_is_valid_until_it_expires_and_only_for_its_issuer() {
     let keys = [KEY.public().clone()];
-    let text = KEY.sign(
-        ACCESS_TOKEN_TYPE,
-        &access_token().claims(&issuer()),
-        [1; 32],
-    );
+    let text = KEY.sign(ACCESS_TOKEN_TYPE, &access_token().claims(&issuer()));
     let read = |issuer: &OidcIssuerUrl, now_ms| {
-        OauthAccessTokenClaims::verify(&text, issuer, &keys, now_ms)
+        let claims = OauthAccessTokenClaims::verify(&text, issuer, &keys)?;
+        claims.check_lifetime(now_ms).map(|()| claims)
     };
     let description =
         |result: Result<_, quorid_oidc::OauthError>| result.unwrap_err().description().to_owned();
@@ -155,14 +151,45 @@ fn an_access_token_is_valid_until_it_expires_and_only_for_its_issuer() {
         description(read(&other, NOW_MS)),
         "The access token is for another service."
     );
-    let id_token = KEY.sign(ID_TOKEN_TYPE, &id_token(&ana()).claims(&issuer()), [1; 32]);
-    let result = OauthAccessTokenClaims::verify(&id_token, &issuer(), &keys, NOW_MS);
+    let id_token = KEY.sign(ID_TOKEN_TYPE, &id_token(&ana()).claims(&issuer()));
+    let result = OauthAccessTokenClaims::verify(&id_token, &issuer(), &keys);
     assert_eq!(description(result), "The access token is invalid.");
 }
 
 #[test]
+fn a_token_for_an_api_is_read_as_it_was_signed() {
+    let actor = |name: &str, act| Actor {
+        sub: format!("id of {name}"),
+        client_id: name.to_owned(),
+        act,
+    };
+    let token = OauthAccessTokenClaims {
+        subject: "ana@example.org".to_owned(),
+        origin: TokenOrigin::Credential("key".to_owned()),
+        api: Some(ApiClaims {
+            audience: "https://billing.example.org".to_owned(),
+            scopes: vec!["billing:read".to_owned()],
+            revision: 7,
+            actor: Some(actor("orders", Some(Box::new(actor("shop", None))))),
+        }),
+        ..access_token()
+    };
+    let claims = token.claims(&issuer());
+    assert_eq!(claims["scope"], "openid email billing:read");
+    assert_eq!(
+        claims["act"]["act"],
+        json!({ "sub": "id of shop", "client_id": "shop" })
+    );
+    let text = KEY.sign(ACCESS_TOKEN_TYPE, &claims);
+    assert_eq!(
+        OauthAccessTokenClaims::verify(&text, &issuer(), &[KEY.public().clone()]),
+        Ok(token)
+    );
+}
+
+#[test]
 fn introspection_shows_the_claims_of_an_access_token() {
-    let answer = access_token().introspection(&issuer(), "ana");
+    let answer = access_token().introspection(&issuer(), "ana", serde_json::Map::new());
     assert_eq!(answer["active"], true);
     assert_eq!(answer["username"], "ana");
     assert_eq!(answer["scope"], "openid email");
@@ -180,6 +207,9 @@ fn the_discovery_document_names_every_claim_of_an_id_token() {
         phone_number: text.clone(),
         locale: text.clone(),
         zoneinfo: text,
+        chosen: [("roles".to_owned(), json!(["admin"]))]
+            .into_iter()
+            .collect(),
         ..ana()
     };
     let scopes = OauthScope::ALL.into_iter().collect();
@@ -196,7 +226,7 @@ fn the_discovery_document_names_every_claim_of_an_id_token() {
 #[test]
 fn a_verified_token_has_the_claims_that_were_signed() {
     let claims = access_token().claims(&issuer());
-    let text = KEY.sign(ACCESS_TOKEN_TYPE, &claims, [1; 32]);
+    let text = KEY.sign(ACCESS_TOKEN_TYPE, &claims);
     assert_eq!(
         verify(&text, ACCESS_TOKEN_TYPE, &[KEY.public().clone()]),
         Some(claims)

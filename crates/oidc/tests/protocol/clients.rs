@@ -197,10 +197,11 @@ fn faulty_token_requests_get_the_error_of_the_rfc() {
 fn a_device_asks_for_scopes() {
     let parse = |scope| {
         let form = [("client_id", "tv"), ("scope", scope)];
-        DeviceAuthorizationRequest::parse(None, pairs(&form)).map(|request| request.scopes)
+        DeviceAuthorizationRequest::parse(None, pairs(&form))
+            .map(|request| request.api.identity_scopes())
     };
     assert_eq!(parse("openid").unwrap(), OauthScopeSet::parse("openid"));
-    assert_eq!(parse("").unwrap_err().code(), OauthErrorCode::InvalidScope);
+    assert!(parse("").unwrap().is_empty());
 }
 
 #[test]
@@ -269,7 +270,8 @@ fn a_token_response_leaves_out_what_the_app_does_not_get() {
         expires_in_s: 600,
         refresh_token: None,
         id_token: Some(SecretFromOauthClient::new("i".to_owned())),
-        scopes: OauthScopeSet::parse("groups openid"),
+        scope: "openid groups".to_owned(),
+        issued_type: None,
     };
     let json = json!({
         "access_token": "a",

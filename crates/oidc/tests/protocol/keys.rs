@@ -2,7 +2,7 @@
 
 use quorid_oidc::{
     ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey,
-    is_expired, key_set, verify,
+    SignatureNonces, key_set, verify,
 };
 use serde_json::json;
 
@@ -17,7 +17,7 @@ fn each_algorithm_signs_what_its_public_key_verifies() {
         );
         let key = new_key(algorithm);
         assert_eq!(key.public().algorithm(), algorithm);
-        let token = key.sign(ID_TOKEN_TYPE, &json!({ "sub": "ana" }), [1; 32]);
+        let token = key.sign(ID_TOKEN_TYPE, &json!({ "sub": "ana" }));
         let keys = [KEY.public().clone(), key.public().clone()];
         let claims = verify(&token, ID_TOKEN_TYPE, &keys).expect("valid");
         assert_eq!(claims["sub"], "ana");
@@ -33,16 +33,23 @@ fn each_algorithm_signs_what_its_public_key_verifies() {
 }
 
 #[test]
-fn the_same_salt_gives_the_same_signature() {
-    let token = |salt| KEY.sign(ID_TOKEN_TYPE, &json!({}), [salt; 32]);
-    assert_eq!(token(1), token(1));
-    assert_ne!(token(1), token(2));
+fn only_the_signer_of_the_simulation_repeats_its_signatures() {
+    let bytes = quorid_oidc::generate_key(JwtSigningAlgorithm::Es256, &mut byte_source());
+    for (nonces, repeats) in [
+        (SignatureNonces::Repeatable, true),
+        (SignatureNonces::Random, false),
+    ] {
+        let key = JwtSigningKey::from_pkcs8(JwtSigningAlgorithm::Es256, &bytes, nonces).unwrap();
+        let [first, second] = [(); 2].map(|()| key.sign(ID_TOKEN_TYPE, &json!({})));
+        assert_eq!(first == second, repeats);
+        assert!(verify(&first, ID_TOKEN_TYPE, &[key.public().clone()]).is_some());
+    }
 }
 
 #[test]
 fn a_token_of_another_type_or_key_or_with_any_changed_character_is_invalid() {
     let keys = [KEY.public().clone()];
-    let token = KEY.sign(ACCESS_TOKEN_TYPE, &json!({ "sub": "ana" }), [1; 32]);
+    let token = KEY.sign(ACCESS_TOKEN_TYPE, &json!({ "sub": "ana" }));
     assert!(verify(&token, ACCESS_TOKEN_TYPE, &keys).is_some());
     assert_eq!(verify(&token, ID_TOKEN_TYPE, &keys), None);
     assert_eq!(verify(&token, ACCESS_TOKEN_TYPE, &[]), None);
@@ -77,7 +84,7 @@ fn a_token_of_another_type_or_key_or_with_any_changed_character_is_invalid() {
 fn the_header_cannot_choose_the_algorithm() {
     use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
     let keys = [KEY.public().clone()];
-    let token = KEY.sign(ID_TOKEN_TYPE, &json!({ "sub": "ana" }), [1; 32]);
+    let token = KEY.sign(ID_TOKEN_TYPE, &json!({ "sub": "ana" }));
     let (_, rest) = token.split_once('.').unwrap();
     let (claims, _) = rest.split_once('.').unwrap();
     for algorithm in ["none", "HS256", "RS256"] {
@@ -95,20 +102,20 @@ fn the_header_cannot_choose_the_algorithm() {
 }
 
 #[test]
-fn claims_expire_at_their_second_or_if_they_have_none() {
-    let is_expired =
-        |claims: serde_json::Value, now_ms| is_expired(claims.as_object().unwrap(), now_ms);
-    assert!(!is_expired(json!({ "exp": 10 }), 9_999));
-    assert!(is_expired(json!({ "exp": 10 }), 10_000));
-    assert!(is_expired(json!({ "exp": "never" }), 0));
-    assert!(is_expired(json!({}), 0));
-}
-
-#[test]
 fn damaged_keys_are_refused() {
     let bytes = quorid_oidc::generate_key(JwtSigningAlgorithm::Es256, &mut byte_source());
-    assert!(JwtSigningKey::from_pkcs8(JwtSigningAlgorithm::Rs256, &bytes).is_err());
-    assert!(JwtSigningKey::from_pkcs8(JwtSigningAlgorithm::Es256, &bytes[1..]).is_err());
+    assert!(
+        JwtSigningKey::from_pkcs8(JwtSigningAlgorithm::Rs256, &bytes, SignatureNonces::Random)
+            .is_err()
+    );
+    assert!(
+        JwtSigningKey::from_pkcs8(
+            JwtSigningAlgorithm::Es256,
+            &bytes[1..],
+            SignatureNonces::Random
+        )
+        .is_err()
+    );
     let public = KEY.public().to_bytes();
     for length in 0..public.len() {
         assert_eq!(JwtVerificationKey::from_bytes(&public[..length]), None);

@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::LazyLock};
 
 use quorid_oidc::{
     AuthorizationRequest, ClusterSecret, JwtSigningAlgorithm, JwtSigningKey,
-    OauthAuthorizationRequest, OidcAppRegistration, OidcIssuerUrl, generate_key,
+    OauthAuthorizationRequest, OidcAppRegistration, OidcIssuerUrl, SignatureNonces, generate_key,
 };
 
 pub(crate) const NOW_MS: u64 = 1_800_000_000_000;
@@ -90,7 +90,7 @@ pub(crate) fn byte_source() -> impl FnMut(&mut [u8]) {
 
 pub(crate) fn new_key(algorithm: JwtSigningAlgorithm) -> JwtSigningKey {
     let bytes = generate_key(algorithm, &mut byte_source());
-    JwtSigningKey::from_pkcs8(algorithm, &bytes).expect("a new key")
+    JwtSigningKey::from_pkcs8(algorithm, &bytes, SignatureNonces::Random).expect("a new key")
 }
 
 pub(crate) static KEY: LazyLock<JwtSigningKey> =

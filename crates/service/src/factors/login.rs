@@ -444,6 +444,7 @@ impl Factors<'_> {
             label: browser.label.clone(),
             lifetime_ms: Some(lifetime_ms),
             grant: None,
+            api: None,
         };
         (token, secret.text(id))
     }

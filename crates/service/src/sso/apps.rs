@@ -1,11 +1,13 @@
-//! Apps that use single sign-on: finds, lists and authenticates them, and decides who may open them.
+//! Apps that use single sign-on: lists them, and decides who may open them.
+
+use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeValue, DEFAULT_ID_TOKEN_LIFETIME_MS,
-    DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_URI, LoginName, LoginRequirement, OPENS_APP,
-    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, PUBLIC_CLIENT, PresentedToken,
-    REDIRECT_URI, SIGNING_ALGORITHM, SearchFilter, TokenPurpose, is_app, is_held_by_stranger,
-    may_open_app, token_lifetime_ms,
+    ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber,
+    AttributeValue, CALLS_API, CLIENT_ALIAS, DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS,
+    ID_TOKEN_LIFETIME, LOGOUT_URI, LoginRequirement, OPENS_APP, ObjectId, ObjectKind,
+    ObjectView as _, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, SearchFilter, Subject,
+    WildcardTextPattern, is_api, is_held_by_stranger, may_open_app, token_lifetime_ms,
 };
 use quorid_oidc::{JwtSigningAlgorithm, OidcAppRegistration};
 use quorid_state::ReadView;
@@ -14,7 +16,7 @@ use quorid_storage::Fault;
 use super::Sso;
 use crate::{Caller, ReadConsistency, Reader, ServiceError};
 
-/// App that uses single sign-on, with its service account.
+/// App that uses single sign-on, API or machine, with its service account.
 #[derive(Debug, Clone)]
 pub struct SsoApp {
     /// Id of the app's service account.
@@ -29,6 +31,25 @@ pub struct SsoApp {
     pub signing_algorithm: JwtSigningAlgorithm,
     /// Whether the app opens only shortly after a login.
     pub needs_fresh_login: bool,
+    /// Login name of the service account, by which operators know it.
+    pub login_name: String,
+    /// Whether any program can use the app's client id, as those of agents can. People are then asked at each login.
+    pub is_agent: bool,
+    pub(super) account: Arc<DirectoryObject>,
+}
+
+impl SsoApp {
+    /// Whether the service is the audience of access tokens.
+    #[must_use]
+    pub fn is_api(&self) -> bool {
+        is_api(&self.account)
+    }
+
+    /// The claim `sub` that the app gets for an account.
+    #[must_use]
+    pub fn subject(&self, account: &DirectoryObject) -> Option<String> {
+        Subject::chosen_by(&self.account).of(account)
+    }
 }
 
 /// Entry in the operators' list of apps that use single sign-on.
@@ -43,20 +64,38 @@ pub struct SsoAppListItem {
 impl Reader {
     /// Returns up to `limit` apps that use single sign-on, sorted by name.
     pub async fn apps(&self, limit: usize) -> Result<Vec<SsoAppListItem>, ServiceError> {
-        let filter = SearchFilter::And(vec![
-            SearchFilter::Kinds(ObjectKind::SERVICES),
-            SearchFilter::Present {
-                attribute: REDIRECT_URI,
-            },
-        ]);
-        let found = self.all(filter, limit).await?;
-        let listed = found
-            .iter()
-            .filter(|it| is_app(it))
-            .map(|app| SsoAppListItem {
-                app: to_sso_app(app),
-                is_active: self.lets_in(app),
-            });
+        self.services_with(&[REDIRECT_URI], limit).await
+    }
+
+    /// Returns up to `limit` apps, APIs and machines, sorted by name.
+    pub async fn clients(&self, limit: usize) -> Result<Vec<SsoAppListItem>, ServiceError> {
+        self.services_with(&[REDIRECT_URI, API_ADDRESS, CALLS_API], limit)
+            .await
+    }
+
+    /// Searches for each attribute by itself, so that each search has an index.
+    async fn services_with(
+        &self,
+        attributes: &[AttributeNumber],
+        limit: usize,
+    ) -> Result<Vec<SsoAppListItem>, ServiceError> {
+        let mut found = BTreeMap::new();
+        for &attribute in attributes {
+            let filter = SearchFilter::And(vec![
+                SearchFilter::Kinds(ObjectKind::SERVICES),
+                SearchFilter::Present { attribute },
+            ]);
+            found.extend(
+                self.all(filter, limit)
+                    .await?
+                    .into_iter()
+                    .map(|it| (it.id, it)),
+            );
+        }
+        let listed = found.into_values().take(limit).map(|app| SsoAppListItem {
+            is_active: self.lets_in(&app),
+            app: to_sso_app(app),
+        });
         let mut apps: Vec<_> = listed.collect();
         apps.sort_by_key(|it| it.app.registration.name.to_lowercase());
         Ok(apps)
@@ -69,10 +108,28 @@ impl Reader {
         app: &ObjectId,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         let value = AttributeValue::Text(app.to_string());
-        let filter = SearchFilter::And(vec![
-            SearchFilter::Kinds(ObjectKind::GROUPS),
-            SearchFilter::equal(OPENS_APP, value),
-        ]);
+        self.groups_by_name(SearchFilter::equal(OPENS_APP, value))
+            .await
+    }
+
+    /// Returns the groups that grant a scope or a role at the service with this login name, sorted by name.
+    pub async fn groups_that_grant(
+        &self,
+        service: &str,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        let like = WildcardTextPattern::new(&format!("{service}:"), &[], "");
+        self.groups_by_name(SearchFilter::Like {
+            attribute: GRANTS,
+            like,
+        })
+        .await
+    }
+
+    async fn groups_by_name(
+        &self,
+        filter: SearchFilter,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        let filter = SearchFilter::And(vec![SearchFilter::Kinds(ObjectKind::GROUPS), filter]);
         let mut groups = self.all(filter, usize::MAX).await?;
         groups.sort_by(|a, b| a.name().cmp(b.name()));
         Ok(groups)
@@ -93,47 +150,6 @@ impl Reader {
 }
 
 impl Sso<'_> {
-    /// Finds an app by its client id, which is the login name of its service account.
-    pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
-        let Ok(name) = LoginName::parse(client_id) else {
-            return Ok(None);
-        };
-        let found = self
-            .service
-            .node
-            .read()?
-            .find(&ObjectSelector::LoginName(name))?;
-        let app = found
-            .ok()
-            .filter(|it| is_app(it) && self.service.may_log_in(it));
-        Ok(app.map(|app| to_sso_app(&app)))
-    }
-
-    /// Whether an app has proved its identity with one of its client secrets.
-    pub async fn is_client_secret(
-        self,
-        caller: &Caller,
-        app: &SsoApp,
-        secret: &str,
-    ) -> Result<bool, ServiceError> {
-        let Some(presented) = PresentedToken::parse(secret) else {
-            return Ok(false);
-        };
-        let good = self.service.good_token(
-            &self.service.node.read()?,
-            None,
-            &presented,
-            TokenPurpose::ClientSecret,
-        )?;
-        let Some((token, account)) = good.filter(|(_, account)| account.id == app.id) else {
-            // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-            self.service.refuse_token(caller, &presented).await;
-            return Ok(false);
-        };
-        self.service.token_used(caller, &token, &account)?;
-        Ok(true)
-    }
-
     /// Whether a person may log in to an app. Reads this server's own state, which may be stale.
     pub fn may_open(self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
@@ -178,39 +194,37 @@ pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
         .unwrap_or_default()
 }
 
-pub(super) fn to_sso_app(app: &DirectoryObject) -> SsoApp {
-    let all = |attribute| {
-        app.values(attribute)
-            .iter()
-            .map(ToString::to_string)
-            .collect()
-    };
-    let is_set = |attribute| {
-        app.values(attribute)
-            .iter()
-            .any(|it| it.to_string() == "true")
-    };
-    let name = app.values(APP_NAME).first();
-    let name = name.map_or_else(|| app.login_name().to_owned(), ToString::to_string);
-    let lifetime = app.values(ID_TOKEN_LIFETIME).first();
-    let lifetime_ms = lifetime.and_then(|it| token_lifetime_ms(it.as_text()?));
+/// The client id by which a service knows itself: its first alias, or its login name.
+pub(super) fn usual_client_id(app: &DirectoryObject) -> &str {
+    app.texts(CLIENT_ALIAS).next().unwrap_or(app.login_name())
+}
+
+pub(super) fn to_sso_app(app: DirectoryObject) -> SsoApp {
+    let app = Arc::new(app);
+    let all = |attribute| app.texts(attribute).map(str::to_owned).collect();
+    let is_set = |attribute| app.text(attribute) == "true";
+    let lifetime_ms = token_lifetime_ms(app.text(ID_TOKEN_LIFETIME));
+    let has_document = app.texts(CLIENT_ALIAS).any(|it| it.starts_with("https://"));
     SsoApp {
         id: app.id,
         id_token_lifetime_ms: lifetime_ms.unwrap_or(DEFAULT_ID_TOKEN_LIFETIME_MS),
-        signing_algorithm: signing_algorithm(app),
-        needs_fresh_login: LoginRequirement::FreshLogin.is_set_by(app),
+        signing_algorithm: signing_algorithm(&app),
+        needs_fresh_login: LoginRequirement::FreshLogin.is_set_by(&app),
         registration: OidcAppRegistration {
-            client_id: app.login_name().to_owned(),
-            name,
+            client_id: usual_client_id(&app).to_owned(),
+            name: app
+                .texts(APP_NAME)
+                .next()
+                .unwrap_or(app.login_name())
+                .to_owned(),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
             is_public: is_set(PUBLIC_CLIENT),
             asks_consent: is_set(ASKS_CONSENT),
         },
-        address: app
-            .values(APP_ADDRESS)
-            .first()
-            .map(ToString::to_string)
-            .unwrap_or_default(),
+        address: app.text(APP_ADDRESS).to_owned(),
+        login_name: app.login_name().to_owned(),
+        is_agent: has_document || is_set(ALLOWS_REGISTRATION),
+        account: Arc::clone(&app),
     }
 }

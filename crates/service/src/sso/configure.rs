@@ -9,7 +9,9 @@ use quorid_directory::{
     FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
     SigningKeyRotationStep, SsoConfiguration, SsoSigningKey, StateView as _,
 };
-use quorid_oidc::{ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, generate_key};
+use quorid_oidc::{
+    ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
+};
 use quorid_runtime::seams::Executor;
 use quorid_storage::{Fault, IntoStorageFault as _};
 use tokio::time::sleep;
@@ -254,7 +256,8 @@ impl Sso<'_> {
         let entropy = Arc::clone(&self.service.entropy);
         let generate = move || generate_key(algorithm, &mut |bytes| entropy.fill(bytes));
         let private = threads.run_in_pool(generate).await?;
-        let key = JwtSigningKey::from_pkcs8(algorithm, &private).or_fault(GENERATING)?;
+        let key = JwtSigningKey::from_pkcs8(algorithm, &private, SignatureNonces::Repeatable)
+            .or_fault(GENERATING)?;
         let salt = self.service.random_bytes();
         Ok(SsoSigningKey {
             algorithm: algorithm.as_str().to_owned(),

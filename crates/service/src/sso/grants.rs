@@ -1,22 +1,32 @@
-//! Grants: the access of an app to a person's data. Each way to get tokens for one has a module.
+//! Grants: the access of an app to a person's data. Each way to get tokens has a module, also the two
+//! that store no grant.
 
 pub(super) mod authorization_code;
+mod client_credentials;
 pub(super) mod device;
 pub(super) mod error;
 mod refresh_token;
+mod token_exchange;
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, FeatureLevel, NewTokenSpec, OauthAppGrant, ObjectId,
+    AccountToken, ApiAccess, DirectoryObject, FeatureLevel, NewTokenSpec, OauthAppGrant, ObjectId,
     ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecret, is_grant_valid,
+    TokenScope, TokenSecret, grant_parties, is_grant_valid,
 };
-use quorid_oidc::{OauthGrantToRedeem, OauthTokenResponse, OidcUserClaims};
+use quorid_oidc::{
+    ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
+};
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use self::error::GrantError;
-use super::{Issuer, Sso, SsoApp, apps::to_sso_app};
+use self::error::{GrantError, GrantRefusal};
+use super::{
+    AuthenticatedClient, Issuer, LoginApi, Sso, SsoApp,
+    apis::{ScopedApi, named_api, stored_access},
+    apps::to_sso_app,
+    profile::Profile,
+};
 use crate::{Caller, ServiceError};
 
 /// Valid OAuth grant of an app, with the current data of the person who logged in.
@@ -26,21 +36,30 @@ pub struct ActiveGrant {
     pub token: AccountToken,
     /// Details of the person's login that created the OAuth grant.
     pub grant: OauthAppGrant,
-    /// Data of the person, for the claims in tokens.
-    pub user: OidcUserClaims,
+    pub(super) app: DirectoryObject,
+    pub(super) profile: Profile,
+}
+
+impl ActiveGrant {
+    /// The data of the person, as the app gets it.
+    #[must_use]
+    pub fn user(&self) -> OidcUserClaims {
+        self.profile.for_app(&self.app)
+    }
 }
 
 impl Sso<'_> {
-    /// Exchanges a code or a refresh token for new tokens. The caller must have passed a read barrier, and authenticated
-    /// the app.
+    /// Answers a request for tokens. The caller must have passed a read barrier before it authenticated the client.
     pub async fn issue_tokens(
         self,
         caller: &Caller,
         sso: &Issuer,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         grant: OauthGrantToRedeem,
+        request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
-        let redeemed = match grant {
+        let app = &client.app;
+        let (redeemed, api) = match grant {
             OauthGrantToRedeem::AuthorizationCode {
                 code,
                 redirect_uri,
@@ -53,17 +72,85 @@ impl Sso<'_> {
                     redirect_uri.as_deref(),
                     verifier.as_ref(),
                 )?;
-                self.redeem_code(caller, sso, app, &code).await?
+                self.check_target(
+                    app,
+                    request,
+                    code.api.as_ref().and_then(stored_access).as_ref(),
+                )?;
+                let redeemed = self.redeem_code(caller, sso, app, &code).await?;
+                let api = self.api_of_grant(&redeemed.active, None, GrantError::Code)?;
+                (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
-                self.redeem_refresh_token(caller, sso, app, token, scopes)
+                self.redeem_refresh_token(caller, sso, app, token, scopes, request)
                     .await?
             }
             OauthGrantToRedeem::DeviceCode { code } => {
-                self.redeem_device_code(caller, sso, app, &code).await?
+                let redeemed = self.redeem_device_code(caller, sso, app, &code).await?;
+                self.check_target(app, request, redeemed.active.token.api.as_ref())?;
+                let api = self.api_of_grant(&redeemed.active, None, GrantError::DeviceCode)?;
+                (redeemed, api)
+            }
+            OauthGrantToRedeem::ClientCredentials => {
+                return self.issue_machine_token(caller, sso, client, request);
+            }
+            OauthGrantToRedeem::TokenExchange {
+                subject_token,
+                issued_type,
+            } => {
+                let response =
+                    self.exchange_token(caller, sso, client, subject_token.expose(), request)?;
+                return Ok(OauthTokenResponse {
+                    issued_type: Some(issued_type),
+                    ..response
+                });
             }
         };
-        Ok(self.sign_tokens(sso, app, redeemed))
+        Ok(self.sign_tokens(sso, client, redeemed, api))
+    }
+
+    /// Refuses a request that names another API than the one of its login.
+    fn check_target(
+        self,
+        app: &SsoApp,
+        request: &ApiRequest,
+        allowed: Option<&ApiAccess>,
+    ) -> Result<(), GrantError> {
+        let named = named_api(&self.service.node.read()?, &app.account, request)?;
+        if named.is_some_and(|api| Some(api.id) != allowed.map(|it| it.api)) {
+            return Err(GrantError::OtherTarget);
+        }
+        Ok(())
+    }
+
+    /// Returns the API of a grant with the scopes that the person has there now: of those that the login allowed, or of
+    /// the `narrowed` ones. `refused` is the variant for a person without access.
+    fn api_of_grant(
+        self,
+        active: &ActiveGrant,
+        narrowed: Option<Vec<String>>,
+        refused: fn(GrantRefusal) -> GrantError,
+    ) -> Result<Option<ScopedApi>, GrantError> {
+        let Some(allowed) = &active.token.api else {
+            return Ok(None);
+        };
+        let view = self.service.node.read()?;
+        let wanted = ScopedApi {
+            api: view
+                .object(&allowed.api)?
+                .ok_or(refused(GrantRefusal::Ended))?,
+            scopes: narrowed.unwrap_or_else(|| allowed.scopes.clone()),
+        };
+        let granted = self.grant_scopes(
+            &view,
+            &active.app,
+            &active.profile,
+            Some(active.token.login),
+            wanted,
+        )?;
+        granted
+            .map(Some)
+            .map_err(|why| refused(GrantRefusal::Api(why)))
     }
 
     /// Finds an OAuth grant by its id. Returns none if the grant has ended, or if the person or the
@@ -91,13 +178,22 @@ impl Sso<'_> {
         self,
         app: &SsoApp,
         person: &ObjectId,
-        wants: impl Fn(&str) -> bool,
+        scopes: OauthScopeSet,
+        api: Option<&LoginApi>,
     ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
         for token in view.tokens_of(person)? {
             let grant = token.grant.as_ref().filter(|it| it.app == app.id);
-            if grant.is_some_and(|it| wants(&it.scopes)) && is_grant_valid(&view, &token, now)? {
+            let has_scopes =
+                grant.is_some_and(|it| scopes.is_subset(OauthScopeSet::parse(&it.scopes)));
+            let has_api = api.is_none_or(|wanted| {
+                let allowed = token.api.as_ref().filter(|it| it.api == wanted.api.id);
+                allowed.is_some_and(|allowed| {
+                    wanted.scopes.iter().all(|it| allowed.scopes.contains(it))
+                })
+            });
+            if has_scopes && has_api && is_grant_valid(&view, &token, now)? {
                 return Ok(true);
             }
         }
@@ -119,10 +215,7 @@ impl Sso<'_> {
             };
             match apps.iter_mut().find(|(app, _)| app.id == active.grant.app) {
                 Some((_, grants)) => grants.push(active),
-                None => {
-                    let app = view.object(&active.grant.app)?;
-                    apps.extend(app.map(|app| (to_sso_app(&app), vec![active])));
-                }
+                None => apps.push((to_sso_app(active.app.clone()), vec![active])),
             }
         }
         apps.sort_by(|(a, _), (b, _)| a.registration.name.cmp(&b.registration.name));
@@ -133,7 +226,7 @@ impl Sso<'_> {
         Ok(self.service.node.read()?.level()? >= FeatureLevel::GRANT_STATES)
     }
 
-    fn active_grant(
+    pub(super) fn active_grant(
         self,
         view: &ReadView,
         id: &TokenId,
@@ -141,42 +234,20 @@ impl Sso<'_> {
         let Some(token) = view.token(id)? else {
             return Ok(None);
         };
-        let person = view.object(&token.account)?;
-        let (Some(grant), Some(person)) = (token.grant.clone(), person) else {
+        let parties = grant_parties(view, &token, self.service.clock.now())?;
+        let (Some(grant), Some((app, person))) = (token.grant.clone(), parties) else {
             return Ok(None);
         };
-        if !is_grant_valid(view, &token, self.service.clock.now())?
-            || self.distrusts(view, &person)?
-        {
+        if self.distrusts(view, &person)? {
             return Ok(None);
         }
-        let user = self.user_claims(view, &person)?;
-        Ok(Some(ActiveGrant { token, grant, user }))
-    }
-
-    /// Returns the data of a person for the claims in tokens.
-    fn user_claims(
-        self,
-        view: &ReadView,
-        person: &DirectoryObject,
-    ) -> Result<OidcUserClaims, Fault> {
-        let text = |name: &str| {
-            let row = view.schema().by_usual_name(name)?;
-            Some(person.values(row.number).first()?.to_string())
-        };
-        Ok(OidcUserClaims {
-            sub: person.id.to_string(),
-            preferred_username: person.login_name().to_owned(),
-            name: text("real_name"),
-            given_name: text("given_name"),
-            family_name: text("family_name"),
-            email: text("mail"),
-            phone_number: text("phone"),
-            locale: text("locale"),
-            zoneinfo: text("zone"),
-            groups: view.all_group_names_of(&person.id)?,
-            updated_at: Some(person.changed.time.0 / 1_000),
-        })
+        let profile = Profile::read(view, person)?;
+        Ok(Some(ActiveGrant {
+            token,
+            grant,
+            app,
+            profile,
+        }))
     }
 }
 
@@ -187,15 +258,17 @@ fn create_grant(
     id: TokenId,
     secret: &TokenSecret,
     grant: OauthAppGrant,
+    api: Option<ApiAccess>,
 ) -> Operation {
     let token = NewTokenSpec {
         id,
         digest: secret.digest(),
         purpose: TokenPurpose::Grant,
         scope: TokenScope::Read,
-        label: TokenLabel::parse(&app.registration.client_id).unwrap_or_default(),
+        label: TokenLabel::parse(&app.login_name).unwrap_or_default(),
         lifetime_ms: None,
         grant: Some(grant),
+        api,
     };
     let account = ObjectSelector::AccountId(account);
     Operation::CreateToken { account, token }

@@ -1,49 +1,91 @@
-//! Finds the grant of a token (RFC 7662). Reads this server's own state, so the caller decides how fresh that must be.
+//! Answers to presented tokens: introspection (RFC 7662) and userinfo. Both read this server's own state, so the caller
+//! decides how fresh that must be.
 
 use quorid_directory::PresentedToken;
-use quorid_oidc::OauthAccessTokenClaims;
+use quorid_oidc::{OauthAccessTokenClaims, OauthScope};
+use serde_json::{Map, Value, json};
 
-use super::{ActiveGrant, Issuer, Sso, SsoApp};
+use super::{AuthenticatedClient, GrantError, GrantRefusal, Issuer, Sso};
 use crate::ServiceError;
 
-/// A valid token of an app.
-#[derive(Debug)]
-pub struct ActiveToken {
-    /// The grant to which the token belongs.
-    pub active: ActiveGrant,
-    /// The claims of an access token; `None` for a refresh token.
-    pub claims: Option<OauthAccessTokenClaims>,
-}
-
 impl Sso<'_> {
-    /// Looks up an access token or a refresh token. Returns none unless it is valid and was issued to this app.
+    /// Describes a valid token to the client that got it, or to its API. The scopes and the data are those of now.
     pub fn introspect(
         self,
         sso: &Issuer,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         text: &str,
-    ) -> Result<Option<ActiveToken>, ServiceError> {
-        let claims = self.verify_access_token(sso, text).ok();
-        let active = match (&claims, PresentedToken::parse(text)) {
-            (Some(claims), _) if claims.client_id == app.registration.client_id => {
-                self.grant_of(claims)?
-            }
-            (None, Some(refresh)) => self
-                .grant(&refresh.id)?
-                .filter(|it| it.grant.app == app.id && refresh.digest == it.token.digest),
-            (Some(_), _) | (None, None) => None,
+    ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
+        if let Some(refresh) = PresentedToken::parse(text) {
+            return self.introspect_refresh_token(sso, client, &refresh);
+        }
+        let Ok(mut claims) = self.verify_access_token(sso, text) else {
+            return Ok(Err(GrantRefusal::Invalid));
         };
-        Ok(active.map(|active| ActiveToken { active, claims }))
+        let Some(access) = self.access_of(&self.service.node.read()?, &claims)? else {
+            return Ok(Err(GrantRefusal::Ended));
+        };
+        if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) {
+            return Ok(Err(GrantRefusal::OtherAudience));
+        }
+        if let (Some(signed), Some(now)) = (&mut claims.api, &access.api) {
+            signed.scopes.clone_from(&now.scopes);
+        }
+        let login_name = access.profile.account.login_name();
+        Ok(Ok(claims.introspection(
+            &sso.issuer,
+            login_name,
+            access.account_claims(),
+        )))
     }
 
-    /// Returns the grant of a verified access token, unless it has ended.
-    pub fn grant_of(
+    fn introspect_refresh_token(
+        self,
+        sso: &Issuer,
+        client: &AuthenticatedClient,
+        refresh: &PresentedToken,
+    ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
+        let Some(active) = self
+            .grant(&refresh.id)?
+            .filter(|it| it.token.digest == refresh.digest)
+        else {
+            return Ok(Err(GrantRefusal::Ended));
+        };
+        if active.grant.app != client.app.id {
+            return Ok(Err(GrantRefusal::OtherApp));
+        }
+        let of_api = active
+            .token
+            .api
+            .iter()
+            .flat_map(|it| &it.scopes)
+            .map(String::as_str);
+        let scopes: Vec<_> = active
+            .grant
+            .scopes
+            .split_whitespace()
+            .chain(of_api)
+            .collect();
+        Ok(Ok(json!({
+            "active": true,
+            "client_id": client.app.registration.client_id,
+            "username": active.profile.account.login_name(),
+            "sub": active.profile.subject(&active.app),
+            "scope": scopes.join(" "),
+            "iss": sso.issuer.as_str(),
+        })))
+    }
+
+    /// Returns the data of a person for the app that got a verified access token.
+    pub fn user_info(
         self,
         claims: &OauthAccessTokenClaims,
-    ) -> Result<Option<ActiveGrant>, ServiceError> {
-        claims
-            .grant_id
-            .parse()
-            .map_or(Ok(None), |id| self.grant(&id))
+    ) -> Result<Map<String, Value>, GrantError> {
+        if claims.api.is_some() && !claims.scopes.contains(OauthScope::Openid) {
+            return Err(GrantError::NoOpenid);
+        }
+        let access = self.access_of(&self.service.node.read()?, claims)?;
+        let access = access.ok_or(GrantError::AccessEnded)?;
+        Ok(access.profile.for_app(&access.app).claims(&access.scopes))
     }
 }

@@ -9,11 +9,12 @@ use quorid_directory::{
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OidcIssuerUrl,
+    SignatureNonces,
 };
 use quorid_storage::IntoStorageFault as _;
 use zeroize::Zeroizing;
 
-use super::Sso;
+use super::{Sso, tokens::VerifiedTokens};
 use crate::ServiceError;
 
 /// Context label with which private signing keys are encrypted by the cluster secret.
@@ -38,6 +39,8 @@ pub struct Issuer {
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
     pub(super) earlier_secrets: Vec<ClusterSecret>,
+    /// It belongs to these keys, and is dropped with them.
+    pub(super) verified: VerifiedTokens,
     version: Revision,
 }
 
@@ -107,17 +110,25 @@ impl Sso<'_> {
     /// Returns the OpenID Connect issuer with its keys if single sign-on is available. Reads this
     /// server's own state, which may be stale.
     pub fn availability(self) -> Result<SsoAvailability, ServiceError> {
-        let Some(stored) = self.service.node.read()?.sso_configuration()? else {
-            return Ok(SsoAvailability::Off);
-        };
+        let view = self.service.node.read()?;
+        let version = view.sso_version()?;
         let mut cached = self.service.sso.issuer.0.lock();
-        if let Some(issuer) = cached.as_ref().filter(|it| it.version == stored.version) {
+        if let Some(issuer) = cached.as_ref().filter(|it| Some(it.version) == version) {
             return Ok(SsoAvailability::Ready(Arc::clone(issuer)));
         }
+        let Some(stored) = view.sso_configuration()? else {
+            return Ok(SsoAvailability::Off);
+        };
         let Some(secret) = self.service.node.secret(stored.secret) else {
             return Ok(SsoAvailability::SecretMissing);
         };
-        let issuer = Arc::new(decrypt_issuer(stored, secret).or_fault("reading the signing keys")?);
+        let nonces = if self.service.entropy.is_seeded() {
+            SignatureNonces::Repeatable
+        } else {
+            SignatureNonces::Random
+        };
+        let issuer =
+            Arc::new(decrypt_issuer(stored, secret, nonces).or_fault("reading the signing keys")?);
         *cached = Some(Arc::clone(&issuer));
         Ok(SsoAvailability::Ready(issuer))
     }
@@ -129,12 +140,17 @@ impl Sso<'_> {
     }
 }
 
-fn decrypt_issuer(stored: SsoConfiguration, secret: Arc<ClusterSecret>) -> Result<Issuer, String> {
+fn decrypt_issuer(
+    stored: SsoConfiguration,
+    secret: Arc<ClusterSecret>,
+    nonces: SignatureNonces,
+) -> Result<Issuer, String> {
     let signing_key = |algorithm: JwtSigningAlgorithm| {
         let key = stored.signing_key(algorithm.as_str()).map(|key| {
             let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
             let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
-            JwtSigningKey::from_pkcs8(algorithm, &private).map_err(|error| error.to_string())
+            JwtSigningKey::from_pkcs8(algorithm, &private, nonces)
+                .map_err(|error| error.to_string())
         });
         key.transpose()
     };
@@ -150,6 +166,7 @@ fn decrypt_issuer(stored: SsoConfiguration, secret: Arc<ClusterSecret>) -> Resul
     });
     Ok(Issuer {
         earlier_secrets: earlier.collect(),
+        verified: VerifiedTokens::default(),
         issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(|error| error.to_string())?,
         rs256_key: rs256_key.ok_or("there is no signing key")?,
         es256_key,

@@ -1,12 +1,14 @@
 //! Notices that tell apps of the end of a session (OpenID Connect Back-Channel Logout).
 
-use data_encoding::HEXLOWER;
 use quorid_directory::{
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LogoutNotice, ObjectId, ObjectView as _, Operation, TokenId,
+    LOGOUT_NOTICE_ADDRESS, LogoutNotice, ObjectId, ObjectView as _, Operation, Subject, TokenId,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 
-use super::{Sso, SsoAvailability, apps::signing_algorithm};
+use super::{
+    Sso, SsoAvailability,
+    apps::{signing_algorithm, usual_client_id},
+};
 use crate::ServiceError;
 
 /// Back-channel logout notice, signed and ready for sending. It tells an app that a person's
@@ -46,29 +48,34 @@ impl Sso<'_> {
         };
         // If the app was deleted or no longer has a logout URL, the notice gets an empty URL, so
         // its delivery fails.
-        let app = self.service.node.read()?.object(&notice.app)?;
-        let text = |attribute| {
-            let value = app.as_ref()?.values(attribute).first()?;
-            Some(value.to_string())
+        let view = self.service.node.read()?;
+        let app = view.object(&notice.app)?;
+        let client_id = app
+            .as_ref()
+            .map(usual_client_id)
+            .unwrap_or_default()
+            .to_owned();
+        // A deleted account has no name or address any more. The app then goes by the session.
+        let subject = match app.as_ref().map(Subject::chosen_by).unwrap_or_default() {
+            Subject::Id => Some(notice.account.to_string()),
+            chosen @ (Subject::Mail | Subject::LoginName) => {
+                view.object(&notice.account)?.and_then(|it| chosen.of(&it))
+            }
         };
-        let client_id = text(LOGIN_NAME).unwrap_or_default();
-        let random: [u8; 16] = self.service.random_bytes();
         let claims = logout_token_claims(
             &sso.issuer,
             &client_id,
-            &notice.account.to_string(),
+            subject.as_deref(),
             &notice.session.to_string(),
-            &HEXLOWER.encode(&random),
+            &self.new_token_id(),
             self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();
-        let token = sso.signing_key(algorithm).sign(
-            LOGOUT_TOKEN_TYPE,
-            &claims,
-            self.service.random_bytes(),
-        );
+        let token = sso.signing_key(algorithm).sign(LOGOUT_TOKEN_TYPE, &claims);
         Ok(Some(SignedLogoutNotice {
-            address: text(LOGOUT_NOTICE_ADDRESS).unwrap_or_default(),
+            address: app
+                .map(|it| it.text(LOGOUT_NOTICE_ADDRESS).to_owned())
+                .unwrap_or_default(),
             token,
             client_id,
             notice,

@@ -3,25 +3,35 @@
 use quorid_directory::{
     AccountToken, Operation, PresentedToken, Principal, Rejection, TokenSelector,
 };
+use quorid_oidc::TokenOrigin;
 use quorid_runtime::access::AccessDenied;
 
-use super::{ActiveGrant, Issuer, Sso, SsoApp};
+use super::{ActiveGrant, GrantError, Issuer, Sso, SsoApp};
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
-    /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too (RFC 7009). The caller
-    /// must have passed a read barrier.
+    /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too (RFC 7009), but not for
+    /// one that has no grant of its own. The caller must have passed a read barrier.
     pub async fn revoke(
         self,
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
         text: &str,
-    ) -> Result<(), ServiceError> {
+    ) -> Result<(), GrantError> {
         let refresh = PresentedToken::parse(text);
         let active = match (refresh, self.verify_access_token(sso, text)) {
             (Some(token), _) => self.grant(&token.id)?,
-            (None, Ok(claims)) => self.grant_of(&claims)?,
+            (None, Ok(claims)) => match &claims.origin {
+                TokenOrigin::Grant(id)
+                    if claims.api.as_ref().is_none_or(|it| it.actor.is_none()) =>
+                {
+                    id.parse().map_or(Ok(None), |id| self.grant(&id))?
+                }
+                TokenOrigin::Grant(_) | TokenOrigin::Credential(_) => {
+                    return Err(GrantError::NotRevocable);
+                }
+            },
             (None, Err(_)) => None,
         };
         // The previous refresh token is accepted too, because the app may have lost the response that

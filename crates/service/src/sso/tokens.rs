@@ -1,17 +1,31 @@
 //! Signs and verifies access tokens and ID tokens.
 
+use std::collections::HashMap;
+
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use quorid_directory::{LoginMethod, SecondFactorKind};
 use quorid_oidc::{
     ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
     OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient,
 };
+use sha2::{Digest as _, Sha256};
 
-use super::{ActiveGrant, Issuer, Sso, SsoApp};
+use super::{
+    ActiveGrant, AuthenticatedClient, Issuer, Sso, SsoApp, access::Access, apis::ScopedApi,
+    apps::signing_algorithm,
+};
 
 /// Lifetime of an access token in ms. An app that only verifies the signature, without asking this
 /// server, accepts the token for up to this long after a logout.
 const ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
+/// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
+const VERIFIED_MAX: usize = 2_048;
+
+/// Claims of the access tokens with a valid signature, by the digest of the token. An API asks about one token with each
+/// request, and its signature would cost more than the rest of the answer. Nothing that the directory decides is kept.
+#[derive(Default)]
+pub(super) struct VerifiedTokens(Mutex<HashMap<[u8; 32], OauthAccessTokenClaims>>);
 
 /// A grant whose code or refresh token was accepted, with the content of its next tokens.
 pub struct Redeemed {
@@ -23,12 +37,13 @@ pub struct Redeemed {
 }
 
 impl Sso<'_> {
-    /// Signs an access token and, for the scope `openid`, an ID token.
+    /// Signs an access token for a login and, for the scope `openid`, an ID token.
     pub(super) fn sign_tokens(
         self,
         sso: &Issuer,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         redeemed: Redeemed,
+        api: Option<ScopedApi>,
     ) -> OauthTokenResponse {
         let Redeemed {
             active,
@@ -36,47 +51,71 @@ impl Sso<'_> {
             nonce,
             refresh_token,
         } = redeemed;
-        let service = self.service;
-        let now_ms = service.clock.now().0;
-        let random_id = || HEXLOWER.encode(&service.random_bytes::<16>());
-        let access = OauthAccessTokenClaims {
-            client_id: app.registration.client_id.clone(),
-            account_id: active.user.sub.clone(),
-            scopes,
-            session_id: Some(active.grant.session.to_string()),
-            grant_id: active.token.id.to_string(),
-            id: random_id(),
-            issued_at_ms: now_ms,
-            expires_at_ms: now_ms + ACCESS_TOKEN_MS,
-        };
-        let key = sso.signing_key(app.signing_algorithm);
-        let sign = |typ, claims| {
-            SecretFromOauthClient::new(key.sign(typ, &claims, service.random_bytes()))
-        };
-        let access_token = sign(ACCESS_TOKEN_TYPE, access.claims(&sso.issuer));
+        let app = &client.app;
+        let (amr, logged_in) = (
+            self.authentication_methods(app, &active),
+            active.grant.logged_in,
+        );
+        let access = Access::of_grant(active, scopes, api);
+        let (claims, response) = self.sign_access_token(sso, client, &access, u64::MAX);
         let id_token = scopes.contains(OauthScope::Openid).then(|| {
-            let claims = IdTokenClaims {
-                client_id: &app.registration.client_id,
-                user: &active.user,
+            let id_token = IdTokenClaims {
+                client_id: &claims.client_id,
+                user: &access.profile.for_app(&access.app),
                 scopes,
-                session_id: access.session_id.as_deref(),
-                id: &random_id(),
+                session_id: claims.session_id.as_deref(),
+                id: &self.new_token_id(),
                 nonce: nonce.as_deref(),
-                access_token: Some(access_token.expose()),
-                amr: &self.authentication_methods(app, &active),
-                authenticated_at_ms: active.grant.logged_in.0,
-                issued_at_ms: now_ms,
-                expires_at_ms: now_ms + app.id_token_lifetime_ms,
+                access_token: Some(response.access_token.expose()),
+                amr: &amr,
+                authenticated_at_ms: logged_in.0,
+                issued_at_ms: claims.issued_at_ms,
+                expires_at_ms: claims.issued_at_ms + app.id_token_lifetime_ms,
             };
-            sign(ID_TOKEN_TYPE, claims.claims(&sso.issuer))
+            let key = sso.signing_key(app.signing_algorithm);
+            SecretFromOauthClient::new(key.sign(ID_TOKEN_TYPE, &id_token.claims(&sso.issuer)))
         });
         OauthTokenResponse {
-            access_token,
-            expires_in_s: ACCESS_TOKEN_MS / 1_000,
             refresh_token: Some(refresh_token),
             id_token,
-            scopes,
+            ..response
         }
+    }
+
+    /// Signs an access token that expires no later than `until_ms`. Returns its claims, and a response with it alone.
+    pub(super) fn sign_access_token(
+        self,
+        sso: &Issuer,
+        client: &AuthenticatedClient,
+        access: &Access,
+        until_ms: u64,
+    ) -> (OauthAccessTokenClaims, OauthTokenResponse) {
+        let now_ms = self.service.clock.now().0;
+        let claims = OauthAccessTokenClaims {
+            id: self.new_token_id(),
+            issued_at_ms: now_ms,
+            expires_at_ms: until_ms.min(now_ms + ACCESS_TOKEN_MS),
+            ..access.token_claims(client)
+        };
+        let key = sso.signing_key(signing_algorithm(access.receiver()));
+        let token = key.sign(
+            ACCESS_TOKEN_TYPE,
+            &access.signed_claims(&sso.issuer, &claims),
+        );
+        let response = OauthTokenResponse {
+            access_token: SecretFromOauthClient::new(token),
+            expires_in_s: claims.expires_at_ms.saturating_sub(now_ms) / 1_000,
+            refresh_token: None,
+            id_token: None,
+            scope: claims.scope(),
+            issued_type: None,
+        };
+        (claims, response)
+    }
+
+    /// Returns a random value for the claim `jti`.
+    pub(super) fn new_token_id(self) -> String {
+        HEXLOWER.encode(&self.service.random_bytes::<16>())
     }
 
     /// Describes a login by the values of the claim `amr` (RFC 8176). `mfa` does not depend on the request's `acr_values`,
@@ -110,12 +149,27 @@ impl Sso<'_> {
         sso: &Issuer,
         text: &str,
     ) -> Result<OauthAccessTokenClaims, OauthError> {
-        let now_ms = self.service.clock.now().0;
-        OauthAccessTokenClaims::verify(text, &sso.issuer, &sso.public_keys, now_ms)
+        let claims = sso.verify_signature(text)?;
+        claims.check_lifetime(self.service.clock.now().0)?;
+        Ok(claims)
     }
 }
 
 impl Issuer {
+    fn verify_signature(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
+        let digest = Sha256::digest(text).into();
+        if let Some(claims) = self.verified.0.lock().get(&digest) {
+            return Ok(claims.clone());
+        }
+        let claims = OauthAccessTokenClaims::verify(text, &self.issuer, &self.public_keys)?;
+        let mut verified = self.verified.0.lock();
+        if verified.len() >= VERIFIED_MAX {
+            verified.clear();
+        }
+        verified.insert(digest, claims.clone());
+        Ok(claims)
+    }
+
     /// Checks the signature of an ID token that an app sends back, and returns its claims. It may have expired.
     #[must_use]
     pub fn verify_id_token_hint(&self, text: &str) -> Option<IdTokenHintClaims> {

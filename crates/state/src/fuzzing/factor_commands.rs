@@ -109,6 +109,7 @@ fn token(byte: u8, purpose: TokenPurpose) -> NewTokenSpec {
         label: TokenLabel::default(),
         lifetime_ms: Some(60_000),
         grant: None,
+        api: None,
     }
 }
 

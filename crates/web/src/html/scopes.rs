@@ -15,3 +15,12 @@ pub(crate) fn describe(scope: OauthScope) -> &'static str {
         }
     }
 }
+
+/// Describes what an app may do at an API.
+pub(crate) fn describe_api(name: &str, scopes: &[String]) -> String {
+    if scopes.is_empty() {
+        format!("Access to {name} in your name")
+    } else {
+        format!("Access to {name} in your name: {}", scopes.join(", "))
+    }
+}

@@ -1,83 +1,104 @@
-//! Endpoints that apps call: tokens, data of the person, introspection and revocation.
+//! Endpoints that apps, APIs and machines call: tokens, data of the person, introspection, revocation and registration.
 
 use quorid_oidc::{
-    OauthClientCredentials, OauthError, OauthErrorCode, OauthTokenRequest, TokenSubmission,
-    bearer_token,
+    OauthClientCredentials, OauthTokenRequest, RegistrationRequest, TokenSubmission, bearer_token,
 };
-use quorid_service::{ActiveToken, ServiceError, SsoApp};
+use quorid_service::{AuthenticatedClient, GrantError, ServiceError};
 use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
-use super::{OauthEndpointError, SsoHttpRequest};
+use super::{SsoHttpRequest, errors};
 
-/// Token endpoint: redeems a code, or renews an access token.
-pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
-    let asked = OauthTokenRequest::parse(request.authorization(), request.parameters())?;
-    let app = authenticate_app(request, &asked.client).await?;
-    let sso = request.service().sso();
-    let tokens = sso.issue_tokens(&request.caller, &request.sso, &app, asked.grant);
-    Ok(tokens.await?.to_json())
-}
-
-/// Authenticates an app by its client id and secret, and returns the app.
-pub(super) async fn authenticate_app(
-    request: &SsoHttpRequest,
-    client: &OauthClientCredentials,
-) -> Result<SsoApp, OauthEndpointError> {
-    // The read barrier ensures that a client secret which was just revoked is refused at every
-    // server.
-    request.service().read_barrier(&request.caller).await?;
-    authenticated_by_own_state(request, client).await
-}
-
-/// Checks the identity of an app by this server's own state, and returns the app.
-async fn authenticated_by_own_state(
-    request: &SsoHttpRequest,
-    client: &OauthClientCredentials,
-) -> Result<SsoApp, OauthEndpointError> {
-    let service = request.service();
-    let refused = || {
-        let text = "The client_id or the client_secret is wrong, or the app was disabled.";
-        OauthError::new(OauthErrorCode::InvalidClient, text)
+/// Token endpoint.
+pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> {
+    let parsed = OauthTokenRequest::parse(request.authorization(), request.parameters());
+    let (grant, client_id) = match &parsed {
+        Ok(asked) => (asked.grant.name(), asked.client.client_id.clone()),
+        Err(_) => ("unknown", String::new()),
     };
-    let app = service.sso().app(&client.client_id)?.ok_or_else(refused)?;
-    match client.secret_for(&app.registration)? {
-        Some(secret)
-            if !service
-                .sso()
-                .is_client_secret(&request.caller, &app, secret.expose())
-                .await? =>
-        {
-            if let Some(suppressed) = request.web.refused_apps.admit(Instant::now()) {
-                tracing::info!(
-                    event = "app_refused",
-                    app = app.registration.client_id,
-                    address = %request.caller.address,
-                    "wrong client secret of the app {}; create one with: quorid app secret {0}{suppressed}",
-                    app.registration.client_id
-                );
-            }
-            Err(refused().into())
-        }
-        Some(_) | None => Ok(app),
+    let answer = async {
+        let asked = parsed?;
+        let client = authenticate(request, &asked.client).await?;
+        let sso = request.service().sso();
+        let tokens = sso.issue_tokens(
+            &request.caller,
+            &request.sso,
+            &client,
+            asked.grant,
+            &asked.api,
+        );
+        Ok(tokens.await?.to_json())
+    };
+    let answer = answer.await;
+    let result = answer.as_ref().map_or_else(errors::name, |_| "ok");
+    request.web.metrics.token_requested(grant, result);
+    let action = if grant == "token_exchange" {
+        "exchange_token"
+    } else {
+        "issue_token"
+    };
+    answer.inspect_err(|error| audit(request, action, &client_id, error))
+}
+
+/// Writes a refusal to the audit log. A device that waits is not refused.
+pub(super) fn audit(
+    request: &SsoHttpRequest,
+    action: &'static str,
+    client_id: &str,
+    error: &GrantError,
+) {
+    if !matches!(
+        error,
+        GrantError::Failed(_) | GrantError::Pending | GrantError::TooSoon
+    ) {
+        request
+            .service()
+            .client_refused(&request.caller, action, client_id, error);
     }
 }
 
+/// Authenticates a client by its secret or its assertion.
+pub(super) async fn authenticate(
+    request: &SsoHttpRequest,
+    client: &OauthClientCredentials,
+) -> Result<AuthenticatedClient, GrantError> {
+    // The read barrier ensures that a client secret which was just revoked is refused at every
+    // server.
+    request.service().read_barrier(&request.caller).await?;
+    authenticate_by_own_state(request, client).await
+}
+
+async fn authenticate_by_own_state(
+    request: &SsoHttpRequest,
+    client: &OauthClientCredentials,
+) -> Result<AuthenticatedClient, GrantError> {
+    let sso = request.service().sso();
+    let authenticated = sso
+        .authenticate_client(&request.caller, &request.sso, client)
+        .await;
+    if let Err(GrantError::WrongSecret { app }) = &authenticated
+        && let Some(suppressed) = request.web.refused_apps.admit(Instant::now())
+    {
+        tracing::info!(
+            event = "app_refused",
+            app,
+            address = %request.caller.address,
+            "wrong client secret of the app {app}; create one with: quorid app secret {app}{suppressed}",
+        );
+    }
+    authenticated
+}
+
 /// Userinfo endpoint: returns the data of the person that the scopes of an access token allow.
-pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
+pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     // An access token in the URL is ignored, because it would end up in logs and in the browser's
     // history (RFC 9700, section 4.3.2).
     let form = request.parameters().filter(|_| request.is_post);
     let token = bearer_token(request.authorization(), form)?;
     let sso = request.service().sso();
     let verified = sso.verify_access_token(&request.sso, token.expose())?;
-    let ended = || {
-        let text = "The person has logged out, or may not open this app any more.";
-        OauthError::new(OauthErrorCode::InvalidToken, text)
-    };
     wait_for_state(request).await?;
-    let active = sso.grant_of(&verified)?.ok_or_else(ended)?;
-    Ok(Json::Object(active.user.claims(&verified.scopes)))
+    sso.user_info(&verified).map(Json::Object)
 }
 
 /// Waits for the current state of the directory, for a request that only checks a token. With `sso.stale_reads`, this
@@ -90,36 +111,52 @@ async fn wait_for_state(request: &SsoHttpRequest) -> Result<(), ServiceError> {
     }
 }
 
-/// Introspection endpoint: tells an app whether a token that it got is still valid.
-pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
+/// Introspection endpoint: tells a client whether a token that it got, or that is addressed to it, is still valid.
+pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantError> {
+    const ACTION: &str = "introspect_token";
     let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
+    let (service, client_id) = (request.service(), &asked.client.client_id);
     wait_for_state(request).await?;
-    let app = authenticated_by_own_state(request, &asked.client).await?;
-    let (sso, issuer) = (request.service().sso(), &request.sso.issuer);
-    let found = sso.introspect(&request.sso, &app, asked.token.expose())?;
-    let Some(ActiveToken { active, claims }) = found else {
-        return Ok(json!({ "active": false }));
-    };
-    Ok(match claims {
-        Some(claims) => claims.introspection(issuer, &active.user.preferred_username),
-        None => json!({
-            "active": true,
-            "client_id": app.registration.client_id,
-            "username": active.user.preferred_username,
-            "sub": active.user.sub,
-            "scope": active.grant.scopes,
-            "iss": issuer.as_str(),
-        }),
-    })
+    let client = authenticate_by_own_state(request, &asked.client).await;
+    let client = client.inspect_err(|error| audit(request, ACTION, client_id, error))?;
+    let answer = service
+        .sso()
+        .introspect(&request.sso, &client, asked.token.expose())?;
+    Ok(answer.unwrap_or_else(|why| {
+        service.client_refused(
+            &request.caller,
+            ACTION,
+            client_id,
+            &format_args!("the token is not active: {why}"),
+        );
+        json!({ "active": false })
+    }))
 }
 
 /// Revocation endpoint: ends the OAuth grant to which a token belongs. Revoking an unknown token
 /// also succeeds (RFC 7009).
-pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
+pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
-    let app = authenticate_app(request, &asked.client).await?;
-    let sso = request.service().sso();
-    sso.revoke(&request.caller, &request.sso, &app, asked.token.expose())
-        .await?;
+    let revoked = async {
+        let client = authenticate(request, &asked.client).await?;
+        let sso = request.service().sso();
+        sso.revoke(
+            &request.caller,
+            &request.sso,
+            &client.app,
+            asked.token.expose(),
+        )
+        .await
+    };
+    let revoked = revoked.await;
+    revoked.inspect_err(|error| audit(request, "revoke_tokens", &asked.client.client_id, error))?;
     Ok(Json::Null)
+}
+
+/// Registration endpoint (RFC 7591): returns the client id of an app that an operator has prepared.
+pub(super) async fn register(request: &SsoHttpRequest) -> Result<Json, GrantError> {
+    let asked = RegistrationRequest::parse(&request.parameters)?;
+    request.service().read_barrier(&request.caller).await?;
+    let registered = request.service().sso().register(&request.caller, &asked);
+    registered.inspect_err(|error| audit(request, "register_client", "", error))
 }

@@ -1,23 +1,24 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
+use quorid_directory::{ApiRefusal, LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
     AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
-    OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthScopeSet, OidcPromptParameter,
+    OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
     PendingAuthorization,
 };
-use quorid_service::{ServiceError, SsoApp};
+use quorid_service::{GrantError, LoginApi, ServiceError, SsoApp};
 
 use super::{
-    SsoHttpRequest,
+    SsoHttpRequest, apps, consent,
+    errors::oauth_error,
     login::{self, LoggedInBrowserUser},
     pages::BrowserReply,
 };
 use crate::{
     html::{
         page::{Page, PageForm, PageSection},
-        problem, scopes,
+        problem,
     },
     login::{enrolment, session},
     url::Url,
@@ -35,7 +36,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         let client_id = parsed.client_id().to_owned();
         return Ok(refused(&NonRedirectableError::UnknownClient { client_id }));
     };
-    let valid = match parsed.check(&app.registration) {
+    let mut valid = match parsed.check(&app.registration) {
         Ok(valid) => valid,
         Err(OauthAuthorizationError::Page(fault)) => {
             return refused_with_advice(request, &app, &fault).await;
@@ -43,6 +44,21 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         Err(OauthAuthorizationError::Redirect { target, error }) => {
             return Ok(BrowserReply::response(
                 target.failure(&request.sso.issuer, &error),
+            ));
+        }
+    };
+    valid.api = match request
+        .service()
+        .sso()
+        .choose_login_api(&app, &parsed.api())
+    {
+        Ok(api) => api,
+        Err(GrantError::Failed(error)) => return Err(error),
+        Err(error) => {
+            apps::audit(request, "issue_token", parsed.client_id(), &error);
+            let error = oauth_error(&error).expect("only a failure has no error of OAuth");
+            return Ok(BrowserReply::response(
+                valid.target.failure(&request.sso.issuer, &error),
             ));
         }
     };
@@ -81,7 +97,13 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let response = match request.parameter("answer").as_str() {
-        "allow" => grant(request, &pending, &app, &visitor)?,
+        "allow" => match admission(request, &pending, &app, &visitor)? {
+            Ok(api) => grant(request, &pending, &visitor, api),
+            Err(refusal) => pending
+                .request
+                .target
+                .failure(&request.sso.issuer, &refusal.error()),
+        },
         _ => {
             let error = OauthError::new(OauthErrorCode::AccessDenied, "The person refused access.");
             pending.request.target.failure(&request.sso.issuer, &error)
@@ -147,13 +169,18 @@ pub(super) async fn accepted_visitor(
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
     };
-    let visitor = visitor.filter(|_| unmet != Some(LoginRequirement::FreshLogin));
+    let visitor = visitor.filter(|_| !matches!(unmet, Some((LoginRequirement::FreshLogin, _))));
     let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
-        Some(visitor) if is_expected(request, pending, &visitor) => match unmet {
+        Some(visitor) if is_expected(request, pending, app, &visitor) => match unmet {
             None => Ok(visitor),
             Some(_) if is_silent => Err(fails("The person must add a second factor.")),
-            Some(_) => Err(second_factor_needed(request, pending, app, &visitor)?),
+            Some((_, demanding)) => Err(second_factor_needed(
+                request,
+                pending,
+                (app, &demanding),
+                &visitor,
+            )?),
         },
         // The user has just logged in with another account than the app expects, so showing the
         // login page again would not help.
@@ -166,26 +193,34 @@ pub(super) async fn accepted_visitor(
     })
 }
 
-/// Returns a requirement that the person's login does not meet: of the app, of the person, or of this request.
+/// Returns a requirement that the person's login does not meet: of the app, of the person, of this request, or of
+/// its API. The second value is the app or the API at which it holds.
 fn unmet_requirement(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> Result<Option<LoginRequirement>, ServiceError> {
+) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
     // A person who may not open the app is told so, instead of being asked for more.
-    if !service.sso().may_open(app, &user.account.id)? {
+    let Ok(api) = admission(request, pending, app, visitor)? else {
         return Ok(None);
-    }
+    };
     if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
-        return Ok(Some(LoginRequirement::FreshLogin));
+        return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
     let lacks_factor = pending.request.wants_second_factor()
         && !(user.login.is_multi_factor()
             && service.factors().count_as_mfa(app, &user.account.id)?);
     let unmet = service.factors().unmet_login_requirement(app, user)?;
-    Ok(unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)))
+    if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
+        return Ok(Some((unmet, app.clone())));
+    }
+    let Some(LoginApi { api, .. }) = api else {
+        return Ok(None);
+    };
+    let unmet = service.factors().unmet_login_requirement(&api, user)?;
+    Ok(unmet.map(|unmet| (unmet, api)))
 }
 
 /// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
@@ -193,13 +228,13 @@ fn unmet_requirement(
 fn second_factor_needed(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
-    app: &SsoApp,
+    (app, demanding): (&SsoApp, &SsoApp),
     visitor: &LoggedInBrowserUser,
 ) -> Result<BrowserReply, ServiceError> {
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
     let may_enrol = visitor.user.must_add_factor
-        || service.factors().count_as_mfa(app, &account.id)?
+        || service.factors().count_as_mfa(demanding, &account.id)?
         || !has_second_factor(account)
             && service
                 .factors()
@@ -230,13 +265,17 @@ fn second_factor_needed(
 fn is_expected(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
+    app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> bool {
     let Some(text) = &pending.request.id_token_hint else {
         return true;
     };
     match request.sso.verify_id_token_hint(text) {
-        Some(hint) => hint.account_id == visitor.user.account.id.to_string(),
+        Some(hint) => {
+            let account = &visitor.user.account;
+            hint.subject == account.id.to_string() || Some(hint.subject) == app.subject(account)
+        }
         None => !pending.request.prompt.contains(&OidcPromptParameter::None),
     }
 }
@@ -254,108 +293,102 @@ async fn proceed(
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
-    if !service.sso().may_open(app, &visitor.user.account.id)? {
-        return Ok(match is_silent {
-            true => fails(
-                OauthErrorCode::AccessDenied,
-                "The person may not open this app.",
-            ),
-            false => not_open(request, pending, app, &visitor),
-        });
-    }
-    let covers = |granted: &str| asked.scopes.is_subset(OauthScopeSet::parse(granted));
+    let api = match admission(request, pending, app, &visitor)? {
+        Ok(api) => api,
+        Err(refusal) if is_silent => {
+            return Ok(BrowserReply::response(
+                asked.target.failure(&request.sso.issuer, &refusal.error()),
+            ));
+        }
+        Err(refusal) => {
+            let page = match refusal {
+                Refusal::App => not_open(app, &visitor),
+                Refusal::Api(why) => consent::api_refused(request, app, &visitor.user, why),
+            };
+            return Ok(with_exits(page, request, pending, app, &refusal.error()));
+        }
+    };
+    let person = &visitor.user.account.id;
     let must_ask = asked.prompt.contains(&OidcPromptParameter::Consent)
+        || app.is_agent
         || app.registration.asks_consent
             && !service
                 .sso()
-                .has_consented(app, &visitor.user.account.id, covers)?;
+                .has_consented(app, person, asked.scopes, api.as_ref())?;
     if must_ask {
         return Ok(match is_silent {
             true => fails(
                 OauthErrorCode::ConsentRequired,
                 "The person must allow access.",
             ),
-            false => consent_page(request, pending, app, &visitor),
+            false => consent::page(request, pending, app, api.as_ref(), &visitor),
         });
     }
     Ok(BrowserReply::response(grant(
-        request, pending, app, &visitor,
-    )?))
+        request, pending, &visitor, api,
+    )))
+}
+
+/// Reason why a person who is logged in gets no code.
+#[derive(Clone, Copy)]
+enum Refusal {
+    App,
+    Api(ApiRefusal),
+}
+
+impl Refusal {
+    fn error(self) -> OauthError {
+        let text = match self {
+            Self::App => "The person may not open this app.",
+            Self::Api(_) => "The person has no access to this API.",
+        };
+        OauthError::new(OauthErrorCode::AccessDenied, text)
+    }
+}
+
+/// Decides whether the person may open the app, and returns the API that the app may call for them.
+fn admission(
+    request: &SsoHttpRequest,
+    pending: &PendingAuthorization,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<Result<Option<LoginApi>, Refusal>, ServiceError> {
+    let (sso, account) = (request.service().sso(), &visitor.user.account);
+    if !sso.may_open(app, &account.id)? {
+        return Ok(Err(Refusal::App));
+    }
+    Ok(sso
+        .login_api(app, pending.request.api.as_ref(), account)?
+        .map_err(Refusal::Api))
 }
 
 /// Creates the authorization response with a code, which the app redeems for tokens.
 fn grant(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
-    app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-) -> Result<AuthorizationResponse, ServiceError> {
-    let service = request.service();
-    let asked = &pending.request;
-    if !service.sso().may_open(app, &visitor.user.account.id)? {
-        let error = OauthError::new(
-            OauthErrorCode::AccessDenied,
-            "The person may not open this app.",
-        );
-        return Ok(asked.target.failure(&request.sso.issuer, &error));
-    }
-    let code = service.sso().issue_code(&request.sso, asked, &visitor.user);
-    Ok(asked.target.success(&request.sso.issuer, &code))
-}
-
-fn consent_page(
-    request: &SsoHttpRequest,
-    pending: &PendingAuthorization,
-    app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
-) -> BrowserReply {
-    let name = &app.registration.name;
-    let login_name = visitor.user.account.login_name();
-    let mut section = PageSection::default().lead(format!("{name} will get:"));
-    for scope in pending.request.scopes.iter() {
-        section = section.item(scopes::describe(scope));
-    }
-    let form = |answer: &str, submit, is_quiet| PageForm {
-        to: Url::Consent.into(),
-        hidden: vec![
-            ("seal", visitor.form_token.clone()),
-            ("answer", answer.to_owned()),
-            ("request", request.seal(pending)),
-        ],
-        submit,
-        is_quiet,
-        ..PageForm::default()
-    };
-    let page = Page::new(format!("Allow {name}?"))
-        .lead(format!("You are logged in as {login_name}."))
-        .section(section.form(form("allow", "Allow", false)))
-        .section(PageSection::default().form(form("deny", "Cancel", true)));
-    BrowserReply::Page(page)
+    api: Option<LoginApi>,
+) -> AuthorizationResponse {
+    let (sso, asked) = (request.service().sso(), &pending.request);
+    let code = sso.issue_code(&request.sso, asked, &visitor.user, api);
+    asked.target.success(&request.sso.issuer, &code)
 }
 
 /// Page for a person who is logged in but has no access to the app.
-fn not_open(
-    request: &SsoHttpRequest,
-    pending: &PendingAuthorization,
-    app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
-) -> BrowserReply {
-    let name = &app.registration.name;
-    let reason = if visitor.user.account.is_vouched == Some(false) {
+fn not_open(app: &SsoApp, visitor: &LoggedInBrowserUser) -> Page {
+    let (name, account) = (&app.registration.name, &visitor.user.account);
+    let reason = if account.is_vouched == Some(false) {
         ", because it was created or got its password without a login"
+    } else if app.subject(account).is_none() {
+        ", because it has no mail address"
     } else {
         ""
     };
     let text = format!(
         "Your account {} has no access to {name}{reason}. If you need it, ask your administrator.",
-        visitor.user.account.login_name()
+        account.login_name()
     );
-    let error = OauthError::new(
-        OauthErrorCode::AccessDenied,
-        "The person may not open this app.",
-    );
-    let page = Page::new("No access").error(StatusCode::FORBIDDEN, text);
-    with_exits(page, request, pending, app, &error)
+    Page::new("No access").error(StatusCode::FORBIDDEN, text)
 }
 
 /// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
@@ -381,7 +414,15 @@ fn with_exits(
 fn refused(fault: &NonRedirectableError) -> BrowserReply {
     let advice = "Go back to the application and try again. If that does not help, tell its administrator what this page \
                   says.";
-    BrowserReply::Page(refusal(fault).section(PageSection::default().lead(advice)))
+    let mut section = PageSection::default().lead(advice);
+    if matches!(fault, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
+    {
+        section = section.setting(
+            "An operator accepts such a program by",
+            "quorid app add NAME --document URL --calls API",
+        );
+    }
+    BrowserReply::Page(refusal(fault).section(section))
 }
 
 fn refusal(fault: &NonRedirectableError) -> Page {
@@ -404,7 +445,7 @@ async fn refused_with_advice(
         .as_ref()
         .is_some_and(LoggedInBrowserUser::is_operator);
     if is_operator {
-        let client_id = &app.registration.client_id;
+        let client_id = &app.login_name;
         let mut section = PageSection::new("For operators");
         section = section.fact("App", client_id);
         for uri in &app.registration.redirect_uris {
@@ -445,7 +486,7 @@ fn is_own_host(app: &SsoApp, address: &str) -> bool {
 }
 
 /// Host of a web address, without its port. Empty if the address has none.
-fn host(address: &str) -> &str {
+pub(super) fn host(address: &str) -> &str {
     let (_, rest) = address.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
     match authority.rsplit_once(':') {

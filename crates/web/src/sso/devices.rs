@@ -6,10 +6,10 @@ use quorid_oidc::{
     DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
     device_authorization_response,
 };
-use quorid_service::{ServiceError, Sso};
+use quorid_service::{GrantError, ServiceError, Sso};
 use serde_json::Value as Json;
 
-use super::{OauthEndpointError, SsoHttpRequest, apps, login, pages::BrowserReply};
+use super::{SsoHttpRequest, apps, consent, login, pages::BrowserReply};
 use crate::{
     html::{
         page::{HtmlFormField, Page, PageForm, PageSection, time},
@@ -20,13 +20,23 @@ use crate::{
 
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
 /// device code with which it polls for tokens.
-pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, OauthEndpointError> {
+pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters())?;
-    let app = apps::authenticate_app(request, &asked.client).await?;
-    let (sso, scopes) = (request.service().sso(), asked.scopes.to_string());
-    let (user_code, device_code) = sso
-        .begin_device_login(&request.caller, &request.sso, &app, &scopes)
-        .await?;
+    let begun = async {
+        let client = apps::authenticate(request, &asked.client).await?;
+        let sso = request.service().sso();
+        sso.begin_device_login(&request.caller, &request.sso, &client.app, &asked.api)
+            .await
+    };
+    let audit = |error: &_| {
+        apps::audit(
+            request,
+            "begin_device_login",
+            &asked.client.client_id,
+            error,
+        )
+    };
+    let (user_code, device_code) = begun.await.inspect_err(audit)?;
     Ok(device_authorization_response(
         &request.sso.issuer,
         &device_code,
@@ -64,10 +74,31 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             question(&typed).error(StatusCode::NOT_FOUND, text),
         ));
     };
-    match service
-        .factors()
-        .unmet_login_requirement(&device.app, &visitor.user)?
+    let api =
+        match service
+            .sso()
+            .login_api(&device.app, device.api().as_ref(), &visitor.user.account)?
+        {
+            Ok(api) => api,
+            Err(why) => {
+                return Ok(BrowserReply::Page(consent::api_refused(
+                    request,
+                    &device.app,
+                    &visitor.user,
+                    why,
+                )));
+            }
+        };
+    let mut unmet = None;
+    for app in [&device.app]
+        .into_iter()
+        .chain(api.as_ref().map(|it| &it.api))
     {
+        unmet = unmet.or(service
+            .factors()
+            .unmet_login_requirement(app, &visitor.user)?);
+    }
+    match unmet {
         Some(LoginRequirement::FreshLogin) => {
             return Ok(BrowserReply::To(login::path_for_device(&here, true)));
         }
@@ -83,7 +114,14 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         let decided = (&code, &device);
         service
             .sso()
-            .decide_device_login(&visitor.caller, &request.sso, &visitor.user, decided, allow)
+            .decide_device_login(
+                &visitor.caller,
+                &request.sso,
+                &visitor.user,
+                decided,
+                api.as_ref(),
+                allow,
+            )
             .await?;
         return Ok(BrowserReply::Page(match allow {
             true => Page::new("The device is logged in")
@@ -112,6 +150,12 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         .filter(|it| *it != OauthScope::Openid)
     {
         section = section.item(scopes::describe(scope));
+    }
+    if let Some(api) = &api {
+        section = section.item(scopes::describe_api(
+            &api.api.registration.name,
+            &api.scopes,
+        ));
     }
     let page = Page::new(format!("Log in to {name} on another device?"))
         .section(section.form(form("allow", "Log in", false)))

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
+use quorid_directory::ApiRefusal;
 use quorid_oidc::{OauthError, OauthErrorCode};
 use quorid_service::{GrantError, ServerUnavailable, ServiceError};
 use serde_json::{Value as Json, json};
@@ -10,77 +11,91 @@ use tracing::debug;
 use super::document_response;
 use crate::html::problem;
 
-/// Reason why an endpoint for apps refuses a request.
-pub(super) enum OauthEndpointError {
-    /// The app's request is invalid or not allowed, and gets this OAuth error.
-    Oauth(OauthError),
-    /// The server could not execute the request.
-    Failed(ServiceError),
+/// Converts a refusal to the error that the client gets. `Err` means that the server could not execute the request.
+pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceError> {
+    let own_text = problem::sentence(&error.to_string());
+    let (code, text) = match error {
+        GrantError::Failed(error) => return Err(error),
+        GrantError::Protocol(error) => return Ok(error.clone()),
+        GrantError::UnknownClient | GrantError::WrongSecret { .. } => (
+            OauthErrorCode::InvalidClient,
+            "The client_id or the client_secret is wrong, or the app was disabled.",
+        ),
+        GrantError::ReplayedAssertion => (OauthErrorCode::InvalidClient, &*own_text),
+        GrantError::NoApp | GrantError::NoMachine => {
+            (OauthErrorCode::UnauthorizedClient, &*own_text)
+        }
+        GrantError::UnknownTarget(_)
+        | GrantError::NoTarget
+        | GrantError::OtherTarget
+        | GrantError::Api(
+            ApiRefusal::NotCalled
+            | ApiRefusal::Disabled
+            | ApiRefusal::NotOpen(_)
+            | ApiRefusal::SecondFactor,
+        ) => (OauthErrorCode::InvalidTarget, &*own_text),
+        GrantError::UnknownScope(_)
+        | GrantError::NoKnownScope
+        | GrantError::Widened
+        | GrantError::Api(ApiRefusal::NoScope) => (OauthErrorCode::InvalidScope, &*own_text),
+        GrantError::SubjectToken(_) => (OauthErrorCode::InvalidRequest, &*own_text),
+        GrantError::NotRevocable => (OauthErrorCode::UnsupportedTokenType, &*own_text),
+        GrantError::NoOpenid => (OauthErrorCode::InsufficientScope, &*own_text),
+        GrantError::AccessEnded => (OauthErrorCode::InvalidToken, &*own_text),
+        GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),
+        GrantError::Code(_) => (
+            OauthErrorCode::InvalidGrant,
+            "The code was used before, the person has logged out, or may not open this app.",
+        ),
+        GrantError::RefreshToken(_) => (
+            OauthErrorCode::InvalidGrant,
+            "The refresh token is not valid any more: the person has logged out, or may not open this app.",
+        ),
+        GrantError::Scopes => (
+            OauthErrorCode::InvalidScope,
+            "The app asks for more than the person has allowed.",
+        ),
+        GrantError::InvalidDeviceCode => (
+            OauthErrorCode::InvalidGrant,
+            "The device code is not valid.",
+        ),
+        GrantError::DeviceCode(_) => (
+            OauthErrorCode::ExpiredToken,
+            "The code has expired or was used. Ask for another one.",
+        ),
+        GrantError::Pending => (
+            OauthErrorCode::AuthorizationPending,
+            "Nobody has allowed the login yet.",
+        ),
+        GrantError::TooSoon => (
+            OauthErrorCode::SlowDown,
+            "Wait five seconds between requests.",
+        ),
+        GrantError::Denied => (
+            OauthErrorCode::AccessDenied,
+            "The person has refused the login.",
+        ),
+    };
+    Ok(OauthError::new(code, text))
 }
 
-impl From<OauthError> for OauthEndpointError {
-    fn from(error: OauthError) -> Self {
-        Self::Oauth(error)
-    }
-}
-
-impl From<ServiceError> for OauthEndpointError {
-    fn from(error: ServiceError) -> Self {
-        Self::Failed(error)
-    }
-}
-
-impl From<GrantError> for OauthEndpointError {
-    fn from(error: GrantError) -> Self {
-        debug!("an app gets no tokens: {error}");
-        let (code, text) = match error {
-            GrantError::Failed(error) => return Self::Failed(error),
-            GrantError::InvalidCode(error) => return Self::Oauth(error),
-            GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),
-            GrantError::Code(_) => (
-                OauthErrorCode::InvalidGrant,
-                "The code was used before, the person has logged out, or may not open this app.",
-            ),
-            GrantError::RefreshToken(_) => (
-                OauthErrorCode::InvalidGrant,
-                "The refresh token is not valid any more: the person has logged out, or may not open this app.",
-            ),
-            GrantError::Scopes => (
-                OauthErrorCode::InvalidScope,
-                "The app asks for more than the person has allowed.",
-            ),
-            GrantError::InvalidDeviceCode => (
-                OauthErrorCode::InvalidGrant,
-                "The device code is not valid.",
-            ),
-            GrantError::DeviceCode(_) => (
-                OauthErrorCode::ExpiredToken,
-                "The code has expired or was used. Ask for another one.",
-            ),
-            GrantError::Pending => (
-                OauthErrorCode::AuthorizationPending,
-                "Nobody has allowed the login yet.",
-            ),
-            GrantError::TooSoon => (
-                OauthErrorCode::SlowDown,
-                "Wait five seconds between requests.",
-            ),
-            GrantError::Denied => (
-                OauthErrorCode::AccessDenied,
-                "The person has refused the login.",
-            ),
-        };
-        Self::Oauth(OauthError::new(code, text))
-    }
+/// Name of an error in metrics.
+pub(super) fn name(error: &GrantError) -> &'static str {
+    let code = oauth_error(error).map_or(OauthErrorCode::TemporarilyUnavailable, |it| it.code());
+    code.as_str()
 }
 
 /// Converts the result of an endpoint that apps call to an HTTP response with JSON.
-pub(super) fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
-    let (status, text) = match answer {
+pub(super) fn for_app(answer: Result<Json, GrantError>) -> Response {
+    let error = match answer {
         // RFC 7009: a successful revocation has no content.
         Ok(Json::Null) => return StatusCode::OK.into_response(),
         Ok(document) => return document_response(StatusCode::OK, &document),
-        Err(OauthEndpointError::Oauth(error)) => {
+        Err(error) => error,
+    };
+    debug!("a client is refused: {error}");
+    let (status, text) = match oauth_error(&error) {
+        Ok(error) => {
             let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
             let mut response = document_response(status, &error.to_json());
             let challenge = error.www_authenticate();
@@ -92,7 +107,7 @@ pub(super) fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
             }
             return response;
         }
-        Err(OauthEndpointError::Failed(error)) => {
+        Err(error) => {
             // An app can safely repeat a request with an unknown outcome: the request id is derived
             // from the authorization code, so the retry returns the first outcome.
             let is_unknown = matches!(
@@ -100,11 +115,11 @@ pub(super) fn for_app(answer: Result<Json, OauthEndpointError>) -> Response {
                 ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
             );
             let text = match is_unknown {
-                true => "The outcome is not known yet. Send the same request again to learn it."
+                true => "The outcome is not known yet. Send the same request again to learn it; a client_assertion must be new."
                     .to_owned(),
                 false => error.to_string(),
             };
-            (problem::status(&error), text)
+            (problem::status(error), text)
         }
     };
     // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is

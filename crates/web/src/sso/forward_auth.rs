@@ -9,11 +9,11 @@ mod target;
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use data_encoding::HEXLOWER;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use quorid_oidc::AUTHORIZE_PATH;
-use quorid_service::{ActiveGrant, ServiceError, SsoApp};
+use quorid_oidc::{AUTHORIZE_PATH, OauthError};
+use quorid_service::{ActiveGrant, GrantError, ServiceError, SsoApp};
 
 use self::target::Target;
-use super::{OauthEndpointError, SsoHttpRequest};
+use super::{SsoHttpRequest, errors::oauth_error};
 use crate::html::{cookies, problem};
 
 /// Cookie on the application's host with the encrypted id of the latest grant. Servers of version 0.2 know only this
@@ -47,9 +47,9 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let redirect_uris = &app.registration.redirect_uris;
     target.restore_host(&request.sso.issuer.url("/"), redirect_uris);
     let Some(callback) = target.callback(redirect_uris) else {
-        let (client_id, callback) = (&app.registration.client_id, target.root_callback());
+        let (name, callback) = (&app.login_name, target.root_callback());
         return Ok(refused(&format!(
-            "Register this host first: quorid modify {client_id} --add redirect_uri={callback}"
+            "Register this host first: quorid modify {name} --add redirect_uri={callback}"
         )));
     };
     if target.is_callback() {
@@ -82,7 +82,7 @@ fn app_cookie(app: &SsoApp) -> String {
 /// Creates the response that lets the reverse proxy admit a request, with the user's identity in
 /// headers for the application.
 fn admit_response(active: &ActiveGrant) -> Response {
-    let user = &active.user;
+    let user = active.user();
     let groups = groups_header(&user.groups);
     let mut response = StatusCode::OK.into_response();
     for (name, value) in [
@@ -200,10 +200,16 @@ async fn finish(
         return Ok(onward.into_response());
     }
     let redeemed = sso.redeem_code(&request.caller, &request.sso, app, &code);
-    let sealed = match redeemed.await.map_err(OauthEndpointError::from) {
+    let sealed = match redeemed.await {
         Ok(redeemed) => forward_auth.seal_grant(&redeemed),
-        Err(OauthEndpointError::Oauth(error)) => return Ok(refused(error.description())),
-        Err(OauthEndpointError::Failed(error)) => return Err(error),
+        Err(GrantError::Failed(error)) => return Err(error),
+        Err(error) => {
+            return Ok(refused(
+                oauth_error(&error)
+                    .as_ref()
+                    .map_or("", OauthError::description),
+            ));
+        }
     };
     let headers = [app_cookie(app).as_str(), HOST_COOKIE]
         .map(|name| (header::SET_COOKIE, cookies::set(name, &sealed)));

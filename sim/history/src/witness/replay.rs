@@ -269,6 +269,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::AssertionStored(_)
+            | StateChangeEvent::AssertionRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }
             | StateChangeEvent::LastLoginRemoved { .. }
             | StateChangeEvent::TokenRemoved { .. }

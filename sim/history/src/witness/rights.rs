@@ -104,6 +104,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::RedeemGrant { .. }
             | Asks::ReleaseGrant { .. }
             | Asks::EndStaleLogins { .. }
+            | Asks::UseAssertion(_)
             | Asks::ConfigureSso(_)
             | Asks::ForgetLogoutNotices(_)
             | Asks::AddFactors(_)

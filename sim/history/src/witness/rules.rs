@@ -48,6 +48,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)
             | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::AssertionStored(_)
+            | StateChangeEvent::AssertionRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }
             | StateChangeEvent::LastLoginRemoved { .. }
             | StateChangeEvent::TombstoneStored(_)

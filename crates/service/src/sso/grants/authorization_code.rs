@@ -9,7 +9,8 @@ use quorid_directory::{
     is_planted,
 };
 use quorid_oidc::{
-    AuthorizationCode, AuthorizationRequest, PendingAuthorization, SecretFromOauthClient,
+    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, PendingAuthorization,
+    SecretFromOauthClient,
 };
 
 use super::{
@@ -18,7 +19,7 @@ use super::{
 };
 use crate::{
     Caller, SessionUser,
-    sso::{Issuer, Sso, SsoApp, tokens::Redeemed},
+    sso::{Issuer, LoginApi, Sso, SsoApp, apis::stored_access, tokens::Redeemed},
 };
 
 /// Authorization code that has passed [`Sso::verify_code`]. No other can be redeemed.
@@ -52,8 +53,9 @@ impl Sso<'_> {
         sso: &Issuer,
         request: &AuthorizationRequest,
         user: &SessionUser,
+        api: Option<LoginApi>,
     ) -> String {
-        let code = AuthorizationCode::new(
+        let mut code = AuthorizationCode::new(
             request,
             *self.service.new_request_id().as_bytes(),
             user.account.id.to_string(),
@@ -61,6 +63,11 @@ impl Sso<'_> {
             user.logged_in.0,
             self.service.clock.now().0,
         );
+        code.api = api.map(|it| ChosenApi {
+            id: it.api.id.to_string(),
+            scopes: it.scopes,
+            is_optional: false,
+        });
         code.seal(&sso.secret, self.service.random_bytes())
     }
 
@@ -74,9 +81,8 @@ impl Sso<'_> {
         verifier: Option<&SecretFromOauthClient>,
     ) -> Result<VerifiedCode, GrantError> {
         let code = AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
-            .map_err(|reason| GrantError::InvalidCode(reason.into()))?;
-        code.check_redemption(&app.registration.client_id, redirect_uri, verifier)
-            .map_err(GrantError::InvalidCode)?;
+            .map_err(OauthError::from)?;
+        code.check_redemption(&app.registration.client_id, redirect_uri, verifier)?;
         Ok(VerifiedCode(code))
     }
 
@@ -105,7 +111,8 @@ impl Sso<'_> {
         };
         let logged_in = Time(code.authenticated_at_ms);
         let grant = OauthAppGrant::new(app.id, session, code.scopes.to_string(), logged_in);
-        let operation = create_grant(account, app, id, &secret, grant);
+        let api = code.api.as_ref().and_then(stored_access);
+        let operation = create_grant(account, app, id, &secret, grant, api);
         self.service
             .propose_any(caller, principal, Some(request), operation)
             .await

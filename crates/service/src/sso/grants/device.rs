@@ -11,9 +11,11 @@ use parking_lot::Mutex;
 use quorid_directory::{
     AccountToken, NewTokenSpec, OauthAppGrant, ObjectSelector, ObjectView as _, Operation,
     PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
-    TokenSecretDigest,
+    TokenSecretDigest, is_app,
 };
-use quorid_oidc::{DeviceLoginUserCode, OauthScopeSet, SecretFromOauthClient};
+use quorid_oidc::{
+    ApiRequest, ChosenApi, DeviceLoginUserCode, OauthScopeSet, SecretFromOauthClient,
+};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -24,7 +26,7 @@ use super::{
 use crate::{
     Caller, ServiceError, SessionUser,
     failure_counters::LoginTarget,
-    sso::{Issuer, Sso, SsoApp, apps::to_sso_app, tokens::Redeemed},
+    sso::{Issuer, LoginApi, Sso, SsoApp, apis::stored_access, apps::to_sso_app, tokens::Redeemed},
 };
 
 /// Minimum interval at which a device may poll for its tokens (RFC 8628).
@@ -70,6 +72,18 @@ pub struct PendingDeviceLogin {
     pub token: AccountToken,
 }
 
+impl PendingDeviceLogin {
+    /// The API that the device wants to call.
+    #[must_use]
+    pub fn api(&self) -> Option<ChosenApi> {
+        self.token.api.as_ref().map(|it| ChosenApi {
+            id: it.api.to_string(),
+            scopes: it.scopes.clone(),
+            is_optional: false,
+        })
+    }
+}
+
 impl Sso<'_> {
     /// Minimum interval at which a device may poll for its tokens, in seconds.
     pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
@@ -81,8 +95,12 @@ impl Sso<'_> {
         caller: &Caller,
         sso: &Issuer,
         app: &SsoApp,
-        scopes: &str,
-    ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), ServiceError> {
+        request: &ApiRequest,
+    ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
+        if !is_app(&app.account) {
+            return Err(GrantError::NoApp);
+        }
+        let api = self.choose_login_api(app, request)?;
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
@@ -92,9 +110,10 @@ impl Sso<'_> {
             scope: TokenScope::Read,
             // Parsing cannot fail here: even the list of all OAuth scopes fits into a token's
             // label.
-            label: TokenLabel::parse(scopes).unwrap_or_default(),
+            label: TokenLabel::parse(&request.identity_scopes().to_string()).unwrap_or_default(),
             lifetime_ms: Some(OauthAppGrant::DEVICE_CODE_MS),
             grant: None,
+            api: api.as_ref().and_then(stored_access),
         };
         let account = ObjectSelector::AccountId(app.id);
         let operation = Operation::CreateToken { account, token };
@@ -154,7 +173,7 @@ impl Sso<'_> {
         }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
-            app: to_sso_app(&app),
+            app: to_sso_app(app),
             token,
         }))
     }
@@ -166,6 +185,7 @@ impl Sso<'_> {
         sso: &Issuer,
         user: &SessionUser,
         (code, device): (&DeviceLoginUserCode, &PendingDeviceLogin),
+        api: Option<&LoginApi>,
         allow: bool,
     ) -> Result<(), ServiceError> {
         let principal = Principal::Token {
@@ -185,7 +205,14 @@ impl Sso<'_> {
                 (grant, code.as_str().as_bytes())
             };
             let (id, secret) = derived_grant(sso, seed);
-            let operation = create_grant(user.account.id, &device.app, id, &secret, grant);
+            let operation = create_grant(
+                user.account.id,
+                &device.app,
+                id,
+                &secret,
+                grant,
+                api.map(LoginApi::access),
+            );
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;

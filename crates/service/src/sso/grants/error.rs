@@ -1,16 +1,70 @@
-//! Reasons why an app gets no tokens.
+//! Reasons why a client gets no tokens or data.
 
+use quorid_directory::ApiRefusal;
 use quorid_oidc::OauthError;
 use quorid_storage::Fault;
 
 use crate::ServiceError;
 
-/// Reason why an app gets no tokens. No message contains a secret.
+/// Reason why a client gets no tokens or data. No message contains a secret.
 #[derive(Debug, thiserror::Error)]
 pub enum GrantError {
-    /// The authorization code cannot be decrypted, has expired, or does not fit the app's request.
+    /// The protocol refuses a code, an assertion or a parameter.
     #[error(transparent)]
-    InvalidCode(OauthError),
+    Protocol(#[from] OauthError),
+    /// No enabled client has the client id.
+    #[error("no enabled app, API or machine has this client id")]
+    UnknownClient,
+    /// The client secret is not one of this client.
+    #[error("the client secret is wrong or was revoked")]
+    WrongSecret {
+        /// Login name of the client.
+        app: String,
+    },
+    /// The client assertion is valid, but not new.
+    #[error("the client_assertion was used before; sign a new one with another jti")]
+    ReplayedAssertion,
+    /// The grant type needs a client that people log in to.
+    #[error("the client has no redirect URI, so nobody logs in to it")]
+    NoApp,
+    /// The grant type needs a client with a credential and an API to call.
+    #[error("the client is public, or has no API in its calls_api")]
+    NoMachine,
+    /// The request names something that is not among the client's APIs.
+    #[error("the client has no API `{0}` in its calls_api")]
+    UnknownTarget(String),
+    /// The request fits none or several of the client's APIs.
+    #[error("a token is for one API; name it by the parameter resource")]
+    NoTarget,
+    /// The request names another API than its login did.
+    #[error("the login was not for this API; begin another one with it as its resource")]
+    OtherTarget,
+    /// The API does not have a requested scope.
+    #[error("the API has no scope `{0}`")]
+    UnknownScope(String),
+    /// A login would give the app neither data nor an API.
+    #[error("the request has no known scope. Add openid to the scopes of the app")]
+    NoKnownScope,
+    /// The machine, or the subject of an exchange, has no access to the API.
+    #[error("the API is refused: {0}")]
+    Api(#[from] ApiRefusal),
+    /// The token that an API wants to exchange is not good for that.
+    #[error("the subject_token is refused: {0}")]
+    SubjectToken(GrantRefusal),
+    /// An exchange would give more than its subject token has.
+    #[error("an exchange gives only scopes that the subject_token has under the same name")]
+    Widened,
+    /// No record stands for the token, so nothing can end it alone.
+    #[error(
+        "a machine's token ends with its secret or key, and an exchanged one with the original"
+    )]
+    NotRevocable,
+    /// The token is for an API alone, not for the userinfo endpoint.
+    #[error("the access token is for an API, and lacks the scope openid")]
+    NoOpenid,
+    /// The access token is signed, but its access has ended.
+    #[error("the person has logged out, or may not open this app any more")]
+    AccessEnded,
     /// An id within the authorization code cannot be read.
     #[error("the authorization code is damaged")]
     DamagedCode,
@@ -43,14 +97,26 @@ pub enum GrantError {
     Failed(#[from] ServiceError),
 }
 
-/// Reason why a code or a refresh token leads to no grant. It is for the log; apps do not learn it.
+/// Reason why a code or a token leads to no access. It is for the logs; only an API that exchanges a token learns it.
 #[derive(Debug, thiserror::Error)]
 pub enum GrantRefusal {
     /// The text is no token.
     #[error("it is malformed")]
     Malformed,
+    /// The text is no access token of this issuer, or has expired.
+    #[error("it is no valid access token, or has expired")]
+    Invalid,
+    /// The token is for another API.
+    #[error("it is addressed to another audience")]
+    OtherAudience,
+    /// The token is the result of too many exchanges.
+    #[error("it was exchanged too often")]
+    TooManyActors,
+    /// The person has no access to the grant's API.
+    #[error(transparent)]
+    Api(ApiRefusal),
     /// The grant does not exist, or the person or the app may no longer log in.
-    #[error("its grant has ended")]
+    #[error("its access has ended")]
     Ended,
     /// The grant belongs to another app.
     #[error("it belongs to another app")]
@@ -71,7 +137,10 @@ pub enum GrantRefusal {
 
 impl GrantError {
     /// Converts the error of a proposal. `refused` is the variant for a refusal by the rules.
-    pub(super) fn of_proposal(error: ServiceError, refused: fn(GrantRefusal) -> Self) -> Self {
+    pub(in crate::sso) fn of_proposal(
+        error: ServiceError,
+        refused: fn(GrantRefusal) -> Self,
+    ) -> Self {
         if matches!(
             error,
             ServiceError::Rejected { .. } | ServiceError::Denied(_)

@@ -1,7 +1,7 @@
 //! The refresh token grant (RFC 6749, section 6).
 
-use quorid_directory::{Operation, PresentedToken, Principal, TokenSecret};
-use quorid_oidc::{OauthScopeSet, SecretFromOauthClient};
+use quorid_directory::{CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
+use quorid_oidc::{ApiRequest, OauthScopeSet, SecretFromOauthClient};
 
 use super::{
     ActiveGrant,
@@ -9,7 +9,11 @@ use super::{
 };
 use crate::{
     Caller,
-    sso::{Issuer, Sso, SsoApp, tokens::Redeemed},
+    sso::{
+        Issuer, Sso, SsoApp,
+        apis::{ScopedApi, api_scopes},
+        tokens::Redeemed,
+    },
 };
 
 impl Sso<'_> {
@@ -22,7 +26,8 @@ impl Sso<'_> {
         app: &SsoApp,
         mut refresh_token: SecretFromOauthClient,
         narrowed: Option<OauthScopeSet>,
-    ) -> Result<Redeemed, GrantError> {
+        request: &ApiRequest,
+    ) -> Result<(Redeemed, Option<ScopedApi>), GrantError> {
         let refused = GrantError::RefreshToken;
         let token = PresentedToken::parse(refresh_token.expose())
             .ok_or(refused(GrantRefusal::Malformed))?;
@@ -33,9 +38,19 @@ impl Sso<'_> {
         // The scopes are checked first, so that a refused request does not use up the token.
         let granted = OauthScopeSet::parse(&active.grant.scopes);
         let scopes = narrowed.unwrap_or(granted);
-        if scopes.is_empty() || !scopes.is_subset(granted) {
+        let allowed = active.token.api.as_ref();
+        self.check_target(app, request, allowed)?;
+        // An app without APIs may send any scope.
+        let of_api = Some(api_scopes(request))
+            .filter(|it| !it.is_empty() && !app.account.values(CALLS_API).is_empty());
+        let is_allowed = |scope| allowed.is_some_and(|it| it.scopes.contains(scope));
+        if scopes.is_empty() && allowed.is_none()
+            || !scopes.is_subset(granted)
+            || !of_api.iter().flatten().all(is_allowed)
+        {
             return Err(GrantError::Scopes);
         }
+        let api = self.api_of_grant(&active, of_api, refused)?;
         let mut expected = token.digest;
         if app.registration.is_public {
             let next = sso.derive_secret("next refresh token", token.digest.as_bytes());
@@ -48,12 +63,13 @@ impl Sso<'_> {
             return Err(refused(GrantRefusal::WrongSecret));
         }
         self.grant_used(caller, &active)?;
-        Ok(Redeemed {
+        let redeemed = Redeemed {
             active,
             scopes,
             nonce: None,
             refresh_token,
-        })
+        };
+        Ok((redeemed, api))
     }
 
     /// Proposes that `next` replaces the presented secret. Returns the grant as it is afterwards.

@@ -1,0 +1,57 @@
+//! Client assertions (RFC 7523). Each is accepted once in the whole cluster, so its id is stored until it expires.
+
+use sha2::{Digest as _, Sha256};
+
+use crate::event::StateChangeEvent;
+use crate::execute::{OperationExecution, RuleResult, reject};
+use crate::id::ObjectId;
+use crate::model::Time;
+use crate::rejection::Rejection;
+use crate::token::TokenId;
+use crate::view::StateView;
+
+/// Number of stored assertions that a new one examines, to remove those that have expired. Ids are digests, so its
+/// neighbours are a random sample, and no index by time is needed.
+const EXAMINED: usize = 8;
+
+/// A client assertion that was used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Assertion {
+    /// Digest of the client and the assertion's `jti`.
+    pub id: TokenId,
+    /// Time from which the assertion is refused anyway.
+    pub expires: Time,
+}
+
+impl Assertion {
+    /// Describes the assertion of a client with this `jti`.
+    pub fn new(client: &ObjectId, jti: &str, expires: Time) -> Self {
+        let digest = Sha256::new_with_prefix(client.as_bytes())
+            .chain_update(jti)
+            .finalize();
+        let id = TokenId::from_bytes(std::array::from_fn(|at| digest[at]));
+        Self { id, expires }
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Stores a new assertion. One that has expired by the directory's clock is refused, because its id may be gone.
+    pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
+        let has_expired = |it: &Assertion| it.expires <= self.stamp.time;
+        if has_expired(&new)
+            || self
+                .view
+                .assertion(&new.id)?
+                .is_some_and(|it| !has_expired(&it))
+        {
+            return reject(Rejection::TokenEnded { token: new.id });
+        }
+        let neighbours = self.view.assertions_after(&new.id, EXAMINED)?.into_iter();
+        let expired = neighbours.filter(has_expired);
+        let removed = expired.map(|it| StateChangeEvent::AssertionRemoved { id: it.id });
+        let events = removed
+            .chain([StateChangeEvent::AssertionStored(new)])
+            .collect();
+        Ok(self.directory_result(None, events))
+    }
+}

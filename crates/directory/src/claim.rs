@@ -1,0 +1,107 @@
+//! The data of an account that an app or an API gets in its tokens, by its attributes `subject`, `claim` and
+//! `group_filter`.
+
+use crate::edit::{AttributeEdit, EditAction};
+use crate::filter::WildcardTextPattern;
+use crate::object::{DirectoryObject, ObjectKind, SchemaViolation};
+use crate::schema::{
+    AttributeNumber, CLAIM, GROUP_FILTER, MAIL, ReadAccess, STAFF_CLAIM, SUBJECT, Schema,
+    SchemaAttribute,
+};
+use crate::value::AttributeValue;
+
+/// Source of the claim `sub`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Subject {
+    /// The id of the account, which never changes.
+    #[default]
+    Id,
+    /// The first mail address.
+    Mail,
+    /// The login name.
+    LoginName,
+}
+
+impl Subject {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        match name {
+            "id" => Some(Self::Id),
+            "mail" => Some(Self::Mail),
+            "login_name" => Some(Self::LoginName),
+            _ => None,
+        }
+    }
+
+    /// The choice of an app or an API.
+    pub fn chosen_by(service: &DirectoryObject) -> Self {
+        Self::parse(service.text(SUBJECT)).unwrap_or_default()
+    }
+
+    /// The value for an account; `None` if it lacks the attribute. A service always has its id, so that it cannot pass for
+    /// a person (RFC 9700, section 4.15).
+    pub fn of(self, account: &DirectoryObject) -> Option<String> {
+        match self {
+            Self::Mail if account.kind == ObjectKind::Person => {
+                account.texts(MAIL).next().map(str::to_owned)
+            }
+            Self::LoginName if account.kind == ObjectKind::Person => {
+                Some(account.login_name().to_owned())
+            }
+            Self::Id | Self::Mail | Self::LoginName => Some(account.id.to_string()),
+        }
+    }
+}
+
+/// The claims that an app or an API has chosen, each with the attribute that it copies.
+pub fn attribute_claims<'a>(
+    schema: &'a Schema,
+    service: &'a DirectoryObject,
+) -> impl Iterator<Item = (&'a str, &'a SchemaAttribute)> {
+    [CLAIM, STAFF_CLAIM].into_iter().flat_map(move |list| {
+        let values = service.values(list).iter();
+        values.filter_map(move |value| source(schema, list, value).ok())
+    })
+}
+
+/// Removes the names of the groups that an app or an API does not learn.
+pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
+    let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();
+    if !patterns.is_empty() {
+        names.retain(|name| patterns.iter().any(|it| it.matches(name)));
+    }
+}
+
+fn pattern(text: &str) -> WildcardTextPattern {
+    match text.split('*').collect::<Vec<_>>()[..] {
+        [begins, ref then @ .., ends] => WildcardTextPattern::new(begins, then, ends),
+        _ => WildcardTextPattern::exactly(text),
+    }
+}
+
+/// Refuses an edit that adds a claim which tokens would never have.
+pub(crate) fn check_claims(schema: &Schema, edit: &AttributeEdit) -> Result<(), SchemaViolation> {
+    if ![CLAIM, STAFF_CLAIM].contains(&edit.attribute)
+        || matches!(edit.action, EditAction::Remove(_))
+    {
+        return Ok(());
+    }
+    let mut added = edit.action.values().iter();
+    added.try_for_each(|value| source(schema, edit.attribute, value).map(drop))
+}
+
+/// Splits a value of `claim` or `staff_claim` into the name of the claim and its attribute.
+fn source<'a>(
+    schema: &'a Schema,
+    list: AttributeNumber,
+    value: &'a AttributeValue,
+) -> Result<(&'a str, &'a SchemaAttribute), SchemaViolation> {
+    let parts = value.as_text().and_then(|it| it.split_once('='));
+    let (name, attribute) = parts.ok_or(SchemaViolation::Value)?;
+    let row = schema.by_name(attribute).ok();
+    let row = row.filter(|row| row.kinds.iter().any(|kind| kind.is_account()));
+    let row = row.ok_or(SchemaViolation::ClaimWithoutSource)?;
+    if row.read_by == ReadAccess::Staff && list != STAFF_CLAIM {
+        return Err(SchemaViolation::ClaimForStaff);
+    }
+    Ok((name, row))
+}

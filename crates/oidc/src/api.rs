@@ -1,0 +1,72 @@
+//! The part of a request that chooses an API and its scopes (RFC 8707).
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    OauthError, OauthErrorCode, OauthScopeSet,
+    parameters::{OauthRequestParameters, ParameterSpec, URI_BYTES_MAX},
+};
+
+/// Parameters that [`ApiRequest`] reads.
+pub(crate) const API_PARAMETERS: [ParameterSpec; 3] = [
+    ("scope", URI_BYTES_MAX),
+    ("resource", URI_BYTES_MAX),
+    ("audience", URI_BYTES_MAX),
+];
+
+/// The API and the scopes that a request names. They may not exist.
+#[derive(Debug, Clone)]
+pub struct ApiRequest {
+    /// Values of `resource` and `audience`. The error is kept for later, because apps without APIs may send anything.
+    pub targets: Result<Vec<String>, OauthError>,
+    /// All requested scopes, also those of OpenID Connect.
+    pub scopes: Vec<String>,
+}
+
+impl ApiRequest {
+    /// Creates a request from the values of `scope` and `resource`, which may be empty.
+    pub fn new(scope: &str, resource: &str) -> Self {
+        let target = Some(resource.to_owned()).filter(|it| !it.is_empty());
+        Self {
+            targets: Ok(Vec::from_iter(target)),
+            scopes: scope
+                .split(' ')
+                .filter(|it| !it.is_empty())
+                .map(str::to_owned)
+                .collect(),
+        }
+    }
+
+    /// Reads the parameters. The caller refuses an invalid `scope` where it matters.
+    pub(crate) fn read(parameters: &OauthRequestParameters) -> Self {
+        let targets = ["resource", "audience"].map(|name| parameters.text(name));
+        let targets: Result<_, _> = targets.into_iter().filter_map(Result::transpose).collect();
+        let invalid = |error: OauthError| {
+            let text = format!("{} A token is for one API.", error.description());
+            OauthError::new(OauthErrorCode::InvalidTarget, &text)
+        };
+        Self {
+            targets: targets.map_err(invalid),
+            ..Self::new(
+                parameters.get("scope").ok().flatten().unwrap_or_default(),
+                "",
+            )
+        }
+    }
+
+    /// The requested scopes of OpenID Connect.
+    pub fn identity_scopes(&self) -> OauthScopeSet {
+        OauthScopeSet::parse(&self.scopes.join(" "))
+    }
+}
+
+/// The API of a login, while the browser carries the request or its code.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChosenApi {
+    /// Id of the API's service account.
+    pub id: String,
+    /// Scopes of the API. In a request, none stands for all that the person has.
+    pub scopes: Vec<String>,
+    /// Whether the request named neither the API nor one of its scopes, so that the login also works without it.
+    pub is_optional: bool,
+}

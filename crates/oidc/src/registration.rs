@@ -1,0 +1,73 @@
+//! Dynamic client registration (RFC 7591). It creates no app, but hands out one that an operator has prepared.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::{
+    OauthError, OauthErrorCode, OidcAppRegistration, redirect_uri_matches,
+    token::{AUTHORIZATION_CODE_GRANT, REFRESH_TOKEN_GRANT},
+};
+
+/// Maximum number of redirect URIs in a request: as many as an app can have.
+const REDIRECT_URIS_MAX: usize = 32;
+
+/// The metadata of a client that wants a client id. All but its redirect URIs is ignored.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct RegistrationRequest {
+    #[serde(default)]
+    redirect_uris: Vec<String>,
+}
+
+impl RegistrationRequest {
+    /// Parses the JSON body of a request.
+    pub fn parse(body: &[u8]) -> Result<Self, OauthError> {
+        let is_object = body.trim_ascii_start().starts_with(b"{");
+        let request: Self = serde_json::from_slice(body)
+            .ok()
+            .filter(|_| is_object)
+            .ok_or_else(|| {
+                let text =
+                    "The request must be a JSON object, with a list of texts as redirect_uris.";
+                OauthError::new(OauthErrorCode::InvalidClientMetadata, text)
+            })?;
+        if !(1..=REDIRECT_URIS_MAX).contains(&request.redirect_uris.len()) {
+            let text = format!("The request needs 1 to {REDIRECT_URIS_MAX} redirect_uris.");
+            return Err(OauthError::new(OauthErrorCode::InvalidRedirectUri, &text));
+        }
+        Ok(request)
+    }
+
+    /// The first of these apps that is public and has all requested redirect URIs.
+    pub fn choose<'a>(
+        &self,
+        mut apps: impl Iterator<Item = &'a OidcAppRegistration>,
+    ) -> Result<&'a OidcAppRegistration, OauthError> {
+        let has = |app: &OidcAppRegistration, sent| {
+            app.redirect_uris
+                .iter()
+                .any(|it| redirect_uri_matches(it, sent))
+        };
+        let fits = |app: &&OidcAppRegistration| {
+            app.is_public && self.redirect_uris.iter().all(|sent| has(app, sent))
+        };
+        apps.find(fits).ok_or_else(|| {
+            let text = format!(
+                "An operator must allow registration with these redirect URIs first (quorid app add --registration): {}",
+                self.redirect_uris.join(" ")
+            );
+            OauthError::new(OauthErrorCode::InvalidRedirectUri, &text)
+        })
+    }
+
+    /// JSON body of the response, which has the status 201.
+    pub fn response(&self, app: &OidcAppRegistration) -> Value {
+        json!({
+            "client_id": app.client_id,
+            "client_name": app.name,
+            "redirect_uris": self.redirect_uris,
+            "token_endpoint_auth_method": "none",
+            "grant_types": [AUTHORIZATION_CODE_GRANT, REFRESH_TOKEN_GRANT],
+            "response_types": ["code"],
+        })
+    }
+}

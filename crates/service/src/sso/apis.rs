@@ -1,0 +1,230 @@
+//! Chooses the API and the scopes that a request asks for (RFC 8707).
+//!
+//! **Invariant:** a client without `calls_api` may send any `resource` and any scope, as apps of version 0.2 do, and
+//! they are ignored. Only the address of a registered API is refused.
+
+use quorid_directory::{
+    API_ADDRESS, API_SCOPE, ApiAccess, ApiCall, ApiRefusal, CALLS_API, DirectoryObject,
+    IDENTITY_SCOPES, LoginMethod, LoginName, ObjectId, ObjectSelector, ObjectView as _,
+    called_apis, is_api,
+};
+use quorid_oidc::{ApiRequest, ChosenApi};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{GrantError, Sso, SsoApp, apps::to_sso_app, profile::Profile};
+use crate::ServiceError;
+
+/// An API with some of its scopes.
+#[derive(Debug)]
+pub(super) struct ScopedApi {
+    pub(super) api: DirectoryObject,
+    pub(super) scopes: Vec<String>,
+}
+
+impl ScopedApi {
+    /// Gives a request that names no scope all of the API's.
+    pub(super) fn or_all_scopes(mut self) -> Self {
+        if self.scopes.is_empty() {
+            self.scopes
+                .extend(self.api.texts(API_SCOPE).map(str::to_owned));
+        }
+        self
+    }
+}
+
+/// The API that an app will call for a person who logs in.
+#[derive(Debug)]
+pub struct LoginApi {
+    /// The API's service account.
+    pub api: SsoApp,
+    /// The scopes that the person allows by the login. Tokens have those of them that the person's groups grant.
+    pub scopes: Vec<String>,
+}
+
+impl LoginApi {
+    /// The form in which a grant stores it.
+    pub(super) fn access(&self) -> ApiAccess {
+        ApiAccess {
+            api: self.api.id,
+            scopes: self.scopes.clone(),
+        }
+    }
+}
+
+/// Converts the API of a request or a code to the form in which it is stored.
+pub(super) fn stored_access(chosen: &ChosenApi) -> Option<ApiAccess> {
+    Some(ApiAccess {
+        api: chosen.id.parse().ok()?,
+        scopes: chosen.scopes.clone(),
+    })
+}
+
+impl Sso<'_> {
+    /// Chooses the API for a login that an app begins. Fails if the app would get nothing.
+    pub fn choose_login_api(
+        self,
+        app: &SsoApp,
+        request: &ApiRequest,
+    ) -> Result<Option<ChosenApi>, GrantError> {
+        let has_identity = !request.identity_scopes().is_empty();
+        let Some(chosen) = choose_api(&self.service.node.read()?, &app.account, request)? else {
+            return if has_identity {
+                Ok(None)
+            } else {
+                Err(GrantError::NoKnownScope)
+            };
+        };
+        let is_named = request.targets.as_ref().is_ok_and(|it| !it.is_empty());
+        Ok(Some(ChosenApi {
+            id: chosen.api.id.to_string(),
+            is_optional: has_identity && !is_named && chosen.scopes.is_empty(),
+            scopes: chosen.scopes,
+        }))
+    }
+
+    /// Decides whether an app may call the chosen API for a person. The strength of the login is left to the caller, who
+    /// can ask for another one.
+    pub fn login_api(
+        self,
+        app: &SsoApp,
+        chosen: Option<&ChosenApi>,
+        person: &DirectoryObject,
+    ) -> Result<Result<Option<LoginApi>, ApiRefusal>, ServiceError> {
+        let Some(chosen) = chosen else {
+            return Ok(Ok(None));
+        };
+        let view = self.service.node.read()?;
+        let api = stored_access(chosen)
+            .map(|it| view.object(&it.api))
+            .transpose()?;
+        let granted = match api.flatten() {
+            Some(api) => {
+                let wanted = ScopedApi {
+                    api,
+                    scopes: chosen.scopes.clone(),
+                }
+                .or_all_scopes();
+                self.grant_scopes(
+                    &view,
+                    &app.account,
+                    &Profile::read(&view, person.clone())?,
+                    None,
+                    wanted,
+                )?
+            }
+            None => Err(ApiRefusal::NotCalled),
+        };
+        Ok(match granted {
+            Ok(ScopedApi { api, scopes }) => Ok(Some(LoginApi {
+                api: to_sso_app(api),
+                // Apps repeat their first request at each refresh, so the scopes that it named stay allowed.
+                scopes: if chosen.scopes.is_empty() {
+                    scopes
+                } else {
+                    chosen.scopes.clone()
+                },
+            })),
+            Err(_) if chosen.is_optional => Ok(None),
+            Err(refusal) => Err(refusal),
+        })
+    }
+
+    /// Reduces the wanted scopes to those that the account has now.
+    pub(super) fn grant_scopes(
+        self,
+        view: &ReadView,
+        client: &DirectoryObject,
+        profile: &Profile,
+        login: Option<LoginMethod>,
+        wanted: ScopedApi,
+    ) -> Result<Result<ScopedApi, ApiRefusal>, Fault> {
+        let call = ApiCall {
+            client,
+            api: &wanted.api,
+            account: &profile.account,
+            grants: &profile.grants,
+            login,
+        };
+        let scopes = call.scopes(view, self.service.clock.now(), &wanted.scopes)?;
+        Ok(scopes.map(|scopes| ScopedApi { scopes, ..wanted }))
+    }
+
+    /// Returns the name of an API as people see it; `None` if it was deleted.
+    pub fn api_name(self, id: &ObjectId) -> Result<Option<String>, ServiceError> {
+        let api = self.service.node.read()?.object(id)?;
+        Ok(api.map(|it| to_sso_app(it).registration.name))
+    }
+}
+
+/// Returns the API that a request names, or else the one that has its scopes, or else the client's only one.
+pub(super) fn choose_api(
+    view: &ReadView,
+    client: &DirectoryObject,
+    request: &ApiRequest,
+) -> Result<Option<ScopedApi>, GrantError> {
+    let mut apis = Vec::from_iter(named_api(view, client, request)?);
+    if client.values(CALLS_API).is_empty() {
+        return Ok(None);
+    }
+    if apis.is_empty() {
+        for id in called_apis(client) {
+            apis.extend(view.object(&id)?.filter(is_api));
+        }
+    }
+    let scopes = api_scopes(request);
+    let has = |api: &DirectoryObject, scope: &String| api.texts(API_SCOPE).any(|it| it == scope);
+    if let Some(unknown) = scopes
+        .iter()
+        .find(|scope| !apis.iter().any(|api| has(api, scope)))
+    {
+        return Err(GrantError::UnknownScope(unknown.clone()));
+    }
+    apis.retain(|api| scopes.iter().all(|scope| has(api, scope)));
+    match <[_; 1]>::try_from(apis) {
+        Ok([api]) => Ok(Some(ScopedApi { api, scopes })),
+        Err(_) if scopes.is_empty() => Ok(None),
+        Err(_) => Err(GrantError::NoTarget),
+    }
+}
+
+/// Returns the API that a request names by its address or its name. It must be one that the client calls.
+pub(super) fn named_api(
+    view: &ReadView,
+    client: &DirectoryObject,
+    request: &ApiRequest,
+) -> Result<Option<DirectoryObject>, GrantError> {
+    let is_strict = !client.values(CALLS_API).is_empty();
+    let targets = match &request.targets {
+        Ok(targets) => targets.as_slice(),
+        Err(error) if is_strict => return Err(error.clone().into()),
+        Err(_) => &[],
+    };
+    let mut named: Option<DirectoryObject> = None;
+    for target in targets {
+        let api = match view.holder_of(API_ADDRESS, target)? {
+            None if !is_strict => continue,
+            None => match LoginName::parse(target) {
+                Ok(name) => view.find(&ObjectSelector::LoginName(name))?.ok(),
+                Err(_) => None,
+            },
+            api => api,
+        };
+        let api = api.filter(|api| is_api(api) && called_apis(client).any(|id| id == api.id));
+        let api = api.ok_or_else(|| GrantError::UnknownTarget(target.clone()))?;
+        if named.is_some_and(|first| first.id != api.id) {
+            return Err(GrantError::NoTarget);
+        }
+        named = Some(api);
+    }
+    Ok(named)
+}
+
+/// The requested scopes that are not those of OpenID Connect, each once.
+pub(super) fn api_scopes(request: &ApiRequest) -> Vec<String> {
+    let mut scopes = request.scopes.clone();
+    scopes.retain(|it| !IDENTITY_SCOPES.contains(&it.as_str()));
+    scopes.sort();
+    scopes.dedup();
+    scopes
+}

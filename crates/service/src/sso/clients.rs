@@ -1,0 +1,174 @@
+//! Finds and authenticates the clients of OAuth: apps, APIs and machines.
+
+use quorid_directory::{
+    ALLOWS_REGISTRATION, Assertion, AttributeValue, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject,
+    LoginName, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Revision,
+    SearchKey, Time, TokenId, TokenPurpose, is_app, is_oauth_client,
+};
+use quorid_oidc::{
+    ClientAssertion, JwtVerificationKey, OauthClientCredentials, RegistrationRequest,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use serde_json::Value;
+
+use super::{GrantError, Issuer, Sso, SsoApp, apps::to_sso_app};
+use crate::{Caller, ServiceError};
+
+/// A client that has proved its identity, or a public app that has named itself.
+#[derive(Debug)]
+pub struct AuthenticatedClient {
+    /// The client, with the client id that it has sent.
+    pub app: SsoApp,
+    /// Id of its client secret or key; `None` for a public app.
+    pub(crate) credential: Option<String>,
+    /// Revision before the first check of the request. Each change that would have refused it has a higher one.
+    pub(super) revision: Revision,
+}
+
+impl Sso<'_> {
+    /// Finds an app that people log in to by its client id.
+    pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
+        let client = self.client(&self.service.node.read()?, client_id)?;
+        Ok(client.filter(|it| is_app(&it.account)))
+    }
+
+    /// Finds an enabled client by an alias, or else by its login name. Aliases come first, because only operators set them.
+    fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
+        let aliased = view.holder_of(CLIENT_ALIAS, client_id)?;
+        let is_alias = aliased.is_some();
+        let account = match (aliased, LoginName::parse(client_id)) {
+            (None, Ok(name)) => view.find(&ObjectSelector::LoginName(name))?.ok(),
+            (aliased, _) => aliased,
+        };
+        let account = account.filter(|it| is_oauth_client(it) && self.service.may_log_in(it));
+        Ok(account.map(|account| {
+            let mut app = to_sso_app(account);
+            app.registration.client_id =
+                if is_alias { client_id } else { &app.login_name }.to_owned();
+            app
+        }))
+    }
+
+    /// Checks the secret or the assertion of a client by this server's own state.
+    pub async fn authenticate_client(
+        self,
+        caller: &Caller,
+        sso: &Issuer,
+        sent: &OauthClientCredentials,
+    ) -> Result<AuthenticatedClient, GrantError> {
+        let (app, revision) = {
+            let view = self.service.node.read()?;
+            (self.client(&view, &sent.client_id)?, view.revision()?)
+        };
+        let app = app.ok_or(GrantError::UnknownClient)?;
+        let credential = match &sent.assertion {
+            Some(assertion) => Some(self.use_assertion(caller, sso, &app, assertion).await?),
+            None => match sent.secret_for(&app.registration)? {
+                Some(secret) => Some(
+                    self.check_secret(caller, &app, secret.expose())
+                        .await?
+                        .to_string(),
+                ),
+                None => None,
+            },
+        };
+        Ok(AuthenticatedClient {
+            credential: credential.filter(|_| !app.registration.is_public),
+            app,
+            revision,
+        })
+    }
+
+    /// Returns the id of a client's secret.
+    async fn check_secret(
+        self,
+        caller: &Caller,
+        app: &SsoApp,
+        secret: &str,
+    ) -> Result<TokenId, GrantError> {
+        let wrong = || GrantError::WrongSecret {
+            app: app.login_name.clone(),
+        };
+        let presented = PresentedToken::parse(secret).ok_or_else(wrong)?;
+        let good = self.service.good_token(
+            &self.service.node.read()?,
+            None,
+            &presented,
+            TokenPurpose::ClientSecret,
+        )?;
+        let Some((token, account)) = good.filter(|(_, account)| account.id == app.id) else {
+            // OAuth has one error for every wrong client secret, whether or not its sender must wait.
+            self.service.refuse_token(caller, &presented).await;
+            return Err(wrong());
+        };
+        self.service.token_used(caller, &token, &account)?;
+        Ok(token.id)
+    }
+
+    /// Verifies an assertion and uses it up. Returns the id of its key.
+    async fn use_assertion(
+        self,
+        caller: &Caller,
+        sso: &Issuer,
+        app: &SsoApp,
+        assertion: &ClientAssertion,
+    ) -> Result<String, GrantError> {
+        let keys: Vec<_> = keys(&app.account).collect();
+        let verified = assertion.verify(&sso.issuer, &keys, self.service.clock.now().0)?;
+        let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
+        self.service
+            .propose_any(
+                caller,
+                Principal::Unauthenticated,
+                None,
+                Operation::UseAssertion(assertion),
+            )
+            .await
+            .map_err(|error| GrantError::of_proposal(error, |_| GrantError::ReplayedAssertion))?;
+        Ok(verified.key_id)
+    }
+
+    /// Whether a machine still has the client secret or the key with this id.
+    pub(super) fn has_credential(
+        self,
+        view: &ReadView,
+        machine: &DirectoryObject,
+        id: &str,
+    ) -> Result<bool, Fault> {
+        let Ok(secret) = id.parse() else {
+            return Ok(keys(machine).any(|key| key.id() == id));
+        };
+        let now = self.service.clock.now();
+        Ok(view
+            .token(&secret)?
+            .is_some_and(|it| it.account == machine.id && !it.is_expired(now)))
+    }
+
+    /// Answers a request for registration with the oldest app that allows it. The caller must have passed a read barrier.
+    pub fn register(
+        self,
+        caller: &Caller,
+        request: &RegistrationRequest,
+    ) -> Result<Value, GrantError> {
+        let view = self.service.node.read()?;
+        let allows = SearchKey::of(
+            ALLOWS_REGISTRATION,
+            &AttributeValue::Text("true".to_owned()),
+        );
+        let mut apps = Vec::new();
+        for id in view.indexed(&allows)? {
+            let account = view.object(&id)?.filter(|it| self.service.may_log_in(it));
+            apps.extend(account.map(|it| to_sso_app(it).registration));
+        }
+        let app = request.choose(apps.iter())?;
+        self.service.client_registered(caller, &app.client_id);
+        Ok(request.response(app))
+    }
+}
+
+fn keys(client: &DirectoryObject) -> impl Iterator<Item = JwtVerificationKey> {
+    client
+        .texts(CLIENT_KEY)
+        .filter_map(JwtVerificationKey::from_spki)
+}

@@ -1,0 +1,201 @@
+//! Shows an operator the claims that an account would get from an app, or why it would get none.
+//!
+//! The preview takes the steps of a real request, by the same functions.
+
+use quorid_directory::{
+    AppRefusal, DirectoryObject, LoginRequirement, ObjectKind, ObjectSelector, Revision,
+    app_refusal, has_second_factor, is_app,
+};
+use quorid_oidc::{ApiRequest, OauthScope, OidcIssuerUrl, TokenOrigin};
+use quorid_state::ReadView;
+use serde_json::{Map, Value, json};
+
+use super::{
+    AuthenticatedClient, GrantError, Sso, SsoAvailability, access::Access, apis::ScopedApi,
+    apps::to_sso_app, profile::Profile,
+};
+use crate::{AtRevision, Caller, ServiceError};
+
+/// Scopes of a preview that names none.
+const USUAL_SCOPES: &str = "openid profile email phone groups";
+/// Claims of an access token that differ each time.
+const VARYING_CLAIMS: [&str; 6] = ["jti", "iat", "exp", "rev", "grant_id", "credential_id"];
+
+/// The request for tokens that a preview imitates.
+#[derive(Debug, Clone)]
+pub struct PreviewRequest {
+    /// The app or the machine.
+    pub app: ObjectSelector,
+    /// The person who logs in. The app itself stands for client credentials.
+    pub account: ObjectSelector,
+    /// Value of the parameter `scope`. For a person, an empty one stands for all data.
+    pub scope: String,
+    /// Value of the parameter `resource`; may be empty.
+    pub resource: String,
+}
+
+/// The claims that a request would get, without those that differ each time.
+#[derive(Debug, Default)]
+pub struct Preview {
+    /// A sentence that says why there would be no tokens.
+    pub refusal: Option<String>,
+    /// A sentence for each further condition of the login.
+    pub requirements: Vec<String>,
+    /// Claims of the ID token, if there would be one.
+    pub id_token: Option<Map<String, Value>>,
+    /// Claims of the access token.
+    pub access_token: Option<Map<String, Value>>,
+}
+
+impl Sso<'_> {
+    /// Returns the claims that an account would get. Only operators may ask, since claims can have data for staff.
+    pub async fn preview(
+        self,
+        caller: &Caller,
+        request: PreviewRequest,
+    ) -> Result<AtRevision<Preview>, ServiceError> {
+        self.service.authorize_cluster_change(caller).await?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let revision = view.revision()?;
+        let find = |named| {
+            view.find(named)?
+                .map_err(|rejection| ServiceError::rejected(rejection, revision))
+        };
+        let (app, account) = (find(&request.app)?, find(&request.account)?);
+        let value = match self.availability()? {
+            SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing),
+            SsoAvailability::Off => refusal("single sign-on is not set up"),
+            SsoAvailability::Ready(sso) => {
+                match self.imitate(&view, &sso.issuer, app, account, &request) {
+                    Ok(preview) => preview,
+                    Err(GrantError::Failed(error)) => return Err(error),
+                    Err(error) => refusal(error),
+                }
+            }
+        };
+        Ok(AtRevision { value, revision })
+    }
+
+    fn imitate(
+        self,
+        view: &ReadView,
+        issuer: &OidcIssuerUrl,
+        app: DirectoryObject,
+        account: DirectoryObject,
+        request: &PreviewRequest,
+    ) -> Result<Preview, GrantError> {
+        if let Some(disabled) = [&app, &account]
+            .into_iter()
+            .find(|it| !self.service.may_log_in(it))
+        {
+            return Ok(refusal(format!(
+                "the account {} is disabled, has expired or is not valid yet",
+                disabled.login_name()
+            )));
+        }
+        let app = to_sso_app(app);
+        let client = AuthenticatedClient {
+            credential: (!app.registration.is_public).then(String::new),
+            app,
+            revision: Revision(0),
+        };
+        let app = &client.app;
+        if account.id == app.id {
+            let access =
+                self.machine_access(&client, &ApiRequest::new(&request.scope, &request.resource))?;
+            return Ok(claims(issuer, &client, &access));
+        }
+        if !is_app(&app.account) {
+            return Ok(refusal(format!(
+                "nobody logs in to {}: it has no redirect URI",
+                app.login_name
+            )));
+        }
+        let scope = Some(request.scope.as_str()).filter(|it| !it.is_empty());
+        let asked = ApiRequest::new(scope.unwrap_or(USUAL_SCOPES), &request.resource);
+        let chosen = self.choose_login_api(app, &asked)?;
+        let distrust = self
+            .distrusts(view, &account)?
+            .then_some(AppRefusal::Stranger);
+        if let Some(why) = distrust.or(app_refusal(view, &app.account, &account)?) {
+            return Ok(refusal(format!(
+                "{} may not open {}: {why}",
+                account.login_name(),
+                app.login_name
+            )));
+        }
+        let allowed = self.login_api(app, chosen.as_ref(), &account)??;
+        let profile = Profile::read(view, account)?;
+        let mut api = None;
+        if let Some(allowed) = allowed {
+            let wanted = ScopedApi {
+                api: (*allowed.api.account).clone(),
+                scopes: allowed.scopes,
+            };
+            api = Some(self.grant_scopes(view, &app.account, &profile, None, wanted)??);
+        }
+        let access = Access {
+            profile,
+            app: (*app.account).clone(),
+            login: None,
+            session: None,
+            origin: TokenOrigin::Grant(String::new()),
+            scopes: asked.identity_scopes(),
+            api,
+            actor: None,
+        };
+        Ok(Preview {
+            requirements: requirements(view, &access)?,
+            ..claims(issuer, &client, &access)
+        })
+    }
+}
+
+fn claims(issuer: &OidcIssuerUrl, client: &AuthenticatedClient, access: &Access) -> Preview {
+    let mut access_token = access.signed_claims(issuer, &access.token_claims(client));
+    access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
+    let id_token = access.scopes.contains(OauthScope::Openid).then(|| {
+        let mut claims = access.profile.for_app(&access.app).claims(&access.scopes);
+        claims.insert("iss".to_owned(), json!(issuer.as_str()));
+        claims.insert("aud".to_owned(), json!(client.app.registration.client_id));
+        claims
+    });
+    Preview {
+        id_token,
+        access_token: Some(access_token),
+        ..Preview::default()
+    }
+}
+
+fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantError> {
+    let account = &access.profile.account;
+    let mut sentences = Vec::new();
+    for (requirement, sentence) in [
+        (
+            LoginRequirement::SecondFactor,
+            "The login needs a second factor.",
+        ),
+        (LoginRequirement::FreshLogin, "The login must be recent."),
+    ] {
+        if requirement.is_set_by(access.receiver())
+            || requirement.applies_at_app(view, &account.id, &access.app)?
+        {
+            sentences.push(sentence.to_owned());
+        }
+    }
+    if account.kind == ObjectKind::Person
+        && account.password_version.is_none()
+        && !has_second_factor(account)
+    {
+        sentences.push("The account needs a password or a passkey first.".to_owned());
+    }
+    Ok(sentences)
+}
+
+fn refusal(why: impl std::fmt::Display) -> Preview {
+    Preview {
+        refusal: Some(format!("There are no tokens: {why}.")),
+        ..Preview::default()
+    }
+}

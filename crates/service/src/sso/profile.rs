@@ -1,0 +1,102 @@
+//! The data of an account, and the claims that each app and API gets of it.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, DirectoryObject, ObjectView as _, Schema, SchemaAttribute,
+    Subject, attribute_claims, filter_groups, granted_names,
+};
+use quorid_oidc::OidcUserClaims;
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use serde_json::{Map, Value, json};
+
+/// An account with its groups, also the indirect ones.
+#[derive(Debug)]
+pub(super) struct Profile {
+    pub(super) account: DirectoryObject,
+    /// Values of `grants` of the groups.
+    pub(super) grants: Vec<String>,
+    group_names: Vec<String>,
+    schema: Schema,
+}
+
+impl Profile {
+    pub(super) fn read(view: &ReadView, account: DirectoryObject) -> Result<Self, Fault> {
+        let (group_names, grants) = view.group_names_and_grants_of(&account.id)?;
+        Ok(Self {
+            account,
+            grants,
+            group_names,
+            schema: view.schema().clone(),
+        })
+    }
+
+    /// The claim `sub` for an app or an API. The rules admit no account that lacks it.
+    pub(super) fn subject(&self, service: &DirectoryObject) -> String {
+        let chosen = Subject::chosen_by(service).of(&self.account);
+        chosen.unwrap_or_else(|| self.account.id.to_string())
+    }
+
+    /// The data for the ID token and the userinfo endpoint of an app.
+    pub(super) fn for_app(&self, app: &DirectoryObject) -> OidcUserClaims {
+        let mut user = self.for_service(app);
+        let roles: BTreeSet<_> = granted_names(&self.grants, app).collect();
+        if !roles.is_empty() {
+            user.chosen.insert("roles".to_owned(), json!(roles));
+        }
+        user
+    }
+
+    /// The data for the access token of an API. The app can read the token, so its filter of groups holds too.
+    pub(super) fn for_api(&self, api: &DirectoryObject, app: &DirectoryObject) -> OidcUserClaims {
+        let mut user = self.for_service(api);
+        filter_groups(app, &mut user.groups);
+        user
+    }
+
+    fn for_service(&self, service: &DirectoryObject) -> OidcUserClaims {
+        let account = &self.account;
+        let text = |name: &str| {
+            let row = self.schema.by_usual_name(name)?;
+            account.texts(row.number).next().map(str::to_owned)
+        };
+        let mut groups = self.group_names.clone();
+        filter_groups(service, &mut groups);
+        let mut chosen = Map::new();
+        for (name, row) in attribute_claims(&self.schema, service) {
+            if let Some(value) = claim_value(row, account.values(row.number)) {
+                chosen.entry(name).or_insert(value);
+            }
+        }
+        OidcUserClaims {
+            sub: self.subject(service),
+            preferred_username: account.login_name().to_owned(),
+            name: text("real_name"),
+            given_name: text("given_name"),
+            family_name: text("family_name"),
+            email: text("mail"),
+            phone_number: text("phone"),
+            locale: text("locale"),
+            zoneinfo: text("zone"),
+            groups,
+            updated_at: Some(account.changed.time.0 / 1_000),
+            chosen,
+        }
+    }
+}
+
+/// Converts the values of an attribute. The type of a claim depends on the attribute, not on the number of values.
+fn claim_value(row: &SchemaAttribute, values: &[AttributeValue]) -> Option<Value> {
+    let convert = |value: &AttributeValue| match value {
+        AttributeValue::Number(number) => json!(number),
+        AttributeValue::Text(text) if row.syntax == AttributeSyntax::Flag => json!(text == "true"),
+        AttributeValue::Text(text) => json!(text),
+    };
+    let first = values.first()?;
+    Some(if row.values_max > 1 {
+        values.iter().map(convert).collect()
+    } else {
+        convert(first)
+    })
+}
