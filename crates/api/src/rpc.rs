@@ -339,6 +339,7 @@ rpcs! {
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
     Sso.get_sso(GetSsoRequest) -> proto::SsoConfiguration;
     Sso.change_sso(ChangeSsoRequest) -> proto::SsoConfiguration;
+    Sso.preview_claims(PreviewClaimsRequest) -> proto::ClaimsPreview;
     Tokens.create_token(CreateTokenRequest) -> proto::CreateTokenResponse;
     Tokens.create_password_link(CreatePasswordLinkRequest) -> proto::CreatePasswordLinkResponse;
     Tokens.list_tokens(ListTokensRequest) -> proto::ListTokensResponse;

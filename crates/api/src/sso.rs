@@ -2,7 +2,9 @@
 
 use crate::{
     Client, Error, Read,
-    proto::{ChangeSsoRequest, GetSsoRequest, SsoConfiguration},
+    proto::{
+        ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
+    },
     retries::{CallTargetServers, FailedCallTries},
 };
 
@@ -20,5 +22,14 @@ impl Client {
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         let mut trail = FailedCallTries::default();
         self.call(&plan, change, &mut trail).await
+    }
+
+    /// Returns the claims that an account would get from an app, or why it would get no tokens.
+    /// Issues no token. Only for operators.
+    pub async fn preview_claims(
+        &self,
+        request: PreviewClaimsRequest,
+    ) -> Result<ClaimsPreview, Error> {
+        self.read(Read::Linearizable, request).await
     }
 }

@@ -30,7 +30,7 @@ pub(super) use self::{
     groups::{group, group_change, group_name, member, members, new_group, object_name},
     pages::page_size,
     schema::{attribute_row, definition},
-    sso::{sso_change, sso_configuration},
+    sso::{claims_preview, preview_request, sso_change, sso_configuration},
     tokens::{listed_purpose, new_password_link, new_token, password_link, revoked_tokens, token},
 };
 use super::RequestError;

@@ -1,6 +1,9 @@
 //! gRPC service `quorid.v1.Sso`: configuration of single sign-on.
 
-use quorid_api::proto::{ChangeSsoRequest, GetSsoRequest, SsoConfiguration, sso_server::Sso};
+use quorid_api::proto::{
+    ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
+    sso_server::Sso,
+};
 
 use super::{
     call::{GrpcCall, GrpcResult, grpc_service},
@@ -10,6 +13,7 @@ use super::{
 grpc_service!(Sso {
     get_sso(GetSsoRequest) -> SsoConfiguration;
     change_sso(ChangeSsoRequest) -> SsoConfiguration;
+    preview_claims(PreviewClaimsRequest) -> ClaimsPreview;
 });
 
 impl GrpcCall<'_> {
@@ -29,5 +33,11 @@ impl GrpcCall<'_> {
         Ok(changed
             .await?
             .map(|sso| convert::sso_configuration(sso, is_open)))
+    }
+
+    async fn preview_claims(self, request: PreviewClaimsRequest) -> GrpcResult<ClaimsPreview> {
+        let request = convert::preview_request(request)?;
+        let preview = self.service.sso().preview(self.caller, request).await?;
+        Ok(preview.map(convert::claims_preview))
     }
 }

@@ -3,9 +3,11 @@
 use quorid_api::proto;
 use quorid_directory::SsoSigningKey;
 use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
-use quorid_service::{LoginPageAppearanceChange, SsoConfigurationOverview, SsoUpdate};
+use quorid_service::{
+    LoginPageAppearanceChange, Preview, PreviewRequest, SsoConfigurationOverview, SsoUpdate,
+};
 
-use super::{RequestError, timestamp};
+use super::{RequestError, account_name, timestamp};
 
 /// Converts a gRPC request to change the configuration of single sign-on.
 pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, RequestError> {
@@ -50,5 +52,27 @@ fn signing_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
         publish_time: Some(timestamp(key.published)),
         sign_time: key.signs_from.map(timestamp),
         replace_time: key.replaced.map(timestamp),
+    }
+}
+
+/// Converts a gRPC request for a preview of claims.
+pub(crate) fn preview_request(
+    request: proto::PreviewClaimsRequest,
+) -> Result<PreviewRequest, RequestError> {
+    Ok(PreviewRequest {
+        app: account_name(&request.app)?,
+        account: account_name(&request.account)?,
+        scope: request.scope,
+        resource: request.resource,
+    })
+}
+
+pub(crate) fn claims_preview(preview: Preview) -> proto::ClaimsPreview {
+    let json = |claims| serde_json::Value::Object(claims).to_string();
+    proto::ClaimsPreview {
+        refusal: preview.refusal.unwrap_or_default(),
+        requirements: preview.requirements,
+        id_token_json: preview.id_token.map(json).unwrap_or_default(),
+        access_token_json: preview.access_token.map(json).unwrap_or_default(),
     }
 }

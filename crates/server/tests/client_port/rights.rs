@@ -95,6 +95,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Backup", "oO"),
     ("GetSso", "oO"),
     ("ChangeSso", "oO"),
+    ("PreviewClaims", "oO"),
     ("Hold an invitation", "oO"),
     ("Take an invitation", EVERYBODY),
 ];
@@ -264,7 +265,7 @@ async fn every_call_is_allowed_as_in_the_table() {
                 refused || code.is_none() || missing,
                 "{what} by {column}: {result:?}"
             );
-            let reads = ["Get", "List", "Take", "Watch", "CheckPassword"];
+            let reads = ["Get", "List", "Take", "Watch", "CheckPassword", "Preview"];
             if !refused && !reads.iter().any(|call| what.starts_with(call)) {
                 let change = noted.iter().filter(|line| line["action"] != "login");
                 let outcomes: Vec<_> = change.map(|line| &line["outcome"]).collect();

@@ -8,11 +8,11 @@ use quorid_api::proto::{
     GetSettingsRequest, GetSsoRequest, HoldRequest, ListAccountsRequest, ListAttributesRequest,
     ListChangesRequest, ListDeletedRequest, ListFactorsRequest, ListGroupsRequest,
     ListHistoryRequest, ListMembersRequest, ListReservedNamesRequest, ListRevocationsRequest,
-    ListTokensRequest, MoveServerRequest, PurgeRequest, RaiseLevelRequest, RemoveServerRequest,
-    ReplaceServerRequest, ResetFactorsRequest, RestoreRequest, RevertChangeRequest, Revocation,
-    RevokeCertificatesRequest, RevokeTokensRequest, SettingChange, TakeRequest,
-    TransferLeadershipRequest, UpdateAccountRequest, UpdateGroupRequest, ValidateRequest,
-    WatchChangesRequest, WatchClusterRequest, changes_client::ChangesClient,
+    ListTokensRequest, MoveServerRequest, PreviewClaimsRequest, PurgeRequest, RaiseLevelRequest,
+    RemoveServerRequest, ReplaceServerRequest, ResetFactorsRequest, RestoreRequest,
+    RevertChangeRequest, Revocation, RevokeCertificatesRequest, RevokeTokensRequest, SettingChange,
+    TakeRequest, TransferLeadershipRequest, UpdateAccountRequest, UpdateGroupRequest,
+    ValidateRequest, WatchChangesRequest, WatchClusterRequest, changes_client::ChangesClient,
     deleted_client::DeletedClient, exchange_request::Request as Asked,
     factors_client::FactorsClient, groups_client::GroupsClient,
     invitations_client::InvitationsClient, requests_client::RequestsClient, revocation,
@@ -123,19 +123,7 @@ impl AuthorizationTestGrpcClient {
             | "Purge"
             | "ListReservedNames"
             | "FreeName" => self.deleted(what).await,
-            "GetSso" => {
-                let mut client = SsoClient::new(self.channel.clone());
-                client.get_sso(self.by(GetSsoRequest {})).await.map(drop)
-            }
-            "ChangeSso" => {
-                let request = ChangeSsoRequest {
-                    issuer: "https://id.example.org".to_owned(),
-                    name: Some(format!("Example {}", self.number)),
-                    ..ChangeSsoRequest::default()
-                };
-                let mut client = SsoClient::new(self.channel.clone());
-                client.change_sso(self.by(request)).await.map(drop)
-            }
+            "GetSso" | "ChangeSso" | "PreviewClaims" => self.sso(what).await,
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.contains("Factors") => self.factors(what).await,
             _ if what.contains("Token") || what.contains("PasswordLink") => self.tokens(what).await,
@@ -220,6 +208,29 @@ impl AuthorizationTestGrpcClient {
                     ..ListTokensRequest::default()
                 };
                 client.list_tokens(self.by(request)).await.map(drop)
+            }
+        }
+    }
+
+    async fn sso(&self, what: &str) -> Result<(), Status> {
+        let mut client = SsoClient::new(self.channel.clone());
+        match what {
+            "GetSso" => client.get_sso(self.by(GetSsoRequest {})).await.map(drop),
+            "ChangeSso" => {
+                let request = ChangeSsoRequest {
+                    issuer: "https://id.example.org".to_owned(),
+                    name: Some(format!("Example {}", self.number)),
+                    ..ChangeSsoRequest::default()
+                };
+                client.change_sso(self.by(request)).await.map(drop)
+            }
+            _ => {
+                let request = PreviewClaimsRequest {
+                    app: "accounts/login:gitea".to_owned(),
+                    account: "accounts/login:xena".to_owned(),
+                    ..PreviewClaimsRequest::default()
+                };
+                client.preview_claims(self.by(request)).await.map(drop)
             }
         }
     }
