@@ -42,6 +42,8 @@ pub(crate) enum SimInjectedBug {
     CodeRedeemedAgain,
     AppLoginUnchecked,
     CodeAcceptedTwice,
+    AssertionAcceptedTwice,
+    SecretSkipsBarrier,
     FieldIgnored,
     RightOutlives,
     TombstoneFreesName,
@@ -126,6 +128,8 @@ impl SimInjectedBug {
             Self::CodeRedeemedAgain => Some(PlantedBug::CodeRedeemedAgain),
             Self::AppLoginUnchecked => Some(PlantedBug::AppLoginUnchecked),
             Self::CodeAcceptedTwice => Some(PlantedBug::CodeAcceptedTwice),
+            Self::AssertionAcceptedTwice => Some(PlantedBug::AssertionAcceptedTwice),
+            Self::SecretSkipsBarrier => Some(PlantedBug::SecretSkipsBarrier),
             Self::FieldIgnored => Some(PlantedBug::FieldIgnored),
             Self::RightOutlives => Some(PlantedBug::RightOutlives),
             Self::TombstoneFreesName => Some(PlantedBug::TombstoneFreesName),
@@ -174,6 +178,8 @@ impl SimInjectedBug {
             | Self::CodeRedeemedAgain
             | Self::AppLoginUnchecked
             | Self::CodeAcceptedTwice
+            | Self::AssertionAcceptedTwice
+            | Self::SecretSkipsBarrier
             | Self::FieldIgnored
             | Self::RightOutlives
             | Self::TombstoneFreesName

@@ -6,6 +6,7 @@ use crate::event::StateChangeEvent;
 use crate::execute::{OperationExecution, RuleResult, reject};
 use crate::id::ObjectId;
 use crate::model::Time;
+use crate::planted::{PlantedBug, is_planted};
 use crate::rejection::Rejection;
 use crate::token::TokenId;
 use crate::view::StateView;
@@ -43,6 +44,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .view
                 .assertion(&new.id)?
                 .is_some_and(|it| !has_expired(&it))
+                && !is_planted(PlantedBug::AssertionAcceptedTwice)
         {
             return reject(Rejection::TokenEnded { token: new.id });
         }

@@ -51,6 +51,10 @@ pub enum PlantedBug {
     AppLoginUnchecked,
     /// Deliberate bug: a one-time code or a signature of a passkey is accepted again.
     CodeAcceptedTwice,
+    /// Deliberate bug: a client assertion is accepted again.
+    AssertionAcceptedTwice,
+    /// Deliberate bug: a server checks a client secret by its own state, without a read barrier.
+    SecretSkipsBarrier,
     /// Deliberate bug: commands are executed even if the directory's feature level is too low, and a server ignores the
     /// parts that it does not support.
     FieldIgnored,

@@ -1,5 +1,6 @@
 //! Endpoints that apps, APIs and machines call: tokens, data of the person, introspection, revocation and registration.
 
+use quorid_directory::{PlantedBug, is_planted};
 use quorid_oidc::{
     OauthClientCredentials, OauthTokenRequest, RegistrationRequest, TokenSubmission, bearer_token,
 };
@@ -64,7 +65,9 @@ pub(super) async fn authenticate(
 ) -> Result<AuthenticatedClient, GrantError> {
     // The read barrier ensures that a client secret which was just revoked is refused at every
     // server.
-    request.service().read_barrier(&request.caller).await?;
+    if client.secret.is_none() || !is_planted(PlantedBug::SecretSkipsBarrier) {
+        request.service().read_barrier(&request.caller).await?;
+    }
     authenticate_by_own_state(request, client).await
 }
 
