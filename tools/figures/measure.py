@@ -47,10 +47,11 @@ BENCHMARKS = {
     f" --cells create:1,create:64,lookup:1,lookup:64 {TURNS}",
     "ldap": f"tools/benchmarks/ldap.sh --tls-only --cells lookup:1,lookup:64,bind:64 {TURNS}",
     "sso": "tools/benchmarks/sso.py $QUORID --seconds 20 --rounds 3 --turn 5 --json >$RESULT",
+    "tokens": "tools/benchmarks/tokens.py $QUORID --kinds client-credentials --json >$RESULT",
     "console": "tools/benchmarks/console.py $QUORID --requests 200 --json >$RESULT",
     **dict.fromkeys(TOURS, "deploy/hosts/demo.sh --record $RESULT"),
 }
-# Programs that Quorid is compared with, and their Debian packages.
+# Programs that Quorid is compared with or measured by, and their Debian packages.
 PROGRAMS = {
     "pg_lsclusters": "postgresql",
     "etcd": "etcd-server",
@@ -58,6 +59,7 @@ PROGRAMS = {
     "slapd": "slapd",
     "ldapsearch": "ldap-utils",
     "glewlwyd": "glewlwyd",
+    "wrk": "wrk",
 }
 # Largest share of the processors' time that other programs may use before a benchmark begins.
 BUSY_MAX = 0.1
@@ -89,7 +91,7 @@ def check_machine() -> None:
     """Ends with 77 if a benchmark cannot run here."""
     path = f"{os.environ['PATH']}:/usr/sbin"
     if packages := [package for name, package in PROGRAMS.items() if not shutil.which(name, path=path)]:
-        environment.fail("programs to compare with are missing", f"apt-get install {' '.join(packages)}", code=77)
+        environment.fail("programs for the benchmarks are missing", f"apt-get install {' '.join(packages)}", code=77)
     if code := subprocess.run([TOP / "deploy/hosts/lab.sh", "--", "true"], check=False).returncode:
         sys.exit(code)
 
@@ -134,6 +136,7 @@ def figures(results: dict[str, Result]) -> dict[str, Figure]:
         **dict(of_bench(results["bench"])),
         **dict(of_ldap(results["ldap"])),
         **dict(of_sso(results["sso"])),
+        "machine_tokens": {"value": results["tokens"]["client-credentials"]["per_second"]},
         "console_ms": {"value": max(page["p99_ms"] for page in results["console"]["pages"])},
         **dict(of_tours([results[name] for name in TOURS])),
         **{

@@ -35,6 +35,7 @@ TABLE = {
         "app_logins_16": "logins to an app with a session per second, 16 clients",
         "app_refreshes_1": "token refreshes per second, 1 client",
         "app_refreshes_16": "token refreshes per second, 16 clients",
+        "machine_tokens": "tokens by client credentials per second, one server, 32 connections",
         "console_ms": "slowest page of the console with 100,000 accounts, p99, ms",
     },
     "Failures, ms: median of 5 (worst)": {
@@ -61,8 +62,8 @@ TABLE = {
         "stale_max_ms": "worst",
     },
 }
-# Figures that not every machine can measure. The table has no row for a missing one.
-OPTIONAL = {"create_kib"}
+# Figures that measured.json may lack. The table has no row for a missing one.
+OPTIONAL = {"create_kib", "machine_tokens"}
 
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {
