@@ -39,6 +39,9 @@ TIMING ?= --gaps 50 --calm 60
 HOSTS_TIMING ?= --gaps 10
 HOSTS_SETTINGS ?=
 
+# Options for `make api-test`, such as `kills --kills 20`.
+API_TEST ?=
+
 # Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
 UPGRADE_FROM ?=
 
@@ -51,7 +54,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test console-test console-pages-test factors-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test console-test console-pages-test factors-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -143,6 +146,9 @@ scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 
 sso-test: build ## Test whom proxies let in, and have Gitea and others log somebody in while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/sso/try.py
+
+api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get tokens while leaders are killed (needs Python 3.11)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/api/try.py $(API_TEST)
 
 console-test: console-pages-test factors-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 

@@ -106,10 +106,10 @@ class Cluster:
         return name
 
     @contextlib.contextmanager
-    def killed_leader(self) -> Iterator[None]:
+    def killed_leader(self, known: str = "") -> Iterator[None]:
         """Kills the leader. The `with` block begins at once, without waiting for the next one. At its end, the server
-        starts again."""
-        server = self.leader()
+        starts again. If the leader's name is `known`, no time passes before the kill."""
+        server = known or self.leader()
         self._kill(server)
         try:
             yield
