@@ -1,11 +1,17 @@
 //! `quorid app`: registers applications that log people in by single sign-on, and prints their settings.
 //!
-//! An app is a service account with redirect URIs. Its client id is its login name.
+//! An app is a service account with redirect URIs. The same commands manage APIs, which have an address, and machines,
+//! which only call APIs. The client id of each is its login name, or an alias.
 
 mod add;
 mod apply;
+pub(crate) mod document;
+mod grants;
+mod keys;
+mod machine;
 mod plan;
 mod presets;
+mod preview;
 mod record;
 mod secret;
 mod settings;
@@ -16,7 +22,7 @@ mod spec;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use futures_util::TryStreamExt as _;
+use futures_util::{TryStreamExt as _, stream};
 use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
 
@@ -26,7 +32,8 @@ use super::{
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
-use record::{AllowedGroupsByApp, SsoAppCliOutput, find};
+use preview::PreviewArgs;
+use record::{AppGroups, SsoAppCliOutput, find};
 use secret::SecretArgs;
 use show::ShowAppArgs;
 
@@ -36,6 +43,10 @@ Examples:
   quorid app add wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
   quorid app add kubelogin                   an app without a client secret
   quorid app add gitea --url https://git.example.org --output json | jq -r .client_secret
+  quorid app add billing --api https://billing.example.org --scope billing:read=staff
+  quorid app add reports --calls billing     a machine, which gets tokens for that API
+  quorid app add wiki --calls billing --role admin=engineers --claim dept=department
+  quorid app add assistant --document https://assistant.example.org/client.json --calls billing
 
 The command prints the settings to paste into the app. If it was interrupted, run it again: it continues.";
 
@@ -44,7 +55,7 @@ Examples:
   quorid app apply apps.toml --dry-run
   quorid app apply apps.toml
 
-A file with two apps:
+A file with two apps and an API:
 
   [[app]]
   name = \"gitea\"
@@ -53,7 +64,15 @@ A file with two apps:
 
   [[app]]
   name = \"wiki\"
-  redirect_uris = [\"https://wiki.example.org/oidc/callback\"]";
+  redirect_uris = [\"https://wiki.example.org/oidc/callback\"]
+  calls = [\"billing\"]
+  roles = { admin = [\"engineers\"] }
+  claims = { dept = \"department\" }
+
+  [[app]]
+  name = \"billing\"
+  api = \"https://billing.example.org\"
+  scopes = { \"billing:read\" = [\"staff\"] }";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -64,6 +83,13 @@ const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid app show gitea                      also its client secrets, and when they were last used
   quorid app show wiki --preset nginx        with the lines for this reverse proxy";
+
+const PREVIEW_EXAMPLES: &str = "\
+Examples:
+  quorid app preview wiki ana                her claims, or why she may not open the app
+  quorid app preview wiki ana --scope \"openid billing:read\"
+  quorid app preview reports                 the token that this machine gets
+  quorid app preview wiki ana --output json | jq -e .allowed";
 
 const REMOVE_EXAMPLES: &str = "\
 Examples:
@@ -79,18 +105,21 @@ To replace a client secret without an interruption: add one, put it into the app
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoAppSubcommand {
-    /// Registers an app, and prints the settings to paste into it
+    /// Registers an app, an API or a machine, and prints the settings to paste into it
     #[command(after_help = ADD_EXAMPLES)]
     Add(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ClientArgs<ApplyAppsArgs>),
-    /// Lists all apps with the groups that may open them
+    /// Lists all apps, APIs and machines, with the groups that may open them
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
     /// Shows an app, the settings to paste into it, and its client secrets without their values
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowAppArgs>),
+    /// Shows the claims that a person would get from an app, or why they may not open it
+    #[command(after_help = PREVIEW_EXAMPLES)]
+    Preview(ClientArgs<PreviewArgs>),
     /// Deletes an app with its service account
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove(ClientArgs<RemoveAppArgs>),
@@ -115,6 +144,7 @@ impl SsoAppSubcommand {
             Self::Apply(c) => client(outer, c, apply::run),
             Self::List(c) => client(outer, c, list),
             Self::Show(c) => client(outer, c, show::run),
+            Self::Preview(c) => client(outer, c, preview::run),
             Self::Remove(c) => client(outer, c, remove),
             Self::Secret(c) => client(outer, c, secret::run),
         }
@@ -125,23 +155,25 @@ impl SsoAppSubcommand {
 const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
     ("name", |it| it.name.clone()),
     ("display name", |it| if_empty(&it.display_name, "-").into()),
-    ("address", |it| if_empty(&it.address, "-").into()),
+    ("address", |it| {
+        if_empty(&it.address, if_empty(&it.api, "-")).into()
+    }),
     ("open to", SsoAppCliOutput::open_to),
 ];
 
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
-    let access = AllowedGroupsByApp::read(context, read).await?;
+    let access = AppGroups::read(context, read).await?;
     let names = Names::read(&context.client, read).await?;
-    let filter = format!("{}=*", names.actual(record::REDIRECT_URI));
-    let apps = context
-        .client
-        .accounts_of(AccountKinds::Services, &filter, read);
-    let apps = apps.map_ok(|mut account| {
-        names.normalize(&mut account.attributes);
-        SsoAppCliOutput::new(account, &access)
-    });
-    context.out.table(apps, COLUMNS).await
+    // A filter would name attributes that older servers do not know.
+    let services = context.client.accounts_of(AccountKinds::Services, "", read);
+    let mut services: Vec<_> = services.try_collect().await?;
+    for service in &mut services {
+        names.normalize(&mut service.attributes);
+    }
+    let apps = services.iter().filter(|it| record::is_client(it));
+    let apps = apps.map(|app| Ok(SsoAppCliOutput::new(app.clone(), &access, &services)));
+    context.out.table(stream::iter(apps), COLUMNS).await
 }
 
 async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {

@@ -1,11 +1,13 @@
 //! `quorid app add`: registers one app, and prints its settings.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use quorid_api::Read;
 
 use super::{
     plan::{ExistingAppUpdateMode, SsoAppChangePlan},
-    record::AllowedGroupsByApp,
+    record::AppGroups,
     settings::SsoAppSettingsOutput,
     snippet::Issuer,
     spec::AppSpec,
@@ -26,12 +28,18 @@ pub(super) async fn run(args: AddAppArgs, context: &Context) -> CommandResult {
     // A missing flag parses as false, but it leaves the property unchanged.
     spec.public.take_if(|flag| !*flag);
     spec.consent.take_if(|flag| !*flag);
+    spec.registration.take_if(|flag| !*flag);
     let issuer = Issuer::read(context).await?;
-    let access = AllowedGroupsByApp::read(context, Read::Linearizable).await?;
-    let plan = SsoAppChangePlan::new(spec, ExistingAppUpdateMode::Add, &access, context).await?;
+    let access = AppGroups::read(context, Read::Linearizable).await?;
+    let spec = spec.check()?;
+    let apis = BTreeSet::from_iter(spec.api_name());
+    let mode = ExistingAppUpdateMode::Add;
+    let plan = SsoAppChangePlan::new(spec, mode, &access, &apis, context).await?;
     if dry_run {
         return plan.validate(context).await?.show(&plan, context);
     }
-    let app = plan.execute(context).await?;
-    SsoAppSettingsOutput::new(&issuer, &plan, app).show(context)
+    let prepared = plan.prepare(context).await?;
+    let access = AppGroups::read(context, Read::Linearizable).await?;
+    let app = plan.finish(prepared, context).await?;
+    SsoAppSettingsOutput::new(&issuer, &plan, &access, app).show(context)
 }

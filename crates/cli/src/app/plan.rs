@@ -1,23 +1,27 @@
-//! Plans and sends the requests that register or change a single sign-on app.
+//! Plans and sends the requests that register or change an app, an API or a machine.
 //!
 //! Their order ensures that an interruption never gives access to the wrong people. Repeating the
 //! command sends only the requests that are still needed.
 
+mod attributes;
+mod client_ids;
+mod groups;
+
 use std::collections::BTreeSet;
 
 use quorid_api::{
-    Account, AccountName, Attribute, AttributeEdit, Client, Code, Error, Group, GroupName,
-    NewAccount, NewToken, Read, UpdateAccount, UpdateGroup,
+    Account, AccountName, Attribute, AttributeEdit, Client, NewAccount, NewToken, Read,
+    UpdateAccount, UpdateGroup,
 };
 
 use super::{
-    presets::SsoAppPreset,
+    document::redirect_hosts,
     record::{
-        APP_ADDRESS, APP_NAME, AllowedGroupsByApp, LOGOUT_URI, OPENS_APP, PUBLIC_CLIENT,
+        self, API_ADDRESS, API_SCOPE, AppGroups, CALLS_API, CLIENT_KEY, ENABLING, PUBLIC_CLIENT,
         REDIRECT_URI, account_name, values,
     },
     secret,
-    spec::{AppSpec, ValidatedAppSpec},
+    spec::{ValidatedAppSpec, distinct},
 };
 use crate::{
     builtin::Names,
@@ -25,13 +29,15 @@ use crate::{
     errors::{CommandFailure, CommandResult},
     record::SERVICE,
 };
+use attributes::Stored;
+use groups::GroupChanges;
 
-/// Whether a command adds to the addresses and groups of an existing app, or replaces them.
+/// Whether a command adds to the lists of an existing app, such as addresses and groups, or replaces them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ExistingAppUpdateMode {
-    /// The requested addresses and groups are added to those that the app has.
+    /// The requested values are added to those that the app has.
     Add,
-    /// The requested addresses and groups replace those that the app has.
+    /// The requested values replace those that the app has.
     Replace,
 }
 
@@ -39,16 +45,25 @@ pub(super) enum ExistingAppUpdateMode {
 #[derive(Debug)]
 pub(super) struct SsoAppChangePlan {
     pub(super) spec: ValidatedAppSpec,
+    mode: ExistingAppUpdateMode,
     /// Service account of the app; `None` if it does not exist yet.
     present: Option<Account>,
     edits: Vec<AttributeEdit>,
     names: Names,
-    /// Groups whose members get access to the app.
-    added_groups: Vec<Group>,
-    /// Ids of groups whose members lose access to the app.
-    removed_groups: Vec<String>,
-    /// Names of all groups whose members may log in to the app after the planned changes.
-    pub(super) groups: Vec<String>,
+    group_changes: GroupChanges,
+    /// Called APIs that the same command registers.
+    planned_calls: Vec<String>,
+    pub(super) kind: Kind,
+    /// Hosts of the redirect URIs, if the app has a metadata document.
+    pub(super) redirect_hosts: Vec<String>,
+}
+
+/// What a service is to its users. An app may be an API too, and both may call APIs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    App,
+    Api { has_scopes: bool },
+    Machine,
 }
 
 /// Result of a command that registers or changes an app.
@@ -60,208 +75,192 @@ pub(super) enum SsoAppChangeOutcome {
     Unchanged,
 }
 
+/// An account whose groups are set. Only such an account may become usable.
+#[derive(Debug)]
+pub(super) struct Prepared(Account);
+
 /// State of an app after a command has registered or changed it.
 #[derive(Debug)]
 pub(super) struct SsoAppRegistrationResult {
     pub(super) outcome: SsoAppChangeOutcome,
     pub(super) account: Account,
+    pub(super) called_apis: Vec<Account>,
     pub(super) is_public: bool,
-    /// New client secret; `None` if the app is public or has one already.
+    /// New client secret; `None` if the app is public, or has a key or a secret already.
     pub(super) secret: Option<String>,
 }
 
 impl SsoAppChangePlan {
-    /// Plans the changes for an app: validates its requested properties and compares them with the
-    /// directory. Changes nothing.
+    /// Plans the changes for an app by comparing it with the directory. Changes nothing. `planned_apis` are the names
+    /// of the APIs that the same command registers.
     pub(super) async fn new(
-        spec: AppSpec,
+        mut spec: ValidatedAppSpec,
         mode: ExistingAppUpdateMode,
-        access: &AllowedGroupsByApp,
+        access: &AppGroups,
+        planned_apis: &BTreeSet<String>,
         context: &Context,
     ) -> CommandResult<Self> {
-        let mut spec = spec.check()?;
+        let client = &context.client;
         let name = AccountName::Login(spec.name.clone());
-        let names = Names::read(&context.client, Read::Linearizable).await?;
-        let present = match context.client.get_account(&name, Read::Linearizable).await {
-            Ok(mut account) => {
-                names.normalize(&mut account.attributes);
-                Some(account)
-            }
-            Err(Error::Rejected(why)) if why.code == Code::NotFound => None,
-            Err(error) => return Err(error.into()),
-        };
+        let names = Names::read(client, Read::Linearizable).await?;
+        let present = record::get(&name, Read::Linearizable, &names, client).await?;
         if present.as_ref().is_some_and(|it| it.kind != SERVICE) {
             let why = format!("`{}` is the account of a person", spec.name);
             return Err(CommandFailure::usage(why).hint("another name for the app"));
         }
-        let is_stored = |attribute| present.iter().any(|it| !values(it, attribute).is_empty());
-        if spec.values(REDIRECT_URI).is_empty() && !is_stored(REDIRECT_URI) {
-            let why = format!("the app `{}` needs a redirect URI", spec.name);
-            return Err(CommandFailure::usage(why)
-                .hint("--redirect-uri, as the app's documentation names it")
-                .hint("--preset and --url, for the programs that `quorid app add --help` lists"));
-        }
-        for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
-            let at = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
-            // A value that the preset has set moves with the app's address.
-            let is_default = present.iter().any(|account| {
-                let mut urls = values(account, APP_ADDRESS).iter();
-                urls.any(|url| values(account, attribute) == [at(url)])
-            });
-            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets only a name.
-            let is_missing =
-                !is_stored(attribute) && (attribute == APP_NAME || !is_stored(REDIRECT_URI));
-            if (is_default || is_missing) && spec.values(attribute).is_empty() {
-                spec.attributes.push((attribute, vec![at(&spec.url)]));
-            }
-        }
-        let edits = match &present {
-            Some(account) => edits(&spec, account, mode),
-            None => Vec::new(),
+        let account = &present.clone().unwrap_or_default();
+        let stored = Stored { account, mode };
+        let planned_calls = resolve_calls(&mut spec, planned_apis, &names, client).await?;
+        stored.load(&mut spec).await?;
+        stored.add_defaults(&mut spec);
+        stored.check(&spec)?;
+        client_ids::check(&spec, account, &names, client).await?;
+        let redirect_uris = stored.after(&spec, REDIRECT_URI);
+        let kind = if !redirect_uris.is_empty() {
+            Kind::App
+        } else if stored.after(&spec, API_ADDRESS).is_empty() {
+            Kind::Machine
+        } else {
+            let has_scopes = !stored.after(&spec, API_SCOPE).is_empty();
+            Kind::Api { has_scopes }
         };
-        let mut plan = Self {
+        let hosts = spec.document.as_ref();
+        Ok(Self {
+            redirect_hosts: hosts.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
+            group_changes: GroupChanges::new(&spec, stored, access, client).await?,
+            edits: stored.edits(&spec),
             spec,
+            mode,
             present,
-            edits,
             names,
-            added_groups: Vec::new(),
-            removed_groups: Vec::new(),
-            groups: Vec::new(),
-        };
-        plan.compare_groups(mode, access, context).await?;
-        Ok(plan)
-    }
-
-    async fn compare_groups(
-        &mut self,
-        mode: ExistingAppUpdateMode,
-        access: &AllowedGroupsByApp,
-        context: &Context,
-    ) -> CommandResult {
-        let id = self.present.as_ref().map_or("", |it| it.id.as_str());
-        let present: Vec<_> = access.groups_of(id).collect();
-        let mut wanted = BTreeSet::new();
-        for name in self.spec.groups.iter().flatten() {
-            let name = GroupName::meant_by(name);
-            let group = context.client.get_group(&name, Read::Linearizable).await?;
-            if wanted.insert(group.id.clone()) && !present.iter().any(|it| it.id == group.id) {
-                self.added_groups.push(group);
-            }
-        }
-        let replaces = mode == ExistingAppUpdateMode::Replace && self.spec.groups.is_some();
-        for group in present {
-            match replaces && !wanted.contains(&group.id) {
-                true => self.removed_groups.push(group.id.clone()),
-                false => self.groups.push(group.group_name.clone()),
-            }
-        }
-        let added = self.added_groups.iter();
-        self.groups.extend(added.map(|it| it.group_name.clone()));
-        Ok(())
-    }
-
-    /// Sends the planned requests that register or change the app.
-    pub(super) async fn execute(
-        &self,
-        context: &Context,
-    ) -> CommandResult<SsoAppRegistrationResult> {
-        let account = match &self.present {
-            Some(account) => account.clone(),
-            None => self.create(context, false).await?,
-        };
-        let finished = self.finish(account, context).await;
-        finished.map_err(|failure| match self.present {
-            Some(_) => failure,
-            None => {
-                let done = format!("the service account `{}` was created, but", self.spec.name);
-                failure
-                    .after(&done)
-                    .hint("the same command again; it continues where it stopped")
-            }
+            planned_calls,
+            kind,
         })
     }
 
-    async fn finish(
-        &self,
-        account: Account,
-        context: &Context,
-    ) -> CommandResult<SsoAppRegistrationResult> {
-        let client = &context.client;
-        let id = account.id.clone();
-        let added = self.added_groups.iter().map(|group| {
-            let edit = AttributeEdit::add(self.names.actual(OPENS_APP), [id.clone()]);
-            (group.id.as_str(), edit)
-        });
-        let removed = self.removed_groups.iter().map(|group| {
-            let edit = AttributeEdit::remove(self.names.actual(OPENS_APP), [id.clone()]);
-            (group.as_str(), edit)
-        });
-        for (group, edit) in added.chain(removed) {
-            let change = UpdateGroup {
-                group: GroupName::meant_by(group),
-                etag: None,
-                edits: vec![edit],
-                request_id: None,
-            };
-            client.update_group(change).await?;
-        }
-        let edits = match &self.present {
-            Some(_) => self.edits.clone(),
-            None => edits(&self.spec, &account, ExistingAppUpdateMode::Add),
-        };
-        let account = match edits.is_empty() {
-            true => account,
-            false => self.update(client, &account, edits).await?,
-        };
-        let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
-        let secrets = secret::list(&account, Read::Linearizable, context).await?;
-        let secret = match is_public || !secrets.is_empty() {
-            true => None,
-            false => {
-                let created = client.create_client_secret(NewToken::of(account_name(&account)));
-                Some(created.await?.text)
-            }
-        };
-        Ok(SsoAppRegistrationResult {
-            outcome: self.outcome(),
-            account,
-            is_public,
-            secret,
-        })
+    /// Names of all groups whose members may log in to the app after the planned changes.
+    pub(super) fn groups(&self) -> &[String] {
+        &self.group_changes.open_to
     }
 
-    /// Asks the servers to validate the planned changes of the app, without making them.
+    /// Asks the servers to validate the planned changes of the app, without making them. Prints the plan's warnings.
     pub(super) async fn validate(&self, context: &Context) -> CommandResult<SsoAppChangeOutcome> {
         let client = context.client(true);
-        match &self.present {
-            None => {
-                self.create(context, true).await?;
-            }
-            Some(_) if self.edits.is_empty() => {}
-            Some(account) => {
-                self.update(&client, account, self.edits.clone()).await?;
-            }
+        // The servers would refuse a reference to an API that does not exist yet.
+        let is_planned = |attribute: &str, value: &String| {
+            attribute == CALLS_API && self.planned_calls.contains(value)
+        };
+        if let Some(account) = &self.present {
+            let mut edits = self.edits.clone();
+            edits.retain_mut(
+                |AttributeEdit {
+                     attribute, values, ..
+                 }| {
+                    let clears = values.is_empty();
+                    values.retain(|value| !is_planned(attribute, value));
+                    clears || !values.is_empty()
+                },
+            );
+            self.update(&client, account.clone(), edits).await?;
+        } else {
+            self.create(&client, is_planned).await?;
+        }
+        for warning in &self.group_changes.warnings {
+            context.out.warn(warning);
         }
         Ok(self.outcome())
     }
 
-    /// Creates the app's service account, still without redirect URIs, so that nobody can log in to
-    /// the app before its groups are set. In a dry run, the servers validate all attributes.
-    async fn create(&self, context: &Context, dry_run: bool) -> CommandResult<Account> {
-        let attributes = self.spec.attributes.iter();
-        let attributes = attributes
-            .filter(|(name, values)| !values.is_empty() && (dry_run || *name != REDIRECT_URI));
-        let attributes = attributes.map(|(name, values)| Attribute {
+    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a person has at most
+    /// the old rights or the new ones.
+    pub(super) async fn prepare(&self, context: &Context) -> CommandResult<Prepared> {
+        let client = &context.client;
+        // Otherwise, the last request could be refused after the groups have changed.
+        self.validate(context).await?;
+        let account = match &self.present {
+            Some(account) => account.clone(),
+            None => {
+                let is_enabling = |attribute: &str, _: &String| ENABLING.contains(&attribute);
+                self.create(client, is_enabling).await?
+            }
+        };
+        let prepared = async {
+            let changes = &self.group_changes;
+            send(client, changes.revocations(&self.names)).await?;
+            // An API without scopes needs no grant, so it gets its scopes before more groups may open it.
+            let mut scopes = self.edits_of(&account);
+            scopes.retain(|it| it.attribute == API_SCOPE && !it.values.is_empty());
+            let account = self.update(client, account, scopes).await?;
+            send(client, changes.access(&account.id, &self.names)).await?;
+            send(client, changes.grants(&self.names)).await?;
+            Ok(Prepared(account))
+        };
+        prepared.await.map_err(|failure| self.interrupted(failure))
+    }
+
+    /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if it needs one.
+    pub(super) async fn finish(
+        &self,
+        Prepared(account): Prepared,
+        context: &Context,
+    ) -> CommandResult<SsoAppRegistrationResult> {
+        let (client, read) = (&context.client, Read::Linearizable);
+        let finished = async {
+            let edits = self.edits_of(&account);
+            let account = self.update(client, account, edits).await?;
+            let called_apis = record::called_apis(&account, read, &self.names, client).await?;
+            let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
+            let has_key = !values(&account, CLIENT_KEY).is_empty();
+            let has_secret = !secret::list(&account, read, context).await?.is_empty();
+            let secret = if is_public || has_key || has_secret {
+                None
+            } else {
+                let created = client.create_client_secret(NewToken::of(account_name(&account)));
+                Some(created.await?.text)
+            };
+            Ok(SsoAppRegistrationResult {
+                outcome: self.outcome(),
+                account,
+                called_apis,
+                is_public,
+                secret,
+            })
+        };
+        finished.await.map_err(|failure| self.interrupted(failure))
+    }
+
+    fn interrupted(&self, failure: CommandFailure) -> CommandFailure {
+        if self.present.is_some() {
+            return failure;
+        }
+        let done = format!("the service account `{}` was created, but", self.spec.name);
+        failure
+            .after(&done)
+            .hint("the same command again; it continues where it stopped")
+    }
+
+    fn edits_of(&self, account: &Account) -> Vec<AttributeEdit> {
+        let mode = self.mode;
+        Stored { account, mode }.edits(&self.spec)
+    }
+
+    /// Creates the app's service account, without the values for which `omits` is true.
+    async fn create(
+        &self,
+        client: &Client,
+        omits: impl Fn(&str, &String) -> bool,
+    ) -> CommandResult<Account> {
+        let attributes = self.spec.attributes.iter().map(|(name, values)| Attribute {
             name: self.names.actual(name).to_owned(),
-            values: values.clone(),
+            values: Vec::from_iter(values.iter().filter(|it| !omits(name, it)).cloned()),
         });
         let new = NewAccount {
             login_name: self.spec.name.clone(),
             service: true,
-            attributes: attributes.collect(),
+            attributes: attributes.filter(|it| !it.values.is_empty()).collect(),
             ..NewAccount::default()
         };
-        let mut account = context.client(dry_run).create_account(new).await?;
+        let mut account = client.create_account(new).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
     }
@@ -269,15 +268,18 @@ impl SsoAppChangePlan {
     async fn update(
         &self,
         client: &Client,
-        account: &Account,
+        account: Account,
         mut edits: Vec<AttributeEdit>,
     ) -> CommandResult<Account> {
+        if edits.is_empty() {
+            return Ok(account);
+        }
         for edit in &mut edits {
             edit.attribute = self.names.actual(&edit.attribute).to_owned();
         }
         let change = UpdateAccount {
             edits,
-            ..UpdateAccount::of(account_name(account))
+            ..UpdateAccount::of(account_name(&account))
         };
         let mut account = client.update_account(change).await?;
         self.names.normalize(&mut account.attributes);
@@ -288,10 +290,9 @@ impl SsoAppChangePlan {
         if self.present.is_none() {
             return SsoAppChangeOutcome::Created;
         }
-        let mut changed: Vec<_> = self.edits.iter().map(|it| it.attribute.clone()).collect();
-        if !self.added_groups.is_empty() || !self.removed_groups.is_empty() {
-            changed.push("groups".to_owned());
-        }
+        let attributes = self.edits.iter().map(|it| it.attribute.clone());
+        let groups = self.group_changes.changed().map(str::to_owned);
+        let changed = distinct(attributes.chain(groups).collect());
         match changed.is_empty() {
             true => SsoAppChangeOutcome::Unchanged,
             false => SsoAppChangeOutcome::Changed(changed),
@@ -299,74 +300,41 @@ impl SsoAppChangePlan {
     }
 }
 
-/// Attribute edits that give an app's service account the requested values.
-fn edits(
-    spec: &ValidatedAppSpec,
-    account: &Account,
-    mode: ExistingAppUpdateMode,
-) -> Vec<AttributeEdit> {
-    let edit = |(name, wanted): &(&'static str, Vec<String>)| {
-        let present = values(account, name);
-        let only_adds =
-            mode == ExistingAppUpdateMode::Add && [REDIRECT_URI, LOGOUT_URI].contains(name);
-        let missing = wanted.iter().filter(|it| !present.contains(it));
-        let missing: Vec<_> = missing.cloned().collect();
-        if missing.is_empty() && (only_adds || wanted.len() == present.len()) {
-            None
-        } else if only_adds {
-            Some(AttributeEdit::add(name, missing))
-        } else if wanted.is_empty() {
-            Some(AttributeEdit::clear(name))
-        } else {
-            Some(AttributeEdit::replace(name, wanted.iter().cloned()))
-        }
+/// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which are also returned.
+async fn resolve_calls(
+    spec: &mut ValidatedAppSpec,
+    planned_apis: &BTreeSet<String>,
+    names: &Names,
+    client: &Client,
+) -> CommandResult<Vec<String>> {
+    let Some(calls) = &spec.calls else {
+        return Ok(Vec::new());
     };
-    spec.attributes.iter().filter_map(edit).collect()
+    let (mut references, mut planned) = (Vec::new(), Vec::new());
+    for name in calls {
+        let selector = AccountName::meant_by(name);
+        let found = record::get(&selector, Read::Linearizable, names, client).await?;
+        let reference = match found {
+            Some(api) if !values(&api, API_ADDRESS).is_empty() => api.id,
+            _ if planned_apis.contains(name) => {
+                planned.push(name.clone());
+                name.clone()
+            }
+            _ => {
+                let why = format!("there is no API `{name}`");
+                let failure = CommandFailure::not_found(quorid_api::Reason::AccountNotFound, why);
+                return Err(failure.hint("quorid app add NAME --api URL registers one"));
+            }
+        };
+        references.push(reference);
+    }
+    spec.set(CALLS_API, distinct(references));
+    Ok(planned)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn attribute(name: &str, values: &[&str]) -> Attribute {
-        Attribute {
-            name: name.to_owned(),
-            values: values.iter().map(|it| (*it).to_owned()).collect(),
-        }
+async fn send(client: &Client, changes: Vec<UpdateGroup>) -> CommandResult {
+    for change in changes {
+        client.update_group(change).await?;
     }
-
-    #[test]
-    fn only_what_differs_is_changed() {
-        let account = Account {
-            attributes: vec![
-                attribute(
-                    REDIRECT_URI,
-                    &["https://a.example/old", "https://a.example/new"],
-                ),
-                attribute(PUBLIC_CLIENT, &["true"]),
-                attribute(APP_NAME, &["Wiki"]),
-            ],
-            ..Account::default()
-        };
-        let spec = AppSpec {
-            name: "wiki".to_owned(),
-            redirect_uris: vec!["https://a.example/new".to_owned()],
-            public: Some(false),
-            consent: Some(false),
-            display_name: Some("Our wiki".to_owned()),
-            ..AppSpec::default()
-        };
-        let spec = spec.check().expect("valid");
-        let rest = [
-            AttributeEdit::replace(APP_NAME, ["Our wiki".to_owned()]),
-            AttributeEdit::clear(PUBLIC_CLIENT),
-        ];
-        assert_eq!(edits(&spec, &account, ExistingAppUpdateMode::Add), rest);
-        let uris = AttributeEdit::replace(REDIRECT_URI, ["https://a.example/new".to_owned()]);
-        let expected = [vec![uris], rest.to_vec()].concat();
-        assert_eq!(
-            edits(&spec, &account, ExistingAppUpdateMode::Replace),
-            expected
-        );
-    }
+    Ok(())
 }

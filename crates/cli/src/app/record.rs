@@ -1,12 +1,12 @@
 //! Text and JSON output for single sign-on apps.
 
-use std::future::ready;
+use std::{collections::BTreeMap, future::ready};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountName, Group, Read};
+use quorid_api::{Account, AccountName, Client, Code, Error, Group, Read};
 use serde::Serialize;
 
-use super::secret::SecretRecord;
+use super::{grants::Grants, keys::fingerprint, secret::SecretRecord};
 use crate::{
     builtin::Names,
     context::Context,
@@ -24,25 +24,46 @@ pub(super) const PUBLIC_CLIENT: &str = "public_client";
 pub(super) const ASKS_CONSENT: &str = "asks_consent";
 pub(super) const ID_TOKEN_LIFETIME: &str = "id_token_lifetime";
 pub(super) const SIGNING_ALGORITHM: &str = "signing_algorithm";
+pub(super) const API_ADDRESS: &str = "api_address";
+pub(super) const API_SCOPE: &str = "api_scope";
+pub(super) const CALLS_API: &str = "calls_api";
+pub(super) const CLAIM: &str = "claim";
+pub(super) const STAFF_CLAIM: &str = "staff_claim";
+pub(super) const GROUP_FILTER: &str = "group_filter";
+pub(super) const SUBJECT: &str = "subject";
+pub(super) const CLIENT_ALIAS: &str = "client_alias";
+pub(super) const CLIENT_KEY: &str = "client_key";
+pub(super) const ALLOWS_REGISTRATION: &str = "allows_registration";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub(super) const OPENS_APP: &str = "opens_app";
+/// Name of the group attribute that lists the scopes and roles of the group's members.
+pub(super) const GRANTS: &str = "grants";
 
-/// The groups whose members may open apps. Everybody may open an app that no group lists.
+/// Attributes of which each makes a service account usable: as an app, an API or a machine.
+pub(super) const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
+
+/// The groups that open apps, or grant scopes and roles. Everybody may open an app that no group lists.
 #[derive(Debug)]
-pub(super) struct AllowedGroupsByApp(Vec<Group>);
+pub(super) struct AppGroups(Vec<Group>);
 
-impl AllowedGroupsByApp {
+impl AppGroups {
     /// Finds the groups with access to each app. Reads all groups, because the directory cannot
     /// search groups by app.
     pub(super) async fn read(context: &Context, read: Read) -> CommandResult<Self> {
         let names = Names::read(&context.client, read).await?;
-        let opens_apps =
-            |group: &Group| ready(!record::values(&group.attributes, OPENS_APP).is_empty());
+        let concerns_apps = |group: &Group| {
+            let has = |name| !record::values(&group.attributes, name).is_empty();
+            ready(has(OPENS_APP) || has(GRANTS))
+        };
         let groups = context.client.groups(read).map_ok(|mut group| {
             names.normalize(&mut group.attributes);
             group
         });
-        Ok(Self(groups.try_filter(opens_apps).try_collect().await?))
+        Ok(Self(groups.try_filter(concerns_apps).try_collect().await?))
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Group> {
+        self.0.iter()
     }
 
     pub(super) fn groups_of(&self, app_id: &str) -> impl Iterator<Item = &Group> {
@@ -56,7 +77,7 @@ impl AllowedGroupsByApp {
 /// An app, as its service account describes it.
 #[derive(Debug, Serialize)]
 pub(super) struct SsoAppCliOutput {
-    /// Name of the app, which is its client id.
+    /// Name of the app, which is a client id.
     pub(super) name: String,
     id: String,
     pub(super) display_name: String,
@@ -75,10 +96,38 @@ pub(super) struct SsoAppCliOutput {
     disabled: bool,
     /// Names of the groups whose members may open the app. Empty if everybody may.
     groups: Vec<String>,
+    /// Further client ids.
+    client_ids: Vec<String>,
+    /// Audience of the tokens, if the service is an API.
+    pub(super) api: String,
+    #[serde(flatten)]
+    grants: Grants,
+    /// Names of the APIs that it calls.
+    calls: Vec<String>,
+    /// Attributes by the names of their claims.
+    claims: BTreeMap<String, String>,
+    staff_claims: BTreeMap<String, String>,
+    group_filter: Vec<String>,
+    /// Attribute that is the claim `sub`. Empty for the default.
+    subject: String,
+    /// SHA-256 of each client key.
+    key_fingerprints: Vec<String>,
+    /// Whether clients that register themselves get this app's client id.
+    registration: bool,
 }
 
 impl SsoAppCliOutput {
-    pub(super) fn new(account: Account, access: &AllowedGroupsByApp) -> Self {
+    /// `apis` has the APIs that the app calls.
+    pub(super) fn new(account: Account, access: &AppGroups, apis: &[Account]) -> Self {
+        let grants = Grants::of(&account, access);
+        let calls = call_names(&account, apis);
+        let [claims, staff_claims] = [CLAIM, STAFF_CLAIM].map(|attribute| {
+            let pairs = values(&account, attribute).iter();
+            let pairs = pairs.filter_map(|it| it.split_once('='));
+            pairs
+                .map(|(name, source)| (name.to_owned(), source.to_owned()))
+                .collect()
+        });
         let groups = access.groups_of(&account.id);
         let groups = groups.map(|group| group.group_name.clone()).collect();
         let mut attributes = by_name(account.attributes);
@@ -95,15 +144,29 @@ impl SsoAppCliOutput {
             id_token_lifetime: first(ID_TOKEN_LIFETIME),
             signing_algorithm: first(SIGNING_ALGORITHM),
             disabled: first("disabled") == "true",
+            api: first(API_ADDRESS),
+            subject: first(SUBJECT),
+            registration: first(ALLOWS_REGISTRATION) == "true",
+            client_ids: all(CLIENT_ALIAS),
+            group_filter: all(GROUP_FILTER),
+            key_fingerprints: all(CLIENT_KEY).iter().map(|it| fingerprint(it)).collect(),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
             groups,
+            grants,
+            calls,
+            claims,
+            staff_claims,
         }
     }
 
     /// Describes who may open the app.
     pub(super) fn open_to(&self) -> String {
-        open_to(&self.groups)
+        if self.redirect_uris.is_empty() && self.api.is_empty() {
+            return "nobody: a machine".to_owned();
+        }
+        let needs_scope = self.redirect_uris.is_empty() && !self.grants.api_scopes.is_empty();
+        open_to(&self.groups, needs_scope)
     }
 
     pub(super) fn rows(&self, secrets: &[SecretRecord]) -> Fields {
@@ -111,17 +174,32 @@ impl SsoAppCliOutput {
         let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("client id", &self.name);
+        rows.all("client id", &self.client_ids);
         rows.push("display name", &self.display_name);
         rows.push("address", &self.address);
         rows.all("redirect URI", &self.redirect_uris);
         rows.all("logout URI", &self.logout_uris);
         rows.push("logout notice", &self.logout_notice_address);
         rows.push("open to", &self.open_to());
+        rows.push("API audience", &self.api);
+        self.grants.add_rows(&mut rows);
+        rows.all("calls API", &self.calls);
+        for (title, claims) in [("claim", &self.claims), ("staff claim", &self.staff_claims)] {
+            for (name, attribute) in claims {
+                rows.push(title, &format!("{name}={attribute}"));
+            }
+        }
+        rows.all("group filter", &self.group_filter);
+        rows.push("subject", &self.subject);
         rows.push("public client", yes(self.public));
         rows.push("asks consent", yes(self.consent));
+        rows.push("registration", yes(self.registration));
         rows.push("ID token lifetime", &self.id_token_lifetime);
         rows.push("signing algorithm", &self.signing_algorithm);
         rows.push("disabled", yes(self.disabled));
+        for key in &self.key_fingerprints {
+            rows.push("client key", &format!("SHA-256 {key}"));
+        }
         for secret in secrets {
             rows.push("client secret", &secret.to_text());
         }
@@ -130,14 +208,15 @@ impl SsoAppCliOutput {
 }
 
 /// Describes who may open an app with these groups.
-pub(super) fn open_to(groups: &[String]) -> String {
+pub(super) fn open_to(groups: &[String], needs_scope: bool) -> String {
     match groups {
+        [] if needs_scope => "everybody with a scope".to_owned(),
         [] => "everybody".to_owned(),
         groups => groups.join(", "),
     }
 }
 
-/// Finds an app by its name. Fails if the account is not an app.
+/// Finds an app, an API or a machine by its name. Fails for other accounts.
 pub(super) async fn find(name: &str, read: Read, context: &Context) -> CommandResult<Account> {
     let mut account = context
         .client
@@ -146,20 +225,66 @@ pub(super) async fn find(name: &str, read: Read, context: &Context) -> CommandRe
     Names::read(&context.client, read)
         .await?
         .normalize(&mut account.attributes);
-    match is_app(&account) {
+    match is_client(&account) {
         true => Ok(account),
         false => {
             let name = &account.login_name;
-            let failure =
-                CommandFailure::usage(format!("`{name}` is not an app: it has no redirect URI"));
+            let failure = CommandFailure::usage(format!(
+                "`{name}` is not an app: it has no redirect URI, is no API, and calls none"
+            ));
             Err(failure.hint("quorid app list"))
         }
     }
 }
 
-/// Whether an account is an app.
-pub(super) fn is_app(account: &Account) -> bool {
-    account.kind == SERVICE && !values(account, REDIRECT_URI).is_empty()
+/// Reads an account, with the usual names of attributes. `None` if it does not exist.
+pub(super) async fn get(
+    name: &AccountName,
+    read: Read,
+    names: &Names,
+    client: &Client,
+) -> Result<Option<Account>, Error> {
+    match client.get_account(name, read).await {
+        Ok(mut account) => {
+            names.normalize(&mut account.attributes);
+            Ok(Some(account))
+        }
+        Err(Error::Rejected(why)) if why.code == Code::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Reads the APIs that an app calls, without deleted ones.
+pub(super) async fn called_apis(
+    app: &Account,
+    read: Read,
+    names: &Names,
+    client: &Client,
+) -> Result<Vec<Account>, Error> {
+    let mut apis = Vec::new();
+    for id in values(app, CALLS_API) {
+        apis.extend(get(&AccountName::meant_by(id), read, names, client).await?);
+    }
+    Ok(apis)
+}
+
+/// Names of the APIs that an app calls. One that is not among `apis`, such as a deleted one, stays an id.
+pub(super) fn call_names(app: &Account, apis: &[Account]) -> Vec<String> {
+    let name = |id: &String| {
+        let api = apis.iter().find(|api| api.id == *id);
+        api.map_or(id, |api| &api.login_name).clone()
+    };
+    values(app, CALLS_API).iter().map(name).collect()
+}
+
+/// The client id to give to an app: its first alias, or its name.
+pub(super) fn client_id(app: &Account) -> &str {
+    values(app, CLIENT_ALIAS).first().unwrap_or(&app.login_name)
+}
+
+/// Whether an account is an app, an API or a machine.
+pub(super) fn is_client(account: &Account) -> bool {
+    account.kind == SERVICE && ENABLING.iter().any(|it| !values(account, it).is_empty())
 }
 
 /// Values of an attribute of an account.

@@ -8,7 +8,7 @@ use quorid_api::{Account, NewToken, Read, Token, TokenName};
 use quorid_directory::PresentedToken;
 use serde::Serialize;
 
-use super::record::{PUBLIC_CLIENT, account_name, find, values};
+use super::record::{PUBLIC_CLIENT, account_name, client_id, find, values};
 use crate::{
     context::Context,
     errors::{CommandFailure, CommandResult},
@@ -111,7 +111,7 @@ pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
         app.login_name, record.id
     ));
     let json = NewClientSecretJson {
-        client_id: &app.login_name,
+        client_id: client_id(&app),
         client_secret: &created.text,
         record,
     };

@@ -4,8 +4,12 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    plan::{SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
-    record::{REDIRECT_URI, open_to, values},
+    grants::Grants,
+    machine,
+    plan::{Kind, SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
+    record::{
+        API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, call_names, client_id, open_to, values,
+    },
     snippet::{Issuer, Snippet},
 };
 use crate::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
@@ -25,18 +29,34 @@ pub(super) struct SsoAppSettingsOutput {
     groups: Vec<String>,
     issuer: String,
     discovery_url: String,
+    token_url: String,
+    jwks_url: String,
+    introspection_url: String,
     client_id: String,
-    /// New client secret. Empty if the app is public or has one already.
+    /// New client secret. Empty if the app is public, or has a key or a secret already.
     pub(super) client_secret: String,
     /// Whether the app is a public OAuth client, which cannot store a client secret safely.
     public: bool,
+    /// Scopes for a login. Empty for an API or a machine.
     scopes: &'static str,
     redirect_uris: Vec<String>,
+    /// Hosts of the redirect URIs, if they come from a metadata document.
+    redirect_hosts: Vec<String>,
+    /// Audience of the tokens, if the service is an API.
+    api: String,
+    #[serde(flatten)]
+    grants: Grants,
+    /// Names of the APIs that it calls.
+    calls: Vec<String>,
+    /// Addresses of these APIs, for the parameter `resource`.
+    resources: Vec<String>,
     #[serde(flatten)]
     snippet: Snippet,
     /// One line that says what was done and who may open the app.
     #[serde(skip)]
     pub(super) summary: String,
+    #[serde(skip)]
+    has_key: bool,
 }
 
 impl SsoAppChangeOutcome {
@@ -47,7 +67,8 @@ impl SsoAppChangeOutcome {
             "name": plan.spec.name,
             "outcome": outcome,
             "changed": changed,
-            "groups": plan.groups,
+            "groups": plan.groups(),
+            "redirect_hosts": plan.redirect_hosts,
             "dry_run": true,
             "revision": context.client.session_revision(),
         });
@@ -66,14 +87,26 @@ impl SsoAppChangeOutcome {
     /// Describes in one line what was done or would be done, and who may open the app.
     fn summary(&self, plan: &SsoAppChangePlan, dry_run: bool) -> String {
         let (name, changed) = (&plan.spec.name, self.name_and_changes().1.join(", "));
-        let done = match (self, dry_run) {
-            (Self::Created, true) => format!("would create the app {name}"),
-            (Self::Created, false) => format!("created the app {name}"),
-            (Self::Changed(_), true) => format!("would change the app {name}: {changed}"),
-            (Self::Changed(_), false) => format!("changed the app {name}: {changed}"),
-            (Self::Unchanged, _) => format!("the app {name} exists already"),
+        let kind = match plan.kind {
+            Kind::App => "app",
+            Kind::Api { .. } => "API",
+            Kind::Machine => "machine",
         };
-        format!("{done}; open to {}", open_to(&plan.groups))
+        let mut line = match (self, dry_run) {
+            (Self::Created, true) => format!("would create the {kind} {name}"),
+            (Self::Created, false) => format!("created the {kind} {name}"),
+            (Self::Changed(_), true) => format!("would change the {kind} {name}: {changed}"),
+            (Self::Changed(_), false) => format!("changed the {kind} {name}: {changed}"),
+            (Self::Unchanged, _) => format!("the {kind} {name} exists already"),
+        };
+        if plan.kind != Kind::Machine {
+            let needs_scope = plan.kind == Kind::Api { has_scopes: true };
+            line += &format!("; open to {}", open_to(plan.groups(), needs_scope));
+        }
+        if !plan.redirect_hosts.is_empty() {
+            line += &format!("; logins return to {}", plan.redirect_hosts.join(", "));
+        }
+        line
     }
 }
 
@@ -81,27 +114,43 @@ impl SsoAppSettingsOutput {
     pub(super) fn new(
         issuer: &Issuer,
         plan: &SsoAppChangePlan,
+        access: &AppGroups,
         app: SsoAppRegistrationResult,
     ) -> Self {
         let (outcome, changed) = app.outcome.name_and_changes();
-        let client_id = &plan.spec.name;
+        let (account, apis) = (&app.account, &app.called_apis);
         let secret = app.secret.unwrap_or_default();
-        let snippet = plan.spec.preset.map_or_else(Snippet::default, |preset| {
-            Snippet::new(preset, issuer, &app.account, &plan.spec.url, &secret)
-        });
+        let snippet = match plan.spec.preset {
+            Some(preset) => Snippet::new(preset, issuer, account, &plan.spec.url, &secret),
+            None if plan.kind == Kind::Machine => {
+                machine::snippet(account, apis, access, issuer, &secret)
+            }
+            None => Snippet::default(),
+        };
+        let resources = apis.iter().flat_map(|api| values(api, API_ADDRESS));
+        let token_url = issuer.token_url();
         let issuer = issuer.url.as_str();
         Self {
-            name: client_id.clone(),
+            name: plan.spec.name.clone(),
             outcome,
             changed: changed.to_vec(),
             summary: app.outcome.summary(plan, false),
-            groups: plan.groups.clone(),
+            groups: plan.groups().to_vec(),
             issuer: issuer.to_owned(),
             discovery_url: format!("{issuer}/.well-known/openid-configuration"),
-            client_id: client_id.clone(),
+            token_url,
+            jwks_url: format!("{issuer}/oauth2/jwks"),
+            introspection_url: format!("{issuer}/oauth2/introspect"),
+            client_id: client_id(account).to_owned(),
             public: app.is_public,
-            scopes: SCOPES,
-            redirect_uris: values(&app.account, REDIRECT_URI).to_vec(),
+            scopes: if plan.kind == Kind::App { SCOPES } else { "" },
+            redirect_uris: values(account, REDIRECT_URI).to_vec(),
+            redirect_hosts: plan.redirect_hosts.clone(),
+            api: values(account, API_ADDRESS).concat(),
+            grants: Grants::of(account, access),
+            calls: call_names(account, apis),
+            resources: resources.cloned().collect(),
+            has_key: !values(account, CLIENT_KEY).is_empty(),
             snippet,
             client_secret: secret,
         }
@@ -112,10 +161,20 @@ impl SsoAppSettingsOutput {
         let mut rows = Fields::default();
         rows.push("issuer", &self.issuer);
         rows.push("discovery URL", &self.discovery_url);
+        if !self.api.is_empty() {
+            rows.push("audience", &self.api);
+            rows.push("JWKS URL", &self.jwks_url);
+            rows.push("introspection URL", &self.introspection_url);
+        }
+        if !self.calls.is_empty() {
+            rows.push("token URL", &self.token_url);
+        }
         rows.push("client id", &self.client_id);
         rows.push("client secret", &self.secret_text());
         rows.push("scopes", self.scopes);
         rows.all("redirect URI", &self.redirect_uris);
+        rows.all("resource", &self.resources);
+        self.grants.add_rows(&mut rows);
         let (summary, snippet) = (escape(&self.summary), self.snippet.to_text());
         let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
         context.show(self, text)?;
@@ -131,6 +190,7 @@ impl SsoAppSettingsOutput {
     fn secret_text(&self) -> String {
         match (self.public, self.client_secret.as_str()) {
             (true, _) => "none: the app is public".to_owned(),
+            (false, "") if self.has_key => "none needed: it has a client key".to_owned(),
             (false, "") => format!("exists; `quorid app secret {}` adds another one", self.name),
             (false, secret) => secret.to_owned(),
         }

@@ -8,12 +8,13 @@ use serde::Serialize;
 
 use super::{
     presets::{PRESETS, SsoAppPreset},
-    record::{APP_ADDRESS, AllowedGroupsByApp, REDIRECT_URI, SsoAppCliOutput, find, values},
+    record::{APP_ADDRESS, AppGroups, REDIRECT_URI, SsoAppCliOutput, called_apis, find, values},
     secret::{self, SecretRecord},
     snippet::{Issuer, Snippet},
     spec,
 };
 use crate::{
+    builtin::Names,
     consistency::ConsistencyOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
@@ -45,7 +46,7 @@ struct Output {
 pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let app = find(&args.name, read, context).await?;
-    let access = AllowedGroupsByApp::read(context, read).await?;
+    let access = AppGroups::read(context, read).await?;
     let secrets = secret::list(&app, read, context).await?;
     let url = values(&app, APP_ADDRESS).first();
     let url = url
@@ -64,7 +65,9 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
         |preset: &&SsoAppPreset| Some(Snippet::new(preset, issuer.as_ref()?, &app, &url, ""));
     let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
     let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
-    let record = SsoAppCliOutput::new(app, &access);
+    let names = Names::read(&context.client, read).await?;
+    let apis = called_apis(&app, read, &names, &context.client).await?;
+    let record = SsoAppCliOutput::new(app, &access, &apis);
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
@@ -89,7 +92,7 @@ fn presets(
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
     // Other interfaces accept names that have a meaning in commands and configuration files.
-    let is_plain = spec::client_id(name.to_owned()).is_ok();
+    let is_plain = spec::login_name(name).is_ok();
     let is_registered = |uri: &&str| values(app, REDIRECT_URI).contains(&uri.replace("{url}", url));
     let fits = |preset: &&SsoAppPreset| is_plain && preset.redirect_uris.iter().all(is_registered);
     match (

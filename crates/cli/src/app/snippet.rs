@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use super::{
     presets::SsoAppPreset,
-    record::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, values},
-    spec::split_path,
+    record::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, client_id, values},
+    spec::{login_name, split_path},
 };
 use crate::{
     context::Context,
@@ -18,15 +18,15 @@ use crate::{
 };
 
 /// Placeholder printed for an existing client secret, because servers cannot show a secret again.
-const HIDDEN_SECRET: &str = "CLIENT_SECRET";
+pub(super) const HIDDEN_SECRET: &str = "CLIENT_SECRET";
 /// Public certificate authorities on Debian, Ubuntu and Alpine.
-const PUBLIC_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
+pub(super) const PUBLIC_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The issuer, as apps reach it.
 pub(super) struct Issuer {
     pub(super) url: String,
-    /// File that most likely verifies its certificate, escaped for double quotes. With a wrong one, nobody gets in.
-    authorities: String,
+    /// File of the cluster's authority, if that most likely verifies the issuer's certificate.
+    pub(super) private_authority: Option<String>,
 }
 
 impl Issuer {
@@ -38,11 +38,25 @@ impl Issuer {
             let failure = CommandFailure::check_failed(reason, "single sign-on is not set up");
             return Err(failure.hint("quorid sso init https://id.example.org"));
         }
-        let authorities = match path::absolute(&context.ca) {
-            Ok(ca) if is_private(&url) => ca.to_string_lossy().escape_debug().to_string(),
-            Ok(_) | Err(_) => PUBLIC_AUTHORITIES.to_owned(),
-        };
-        Ok(Self { url, authorities })
+        let ca = path::absolute(&context.ca)
+            .ok()
+            .filter(|_| is_private(&url));
+        Ok(Self {
+            private_authority: ca.map(|ca| ca.to_string_lossy().into_owned()),
+            url,
+        })
+    }
+
+    pub(super) fn token_url(&self) -> String {
+        format!("{}/oauth2/token", self.url)
+    }
+
+    /// File that most likely verifies the certificate, escaped for double quotes. With a wrong one, nobody gets in.
+    fn authorities(&self) -> String {
+        let file = self.private_authority.as_deref();
+        file.unwrap_or(PUBLIC_AUTHORITIES)
+            .escape_debug()
+            .to_string()
     }
 }
 
@@ -57,15 +71,15 @@ fn is_private(url: &str) -> bool {
             .is_none_or(|(_, top)| private.contains(&top))
 }
 
-/// Settings in a program's own format. All fields are empty for an app without a preset.
+/// Settings in a program's own format. All fields are empty for an API, and for an app without a preset.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Snippet {
-    settings: String,
+    pub(super) settings: String,
     /// Advice to read before pasting the settings.
-    notes: Vec<String>,
+    pub(super) notes: Vec<String>,
     /// Where in the program they belong.
     #[serde(skip)]
-    place: &'static str,
+    pub(super) place: &'static str,
 }
 
 impl Snippet {
@@ -79,15 +93,19 @@ impl Snippet {
     ) -> Self {
         let (origin, path) = split_path(url);
         let lifetime = values(app, ID_TOKEN_LIFETIME).first();
+        let authorities = issuer.authorities();
+        // Logout notices are addressed to the first alias. The name works for logins too, and needs no escaping.
+        let client_id =
+            Some(client_id(app)).filter(|it| !preset.is_proxy() && login_name(it).is_ok());
         let placeholders = [
             ("{url}", url),
             ("{origin}", origin),
             ("{path}", path),
             ("{issuer}", issuer.url.as_str()),
-            ("{client_id}", app.login_name.as_str()),
+            ("{client_id}", client_id.unwrap_or(&app.login_name)),
             ("{client_secret}", if_empty(secret, HIDDEN_SECRET)),
             ("{id_token_lifetime}", lifetime.map_or("1h", String::as_str)),
-            ("{authorities}", issuer.authorities.as_str()),
+            ("{authorities}", authorities.as_str()),
         ];
         let fill = |template: String| {
             let pairs = placeholders.iter();
@@ -114,12 +132,11 @@ impl Snippet {
         if settings.is_empty() {
             return String::new();
         }
-        let notes: Vec<_> = notes.iter().map(|it| escape(it)).collect();
+        let notes = notes.iter().map(|it| format!("\n{}", escape(it)));
+        let notes: String = notes.collect();
+        let gap = if notes.is_empty() { "" } else { "\n" };
         // The settings need no escaping: they consist of a built-in template and validated values.
-        format!(
-            "\n\n{}\n\n{STRONG}{place}:{STRONG:#}\n\n{settings}",
-            notes.join("\n")
-        )
+        format!("{gap}{notes}\n\n{STRONG}{place}:{STRONG:#}\n\n{settings}")
     }
 }
 

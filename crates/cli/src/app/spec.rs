@@ -1,17 +1,28 @@
 //! Requested properties of an app, from the options of `quorid app add` or from a file, and their checks.
 
+mod tokens;
+
+use std::{collections::HashSet, path::PathBuf};
+
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_directory::AttributeSyntax;
 use serde::Deserialize;
 
 use super::{
+    document::Source,
+    grants::Grant,
     presets::{PRESETS, SsoAppPreset},
     record::{
-        APP_ADDRESS, APP_NAME, ASKS_CONSENT, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-        PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
+        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, ID_TOKEN_LIFETIME,
+        LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
     },
 };
 use crate::errors::{CommandFailure, CommandResult};
+pub(super) use tokens::claim_name;
+
+const APIS: &str = "APIs and machines";
+const CLAIMS: &str = "Claims";
+const CLIENT_IDS: &str = "Client ids";
 
 /// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -52,9 +63,53 @@ pub(super) struct AppSpec {
     /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]
     #[arg(long, value_name = "TIME")]
     pub(super) id_token_lifetime: Option<String>,
-    /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256]
+    /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
     #[arg(long, value_name = "NAME")]
     pub(super) signing_algorithm: Option<String>,
+    /// Register an API with this address, which is the audience of its tokens
+    #[arg(long, value_name = "URL", help_heading = APIS)]
+    pub(super) api: Option<String>,
+    /// Scope of the API, and a group that grants it to its members; may be given more than once
+    #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
+    #[serde(default, deserialize_with = "Grant::table")]
+    pub(super) scopes: Option<Vec<Grant>>,
+    /// Name of an API for which the app or machine may get tokens; may be given more than once
+    #[arg(long, value_name = "API", help_heading = APIS)]
+    pub(super) calls: Option<Vec<String>>,
+    /// PEM file with a public key, RSA or P-256, that replaces the client secret; may be given more than once
+    // Otherwise, clap would quote a pasted key as an unknown option.
+    #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
+    pub(super) keys: Option<Vec<PathBuf>>,
+    /// Value of the claim `roles` for the members of a group; may be given more than once
+    #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
+    #[serde(default, deserialize_with = "Grant::table")]
+    pub(super) roles: Option<Vec<Grant>>,
+    /// Claim with the value of an attribute; may be given more than once
+    #[arg(long = "claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
+    #[serde(default, deserialize_with = "tokens::claim_table")]
+    pub(super) claims: Option<Vec<String>>,
+    /// The same for an attribute that otherwise only staff read
+    #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
+    #[serde(default, deserialize_with = "tokens::claim_table")]
+    pub(super) staff_claims: Option<Vec<String>>,
+    /// Send only the groups whose names match, such as 'git-*'; may be given more than once [default: all]
+    #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
+    pub(super) group_filter: Option<Vec<String>>,
+    /// Value of the claim `sub`: id, mail or login_name [default: id]
+    #[arg(long, value_name = "ATTRIBUTE", help_heading = CLAIMS)]
+    pub(super) subject: Option<String>,
+    /// Further client id, such as one that a program has built in; may be given more than once
+    #[arg(long = "client-id", value_name = "ID", help_heading = CLIENT_IDS)]
+    pub(super) client_ids: Option<Vec<String>>,
+    /// Copy name and redirect URIs from this client ID metadata document; the URL becomes a client id
+    #[arg(long, value_name = "URL", help_heading = CLIENT_IDS)]
+    pub(super) document: Option<String>,
+    /// Read the metadata document from this file instead of fetching it
+    #[arg(long, value_name = "FILE", help_heading = CLIENT_IDS)]
+    pub(super) document_file: Option<PathBuf>,
+    /// Give this app's client id to programs that register with its redirect URIs; it is public and asks for consent
+    #[arg(long, action = ArgAction::SetTrue, help_heading = CLIENT_IDS)]
+    pub(super) registration: Option<bool>,
 }
 
 pub(super) fn preset_names() -> PossibleValuesParser {
@@ -73,17 +128,26 @@ pub(super) struct ValidatedAppSpec {
     pub(super) attributes: Vec<(&'static str, Vec<String>)>,
     /// Names of the groups whose members may open the app; `None` keeps the present ones.
     pub(super) groups: Option<Vec<String>>,
+    pub(super) scopes: Option<Vec<Grant>>,
+    pub(super) roles: Option<Vec<Grant>>,
+    /// Names of the called APIs, in small letters. The plan makes an attribute of them, as of keys and document.
+    pub(super) calls: Option<Vec<String>>,
+    pub(super) key_files: Option<Vec<PathBuf>>,
+    pub(super) document: Option<Source>,
 }
 
 impl AppSpec {
     /// Validates the requested properties of the app and adds those from its preset.
-    pub(super) fn check(self) -> CommandResult<ValidatedAppSpec> {
-        let name = client_id(self.name)?;
+    pub(super) fn check(mut self) -> CommandResult<ValidatedAppSpec> {
+        let name = login_name(&self.name)?;
+        let document = self.document_source()?;
+        let token_attributes = self.token_attributes(&name)?;
         let url = self.url.as_deref().map(address).transpose()?;
         let preset = match self.preset.as_deref() {
             Some(preset) => {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }
+            None if document.is_some() => None,
             None => SsoAppPreset::named(&name).filter(|it| url.is_some() || !it.needs_url()),
         };
         if let Some(preset) = preset.filter(|it| it.needs_url() && url.is_none()) {
@@ -129,8 +193,7 @@ impl AppSpec {
             attributes.push((APP_ADDRESS, vec![format!("{url}/")]));
         }
         if let Some(name) = self.display_name {
-            let syntax = AttributeSyntax::Line { bytes_max: 64 };
-            attributes.push((APP_NAME, vec![valid(syntax, &name, "display name")?]));
+            attributes.push((APP_NAME, vec![display_name(&name)?]));
         }
         if let Some(time) = self.id_token_lifetime {
             let time = valid(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
@@ -140,10 +203,19 @@ impl AppSpec {
             let name = valid(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
             attributes.push((SIGNING_ALGORITHM, vec![name]));
         }
-        let is_public = self
-            .public
-            .or(preset.and_then(|it| it.is_public.then_some(true)));
-        for (attribute, flag) in [(PUBLIC_CLIENT, is_public), (ASKS_CONSENT, self.consent)] {
+        attributes.extend(token_attributes);
+        let registers = self.registration == Some(true);
+        let is_public = registers || preset.is_some_and(|it| it.is_public);
+        let asks_consent = registers || document.is_some();
+        if asks_consent && self.consent == Some(false) {
+            let why = "an app with registration or a metadata document always asks for consent";
+            return Err(CommandFailure::usage(why));
+        }
+        for (attribute, flag) in [
+            (PUBLIC_CLIENT, self.public.or(is_public.then_some(true))),
+            (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
+            (ALLOWS_REGISTRATION, self.registration),
+        ] {
             if let Some(flag) = flag {
                 attributes.push((attribute, Vec::from_iter(flag.then(|| "true".to_owned()))));
             }
@@ -154,27 +226,72 @@ impl AppSpec {
             url,
             attributes,
             groups: self.groups,
+            scopes: self.scopes,
+            roles: self.roles,
+            calls: self
+                .calls
+                .map(|all| all.iter().map(|it| it.to_ascii_lowercase()).collect()),
+            key_files: self.keys,
+            document,
         })
+    }
+
+    fn document_source(&self) -> CommandResult<Option<Source>> {
+        let has_uris = self.preset.is_some() || !self.redirect_uris.is_empty();
+        match (&self.document, &self.document_file) {
+            (None, None) => Ok(None),
+            (None, Some(_)) => {
+                let why = "the file of a metadata document needs the document's URL";
+                Err(CommandFailure::usage(why).hint("--document URL"))
+            }
+            (Some(_), _) if has_uris => Err(CommandFailure::usage(
+                "an app with a metadata document gets its redirect URIs from there; give no others, and no preset",
+            )),
+            (Some(url), file) => Source::new(url, file.clone()).map(Some),
+        }
     }
 }
 
 impl ValidatedAppSpec {
     /// Requested values of one attribute of the app; empty if none are requested.
     pub(super) fn values(&self, attribute: &str) -> &[String] {
+        self.requested(attribute).unwrap_or_default()
+    }
+
+    /// Like [`values`](Self::values), but `None` if the attribute stays as it is.
+    pub(super) fn requested(&self, attribute: &str) -> Option<&[String]> {
         let found = self.attributes.iter().find(|(name, _)| *name == attribute);
-        found.map_or(&[], |(_, values)| values.as_slice())
+        found.map(|(_, values)| values.as_slice())
+    }
+
+    pub(super) fn set(&mut self, attribute: &'static str, values: Vec<String>) {
+        self.attributes.retain(|(name, _)| *name != attribute);
+        self.attributes.push((attribute, values));
+    }
+
+    /// Sets or clears an attribute, unless it is requested already.
+    pub(super) fn set_default(&mut self, attribute: &'static str, value: Option<&str>) {
+        if self.requested(attribute).is_none() {
+            self.set(attribute, Vec::from_iter(value.map(str::to_owned)));
+        }
+    }
+
+    /// The name, if the service is requested to be an API.
+    pub(super) fn api_name(&self) -> Option<String> {
+        self.requested(API_ADDRESS).map(|_| self.name.clone())
     }
 }
 
-/// Checks the name of an app. Apps send it in URLs and forms, and some accept only these characters in their settings.
-pub(super) fn client_id(name: String) -> CommandResult<String> {
-    let is_valid = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "._-".contains(it);
+/// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
+/// these characters in their settings.
+pub(super) fn login_name(name: &str) -> CommandResult<String> {
+    let is_valid = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
     match !name.is_empty() && name.chars().all(is_valid) {
-        true => Ok(name),
+        true => Ok(name.to_ascii_lowercase()),
         false => Err(CommandFailure::usage(format!(
-            "`{name}` cannot be the name of an app: it may have the characters a-z, 0-9, `.`, `_` and `-`"
+            "`{name}` cannot be the name of an app: it may have the characters a-z, A-Z, 0-9, `.`, `_` and `-`"
         ))
-        .hint("a short name such as gitea; --display-name sets the name that people see")),
+        .hint("a short name such as gitea; --display-name sets the name that people see, and --client-id any client id")),
     }
 }
 
@@ -196,6 +313,21 @@ pub(super) fn address(text: &str) -> CommandResult<String> {
 pub(super) fn split_path(url: &str) -> (&str, &str) {
     let third_slash = url.match_indices('/').nth(2);
     third_slash.map_or((url, ""), |(at, _)| url.split_at(at))
+}
+
+pub(super) fn display_name(text: &str) -> CommandResult<String> {
+    valid(
+        AttributeSyntax::Line { bytes_max: 64 },
+        text,
+        "display name",
+    )
+}
+
+/// Removes repeated values, and keeps the order.
+pub(super) fn distinct(mut values: Vec<String>) -> Vec<String> {
+    let mut seen = HashSet::new();
+    values.retain(|value| seen.insert(value.clone()));
+    values
 }
 
 fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> CommandResult<String> {
@@ -280,7 +412,7 @@ mod tests {
             ..spec("git")
         };
         for (wrong, part) in [
-            (spec("Gitea"), "a-z"),
+            (spec("git tea"), "a-z"),
             (spec(""), "a-z"),
             (at("gitea", "git.example.org"), "https://app.example.org/"),
             (

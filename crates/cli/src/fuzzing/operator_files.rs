@@ -4,6 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use quorid_api::{Endpoint, fuzzing::assert_endpoint};
+use quorid_directory::AttributeSyntax;
+use quorid_formats::text::read_text;
 use quorid_net::{
     certs::{self, CertOptions, CertificatePurpose, facts},
     named_server::NamedServer,
@@ -12,13 +14,18 @@ use quorid_net::{
 use quorid_server::config::{self, ValidatedServerConfig};
 use quorid_storage::ServerIdentity;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
+use serde_json::Value;
 
 use crate::{
+    app::document::Document,
     options::{ConnectionOptions, parse_duration},
     password,
     reverse_lookup::parse_uuid,
     settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
 };
+
+const DOCUMENT_KIND: u8 = 7;
+const DOCUMENT_URL: &str = "https://a.example/client.json";
 
 /// Checks that a fuzzed configuration file or option is either refused with a reason, or stays the
 /// same when it is printed and parsed again.
@@ -26,7 +33,9 @@ pub fn check(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else {
         return;
     };
+    // The stored corpus relies on the remainders.
     match kind % 7 {
+        _ if *kind == DOCUMENT_KIND => metadata_document(bytes),
         0 => with_text(bytes, server_config),
         1 => with_text(bytes, client_config),
         2 => identity(bytes),
@@ -126,6 +135,29 @@ fn option(text: &str) {
     assert_endpoint(text);
 }
 
+/// Checks that an accepted metadata document names its own URL, has no secret, and gives only valid redirect URIs.
+fn metadata_document(bytes: &[u8]) {
+    let Ok(text) = read_text(bytes) else {
+        return;
+    };
+    let without_key = Document::parse(DOCUMENT_URL, &text, false);
+    let Ok(document) = Document::parse(DOCUMENT_URL, &text, true) else {
+        return assert!(without_key.is_err());
+    };
+    let json: Value = serde_json::from_str(&text).expect("it was parsed");
+    assert_eq!(json["client_id"], DOCUMENT_URL);
+    assert!(json["client_secret"].is_null());
+    let needs_key = json["token_endpoint_auth_method"] == "private_key_jwt";
+    assert_eq!(without_key.is_err(), needs_key);
+    assert!(!document.redirect_uris.is_empty());
+    for uri in &document.redirect_uris {
+        let again = AttributeSyntax::RedirectUri
+            .parse(uri)
+            .expect("a valid URI");
+        assert_eq!(again.to_string(), *uri);
+    }
+}
+
 fn pem(bytes: &[u8]) {
     for der in CertificateDer::pem_slice_iter(bytes).flatten() {
         certificate(&der);
@@ -174,6 +206,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         of_text(4, "s1=10.0.0.1:7401,10.0.0.1:7400"),
         of_text(4, "01890a5d-ac96-774b-bcce-b302099a8057"),
         of_text(4, "[2001:db8::1]:7400"),
+        of_text(DOCUMENT_KIND, DOCUMENT),
+        of_text(DOCUMENT_KIND, &DOCUMENT.replace("none", "private_key_jwt")),
     ];
     for pem in certificates() {
         let der = CertificateDer::from_pem_slice(&pem).expect("a certificate");
@@ -253,6 +287,15 @@ const IDENTITY: &str = r#"{
   "server_id": 1,
   "name": "s1",
   "formed": true
+}"#;
+
+const DOCUMENT: &str = r#"{
+  "client_id": "https://a.example/client.json",
+  "client_name": "Assistant",
+  "client_secret": null,
+  "redirect_uris": ["http://127.0.0.1/callback", "editor://a.example/b?c=d"],
+  "grant_types": ["authorization_code", "refresh_token"],
+  "token_endpoint_auth_method": "none"
 }"#;
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests of the command line with clusters of real servers.
 
 mod any_server;
+mod apis;
 mod attributes;
 mod backup;
 mod balancer;
