@@ -3,15 +3,17 @@
 use std::{collections::BTreeMap, path::Path};
 
 use quorid_directory::{
-    AttributeNumber, AttributeProperties, AttributeSyntax, Definition, ObjectKind, ReadAccess,
-    Schema, SchemaAttribute, WriteAccess,
+    AttributeNumber, AttributeProperties, AttributeSyntax, Definition, OauthSyntax, ObjectKind,
+    ReadAccess, Schema, SchemaAttribute, WriteAccess,
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::directory::CliTestCluster;
+use crate::{apis::CLIENT_KEY, directory::CliTestCluster};
 
 const SSH_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl ana@laptop";
+
+const OTHER_CLIENT_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEtnmbXl7Jn6A7S/oYcKxk5DbJCE+H1S6exiV7cg3fUyXfE3c+QwveUMydGtY7wFK2tWa3v2ZZI3JPQyvQ+ryYLA==";
 
 /// Account ids of the test accounts to which reference attributes refer, by login name.
 struct TestAccountIdsByLoginName(BTreeMap<String, String>);
@@ -36,6 +38,10 @@ impl TestAccountIdsByLoginName {
 /// Two valid test values of an attribute, in normal form; they differ if the attribute can have
 /// several values. Values of a reference attribute are login names.
 fn samples(attribute: &SchemaAttribute) -> Vec<String> {
+    let key: String = CLIENT_KEY
+        .lines()
+        .filter(|it| !it.starts_with("--"))
+        .collect();
     let samples = match attribute.syntax {
         AttributeSyntax::LoginName => ["ana", "ana"],
         AttributeSyntax::RealName => ["Ana Lima", "Ana Lima"],
@@ -58,6 +64,15 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
         AttributeSyntax::WebAddress => ["https://a.example.org/", "http://localhost:8000/a"],
         AttributeSyntax::TokenLifetime => ["8h", "90m"],
         AttributeSyntax::SigningAlgorithm => ["ES256", "RS256"],
+        AttributeSyntax::Oauth(syntax) => match syntax {
+            OauthSyntax::ApiAddress => ["https://api.example.org/a,b", "urn:example:api"],
+            OauthSyntax::Scope => ["billing:read", "Write"],
+            OauthSyntax::Grant => ["billing:read", "notes:mcp:tools"],
+            OauthSyntax::Claim => ["dept=department", "https://example.org/title=title"],
+            OauthSyntax::Subject => ["mail", "login_name"],
+            OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],
+            OauthSyntax::PublicKey => [&key, OTHER_CLIENT_KEY],
+        },
     };
     let number = if attribute.values_max == 1 { 1 } else { 2 };
     let samples = samples.iter().take(number);
@@ -239,6 +254,56 @@ async fn a_service_is_an_account_without_what_only_persons_have() {
         for key in ["kind", "attributes", "login_name", "real_name"] {
             assert_eq!(after[key], gitea[key], "{key} in {format}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_attributes_of_apps_and_apis_are_exported_and_imported() {
+    let directory = CliTestCluster::start().await;
+    let bosses = TestAccountIdsByLoginName::made(&directory);
+    let rows = Schema::builtin().rows().iter();
+    let of_services = rows.filter(|row| row.kinds == [ObjectKind::Service]);
+    let mut expected = Map::new();
+    let mut create = ["service", "create", "billing"].map(str::to_owned).to_vec();
+    for attribute in of_services {
+        let samples = samples(attribute);
+        create.extend(
+            samples
+                .iter()
+                .map(|it| format!("--set={}={it}", attribute.name)),
+        );
+        let values = samples.iter().map(|it| bosses.id_of(attribute, it));
+        expected.insert(attribute.name.to_string(), values.collect());
+    }
+    assert!(expected.contains_key("client_key"));
+    let expected = Value::from(expected);
+    directory.succeed(&Vec::from_iter(create.iter().map(String::as_str)));
+    directory.succeed(&[
+        "group",
+        "create",
+        "staff",
+        "--set",
+        "grants=notes:mcp:tools",
+    ]);
+    for format in ["csv", "jsonl", "ldif"] {
+        let exported = directory.succeed(&["export", "--format", format]);
+        let file = directory.write_file(&format!("services.{format}"), &exported);
+        directory.erase("billing");
+        directory.succeed(&["import", &file]);
+        assert_eq!(
+            directory.lookup("billing")["attributes"],
+            expected,
+            "{format}"
+        );
+    }
+    for format in ["csv", "jsonl"] {
+        let file = directory.file(&format!("groups.{format}"));
+        let file = file.to_string_lossy();
+        directory.succeed(&["group", "export", "--out", &file]);
+        directory.erase_group("staff");
+        directory.succeed(&["group", "import", &file]);
+        let shown = directory.succeed(&["group", "show", "staff"]);
+        assert!(shown.contains(" notes:mcp:tools\n"), "{format}: {shown}");
     }
 }
 

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use quorid_test_support::{app::App, http::Server};
 use serde_json::Value;
 
 use crate::directory::{CliTestCluster, testbed};
@@ -145,11 +146,29 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unencrypted_backup_restores_apps_and_needs_new_keys_for_them() {
+async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_keys_for_them() {
     let mut directory = CliTestCluster::start().await;
     directory.succeed(&["sso", "init", "https://id.example.org"]);
     directory.succeed(&["app", "add", "minio", "--url", "https://files.example.org"]);
-    let app = directory.succeed(&["app", "show", "minio"]);
+    directory.succeed(&["group", "create", "staff"]);
+    let api = [
+        "--api",
+        "urn:billing",
+        "--scope",
+        "read=staff",
+        "--scope",
+        "write",
+    ];
+    directory.succeed(&[&["app", "add", "billing"], &api[..]].concat());
+    let machine = [
+        "app", "add", "reports", "--calls", "billing", "--output", "json",
+    ];
+    let machine = App(json(&directory.succeed(&machine)));
+    directory.succeed(&["group", "add", "staff", "reports"]);
+    let show = |directory: &CliTestCluster| {
+        ["minio", "billing", "reports"].map(|name| directory.succeed(&["app", "show", name]))
+    };
+    let apps = show(&directory);
     let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
     directory.succeed(&["backup", &file]);
     directory.cluster.stop(0).await.expect("stopped");
@@ -171,7 +190,13 @@ async fn an_unencrypted_backup_restores_apps_and_needs_new_keys_for_them() {
     assert!(shown.contains("`quorid sso rekey`"), "{shown}");
     let renewed = json(&directory.succeed(&["sso", "rekey", "--yes", "--output", "json"]));
     assert_eq!(renewed["ready"], true);
-    assert_eq!(directory.succeed(&["app", "show", "minio"]), app);
+    assert_eq!(show(&directory), apps);
+    let (at, form) = (
+        Server(&directory.cluster, 0),
+        [("grant_type", "client_credentials")],
+    );
+    let answer = machine.post(at, "/oauth2/token", &form).await;
+    assert_eq!(answer["scope"], "read", "{answer}");
 }
 
 impl CliTestCluster {

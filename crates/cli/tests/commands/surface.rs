@@ -14,7 +14,10 @@ use quorid_test_support::{
 };
 use serde_json::Value;
 
-use crate::directory::{CliTestCluster, program};
+use crate::{
+    apis::CLIENT_KEY,
+    directory::{CliTestCluster, program},
+};
 
 /// Keys whose values are a vocabulary that programs match on.
 const VOCABULARY: &[&str] = &[
@@ -159,6 +162,85 @@ async fn the_json_of_commands_stays() {
         "sso-commands.txt",
         &facts.0,
         "Scripts that read them get null. Print the old key, with the same type, beside the new one.",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tokens_for_apis_and_the_json_of_their_commands_stay() {
+    let directory = start().await;
+    directory.set_up_sso();
+    let mut browser = log_in(&directory).await;
+    let (at, mut facts) = (Server(&directory.cluster, 0), Facts::default());
+    directory.write_file("public.pem", CLIENT_KEY);
+    let url = "https://app.example.org/client.json";
+    let document = serde_json::json!({"client_id": url, "redirect_uris": [CALLBACK]});
+    directory.write_file("client.json", &document.to_string());
+    let mut note = |command: &str| {
+        let name = Vec::from_iter(command.split(' ').take(2)).join(" ");
+        let mut lines = run(&directory, command);
+        for line in &lines {
+            facts.add(&format!("quorid {name}"), line);
+        }
+        App(lines.remove(0))
+    };
+    note("app add billing --api urn:billing --scope read=staff");
+    let orders =
+        note("app add orders --api urn:orders --scope read=staff --calls billing --subject mail");
+    let machine = note("app add reports --calls orders");
+    let app = note(&format!(
+        "app add portal --redirect-uri {CALLBACK} --calls orders --role admin=staff --claim language=locale \
+         --staff-claim number=phone --group-filter st* --client-id Portal"
+    ));
+    run(&directory, "group add staff reports");
+    run(&directory, "factor require --app portal --yes");
+    for command in [
+        &format!(
+            "app add assistant --document {url} --document-file client.json --client-key public.pem"
+        ),
+        "app list",
+        "app show assistant",
+        "app show orders",
+        "app show portal",
+        "app preview portal ana",
+        "app preview reports --scope unknown",
+    ] {
+        note(command);
+    }
+
+    let back = browser.open(at, &app.authorization()).await;
+    let tokens = app.redeem(at, &back).await;
+    facts.add_tokens("code", &tokens);
+    let form = [("grant_type", "client_credentials")];
+    let own = machine.post(at, "/oauth2/token", &form).await;
+    let form = [
+        (
+            "grant_type",
+            "urn:ietf:params:oauth:grant-type:token-exchange",
+        ),
+        (
+            "subject_token_type",
+            "urn:ietf:params:oauth:token-type:access_token",
+        ),
+        ("subject_token", text(&tokens, "access_token")),
+    ];
+    let exchanged = orders.post(at, "/oauth2/token", &form).await;
+    for (grant, answer) in [("client credentials", &own), ("exchange", &exchanged)] {
+        facts.add(&format!("tokens by {grant}"), answer);
+        facts.add_token(
+            &format!("access_token by {grant}"),
+            text(answer, "access_token"),
+        );
+    }
+    for (holder, answer) in [("person", &tokens), ("machine", &own)] {
+        let form = [("token", text(answer, "access_token"))];
+        let answer = orders.post(at, "/oauth2/introspect", &form).await;
+        assert_eq!(answer["active"], true, "{holder}");
+        facts.add(&format!("introspection for a {holder}"), &answer);
+    }
+    assert_kept(
+        "apis.txt",
+        &facts.0,
+        "APIs refuse tokens, or scripts get null. Send the old claim or key, with the same type, beside the new one.",
     );
 }
 
