@@ -1,6 +1,6 @@
 //! Routes of the client port: those of the interfaces, health checks, and metrics for Prometheus.
 
-use std::sync::{Arc, OnceLock};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -14,6 +14,10 @@ use quorid_grpc::errors;
 use quorid_net::ports::{Remote, ShutdownPhase, until_taken};
 use quorid_service::{ServerStatus, ServiceError};
 use quorid_web::Web;
+use tokio::{
+    sync::{Semaphore, SetOnce},
+    time::timeout,
+};
 use tonic::Status;
 use tower::ServiceExt as _;
 
@@ -41,10 +45,15 @@ pub fn all() -> impl Iterator<Item = (&'static str, String)> {
         .chain(quorid_web::routes())
 }
 
+/// Time for which a request of single sign-on waits for a server that starts, as it would for a leader.
+const START_WAIT: Duration = Duration::from_secs(5);
+/// Maximum number of such requests. The limits of the interfaces do not hold yet.
+const WAITING_MAX: usize = 256;
+
 /// HTTP router of the client port, which opens before the server is ready. Until then, requests get a response that
-/// says why the server is not ready.
+/// says why the server is not ready. Those of single sign-on wait first, because OAuth clients try no other server.
 #[derive(Debug, Clone, Default)]
-pub struct LateRouter(Arc<OnceLock<Router>>);
+pub struct LateRouter(Arc<SetOnce<Router>>);
 
 impl LateRouter {
     /// Passes all further HTTP requests on the client port to `router`. Panics if called twice.
@@ -54,13 +63,21 @@ impl LateRouter {
 
     /// Returns an HTTP router that answers "starting" until `open` was called.
     pub fn router(&self) -> Router {
-        let door = self.clone();
-        Router::new().fallback(async move |request: Request| match door.0.get() {
-            Some(router) => {
-                let Ok(response) = router.clone().oneshot(request).await;
-                response
+        let (late, waiting) = (Arc::clone(&self.0), Arc::new(Semaphore::new(WAITING_MAX)));
+        Router::new().fallback(async move |request: Request| {
+            if !late.initialized()
+                && quorid_web::is_sso_path(request.uri().path())
+                && let Ok(_place) = waiting.try_acquire()
+            {
+                let _ = timeout(START_WAIT, late.wait()).await;
             }
-            None => starting(&request),
+            match late.get() {
+                Some(router) => {
+                    let Ok(response) = router.clone().oneshot(request).await;
+                    response
+                }
+                None => starting(&request),
+            }
         })
     }
 }
@@ -175,4 +192,37 @@ async fn elsewhere(request: Request) -> Response {
         return Status::unimplemented(format!("there is no method {path} here")).into_http();
     }
     (StatusCode::NOT_FOUND, PATHS).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_single_sign_on_waits_for_a_server_that_starts_and_not_for_long() {
+        let late = LateRouter::default();
+        let status = async |path| {
+            let request = Request::post(path).body(Body::empty()).unwrap();
+            late.router().oneshot(request).await.unwrap().status()
+        };
+        let start = Instant::now();
+        assert_eq!(status("/readyz").await, StatusCode::SERVICE_UNAVAILABLE);
+        assert_eq!(start.elapsed(), Duration::ZERO);
+        assert_eq!(
+            status("/oauth2/token").await,
+            StatusCode::SERVICE_UNAVAILABLE
+        );
+        assert_eq!(start.elapsed(), START_WAIT);
+        let opening = async {
+            sleep(START_WAIT / 2).await;
+            late.open(Router::new().fallback(async || "a token"));
+        };
+        assert_eq!(
+            tokio::join!(status("/oauth2/token"), opening).0,
+            StatusCode::OK
+        );
+    }
 }

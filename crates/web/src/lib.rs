@@ -83,3 +83,9 @@ impl Deref for Web {
 pub fn routes() -> impl Iterator<Item = (&'static str, String)> {
     console::routes().into_iter().chain(sso::routes())
 }
+
+/// Whether a path is that of an endpoint or a page of single sign-on.
+#[must_use]
+pub fn is_sso_path(path: &str) -> bool {
+    sso::routes().iter().any(|(_, known)| known == path)
+}
