@@ -14,6 +14,8 @@ use crate::view::StateView;
 /// Number of stored assertions that a new one examines, to remove those that have expired. Ids are digests, so its
 /// neighbours are a random sample, and no index by time is needed.
 const EXAMINED: usize = 8;
+/// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is nobody's neighbour.
+const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
 
 /// A client assertion that was used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,23 +38,39 @@ impl Assertion {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Stores a new assertion. One that has expired by the directory's clock is refused, because its id may be gone.
+    /// Stores a new assertion. One whose id may have been removed is refused, also after the clock was set back.
     pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
         let has_expired = |it: &Assertion| it.expires <= self.stamp.time;
-        if has_expired(&new)
-            || self
-                .view
-                .assertion(&new.id)?
-                .is_some_and(|it| !has_expired(&it))
-                && !is_planted(PlantedBug::AssertionAcceptedTwice)
+        let floor = self
+            .view
+            .assertion(&FLOOR)?
+            .map_or(Time(0), |it| it.expires);
+        let is_used = self
+            .view
+            .assertion(&new.id)?
+            .is_some_and(|it| !has_expired(&it));
+        if is_used && !is_planted(PlantedBug::AssertionAcceptedTwice)
+            || has_expired(&new)
+            || new.expires <= floor
         {
             return reject(Rejection::TokenEnded { token: new.id });
         }
-        let neighbours = self.view.assertions_after(&new.id, EXAMINED)?.into_iter();
-        let expired = neighbours.filter(has_expired);
-        let removed = expired.map(|it| StateChangeEvent::AssertionRemoved { id: it.id });
+        let mut expired = self.view.assertions_after(&new.id, EXAMINED)?;
+        expired.retain(has_expired);
+        let removed = expired
+            .iter()
+            .map(|it| StateChangeEvent::AssertionRemoved { id: it.id });
+        let latest = expired
+            .iter()
+            .map(|it| it.expires)
+            .max()
+            .filter(|it| *it > floor);
+        let stored = latest
+            .map(|expires| Assertion { id: FLOOR, expires })
+            .into_iter()
+            .chain([new]);
         let events = removed
-            .chain([StateChangeEvent::AssertionStored(new)])
+            .chain(stored.map(StateChangeEvent::AssertionStored))
             .collect();
         Ok(self.directory_result(None, events))
     }

@@ -54,7 +54,7 @@ impl Sso<'_> {
         caller: &Caller,
         request: PreviewRequest,
     ) -> Result<AtRevision<Preview>, ServiceError> {
-        self.service.authorize_cluster_change(caller).await?;
+        self.service.operator(caller, "previewing claims").await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
@@ -120,7 +120,7 @@ impl Sso<'_> {
             .then_some(AppRefusal::Stranger);
         if let Some(why) = distrust.or(app_refusal(view, &app.account, &account)?) {
             return Ok(refusal(format!(
-                "{} may not open {}: {why}",
+                "the account {} may not open {}: {why}",
                 account.login_name(),
                 app.login_name
             )));
@@ -194,8 +194,12 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
 }
 
 fn refusal(why: impl std::fmt::Display) -> Preview {
+    let mut sentence = format!("{why}.");
+    if let Some(first) = sentence.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
     Preview {
-        refusal: Some(format!("There are no tokens: {why}.")),
+        refusal: Some(sentence),
         ..Preview::default()
     }
 }
