@@ -1,8 +1,8 @@
 //! Tests of feature levels: the commands that a directory accepts at each level.
 
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeValue, Command, CommonName, Definition,
-    DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,
+    ApiAccess, Assertion, AttributeEdit, AttributeNumber, AttributeValue, Command, CommonName,
+    Definition, DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,
     HolderRevocation, LoginPageAppearance, MemoryState, NewTokenSpec, ObjectKind, ObjectView as _,
     Operation, Principal, Rejection, Revision, SettingChange, SsoConfiguration, SsoSigningKey,
     StateChangeEvent, StateView as _, Time, TokenPurpose, TokenScope, TokenSecretDigest,
@@ -221,6 +221,34 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
         ),
         (Operation::ConfigureSso(sso()), FeatureLevel(8)),
         (Operation::ForgetLogoutNotices(Vec::new()), FeatureLevel(8)),
+        (
+            Operation::UseAssertion(Assertion::new(&account_id(1), "1", Time(1))),
+            FeatureLevel(13),
+        ),
+        (
+            change(
+                by_login("gitea"),
+                vec![set("api_address", "https://a.example")],
+            ),
+            FeatureLevel(13),
+        ),
+        (
+            change(by_login("gitea"), vec![set("claim", "a=title")]),
+            FeatureLevel(13),
+        ),
+        (
+            create_token(
+                by_login("ana"),
+                NewTokenSpec {
+                    api: Some(ApiAccess {
+                        api: account_id(2),
+                        scopes: Vec::new(),
+                    }),
+                    ..client_secret()
+                },
+            ),
+            FeatureLevel(13),
+        ),
         (
             Operation::RedeemGrant { grant: token_id(1) },
             FeatureLevel(13),

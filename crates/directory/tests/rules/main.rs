@@ -1,6 +1,7 @@
 //! Tests of the directory's rules through the public interface of the crate, with one file for each topic.
 
 mod accounts;
+mod apis;
 mod attributes;
 mod deleted;
 mod factors;

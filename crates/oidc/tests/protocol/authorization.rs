@@ -147,8 +147,6 @@ fn other_faults_return_to_the_app_with_the_state_and_the_issuer() {
             Code::UnsupportedResponseType,
         ),
         (&[("response_mode", "jwt")], Code::InvalidRequest),
-        (&[("scope", "")], Code::InvalidScope),
-        (&[("scope", "read:org")], Code::InvalidScope),
         (&[("request", "x")], Code::RequestNotSupported),
         (
             &[("request_uri", "https://evil.example")],

@@ -160,10 +160,7 @@ fn faulty_token_requests_get_the_error_of_the_rfc() {
     let long = "c".repeat(40_000);
     for (form, code) in [
         (&[][..], Code::InvalidRequest),
-        (
-            &[("grant_type", "client_credentials")],
-            Code::UnsupportedGrantType,
-        ),
+        (&[("grant_type", "implicit")], Code::UnsupportedGrantType),
         (&[("grant_type", "password")], Code::UnsupportedGrantType),
         (
             &[("grant_type", "authorization_code")],

@@ -254,15 +254,7 @@ impl SsoTestbed {
             &[&app[..], &[("public_client", "true")]].concat(),
         )
         .await;
-        let secret = CreateTokenRequest {
-            account: "accounts/login:gitea".to_owned(),
-            purpose: "client_secret".to_owned(),
-            ..CreateTokenRequest::default()
-        };
-        let secret = TokensClient::new(operator.clone())
-            .create_token(secret)
-            .await;
-        let secret = secret.expect("created").into_inner().text;
+        let secret = create_secret(&operator, "gitea").await;
         let mut http = Vec::new();
         for server in &servers {
             wait_for_keys(server).await;
@@ -361,7 +353,25 @@ pub(super) fn threads() -> Arc<dyn Executor> {
     Arc::new(SystemThreadExecutor::default())
 }
 
-async fn create(operator: &Channel, kind: &str, login_name: &str, attributes: &[(&str, &str)]) {
+/// Creates a client secret, and returns its text.
+pub(super) async fn create_secret(operator: &Channel, login_name: &str) -> String {
+    let secret = CreateTokenRequest {
+        account: format!("accounts/login:{login_name}"),
+        purpose: "client_secret".to_owned(),
+        ..CreateTokenRequest::default()
+    };
+    let secret = TokensClient::new(operator.clone())
+        .create_token(secret)
+        .await;
+    secret.expect("created").into_inner().text
+}
+
+pub(super) async fn create(
+    operator: &Channel,
+    kind: &str,
+    login_name: &str,
+    attributes: &[(&str, &str)],
+) {
     let attributes = attributes.iter().map(|(name, value)| Attribute {
         name: (*name).to_owned(),
         values: vec![(*value).to_owned()],
