@@ -124,6 +124,10 @@ class Calls:
         tries = Tries(self.cluster, self.deadline, to_leader=read is Read.LINEARIZABLE)
         return await self._call(tries, method, request, answer)
 
+    async def ask_leader(self, method: str, request: Message, answer: type[Answer]) -> Answer:
+        """Sends a request that changes nothing, and has no choice of consistency, to the leader."""
+        return await self._call(Tries(self.cluster, self.deadline, to_leader=True), method, request, answer)
+
     async def pages(self, read: Read, method: str, request: PagedRequest, answer: type[Page]) -> AsyncIterator[Page]:
         """Yields the pages of a list. The deadline applies to each page separately."""
         while True:
@@ -158,8 +162,7 @@ class Calls:
             raise NotImplementedError(f"{method} cannot be validated without making the change")
         change = ValidateRequest()
         getattr(change, VALIDATED[method]).CopyFrom(request)
-        tries = Tries(self.cluster, self.deadline, to_leader=True)
-        validated = await self._call(tries, "Requests/Validate", change, ValidateResponse)
+        validated = await self.ask_leader("Requests/Validate", change, ValidateResponse)
         result = getattr(validated, validated.WhichOneof("result") or "")
         assert isinstance(result, answer)
         return result

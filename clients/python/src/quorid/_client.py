@@ -66,6 +66,7 @@ from quorid.v1.groups_pb2 import (
     Member,
     UpdateGroupRequest,
 )
+from quorid.v1.sso_pb2 import ClaimsPreview, PreviewClaimsRequest
 
 KINDS = {None: ACCOUNT_KINDS_UNSPECIFIED, "person": ACCOUNT_KINDS_PERSONS, "service": ACCOUNT_KINDS_SERVICES}
 
@@ -427,6 +428,21 @@ class Client:
         # it several times.
         calls = dataclasses.replace(self._calls, attempt_timeout=self._calls.deadline)
         return await calls.write("Factors/ResetFactors", request, ResetFactorsResponse)
+
+    # Methods for single sign-on
+
+    async def preview_claims(self, app: str, account: str, *, scope: str = "", resource: str = "") -> ClaimsPreview:
+        """Returns the claims that an account would get from an app, or the `refusal`. Only for operators.
+
+        The claims are JSON objects in `id_token_json` and `access_token_json`. No token is issued.
+
+        account: the person who logs in, or `app` itself for its client credentials.
+        scope, resource: as in a request for tokens. A person's default scopes are `openid profile email phone groups`.
+        """
+        request = PreviewClaimsRequest(
+            app=account_name(app), account=account_name(account), scope=scope, resource=resource
+        )
+        return await self._calls.ask_leader("Sso/PreviewClaims", request, ClaimsPreview)
 
     # Methods for deleted accounts and groups
 

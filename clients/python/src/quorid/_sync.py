@@ -125,6 +125,7 @@ class SyncClient:
     delete_group = _waits(Client.delete_group)
     list_factors = _waits(Client.list_factors)
     reset_factors = _waits(Client.reset_factors)
+    preview_claims = _waits(Client.preview_claims)
     deleted = _iterates(Client.deleted)
     restore_account = _waits(Client.restore_account)
     restore_group = _waits(Client.restore_group)
