@@ -425,8 +425,8 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::OwnApps => own_apps::show(visit).await,
         Route::EndAppAccess => own_apps::end_access(visit).await,
         Route::AllApps => apps::list(visit).await,
-        Route::NewApp => apps::new(visit).await,
-        Route::CreateApp => apps::create(visit).await,
+        Route::NewApp(kind) => apps::new::show(visit, kind).await,
+        Route::CreateApp(kind) => apps::new::create(visit, kind).await,
         Route::Search => lists::search(visit, is_group).await,
         Route::Selection => lists::selection::act(visit).await,
         Route::Suggestions => suggestions::list(visit).await,
@@ -472,6 +472,8 @@ async fn of_object(
         ObjectRoute::ChangeClientSecrets => apps::change_secrets(visit, named).await,
         ObjectRoute::ChangeAppGroups => apps::change_groups(visit, named).await,
         ObjectRoute::AllowRedirectUri => apps::allow_redirect_uri(visit, named).await,
+        ObjectRoute::ChangeGrants => apps::grants::change(visit, named).await,
+        ObjectRoute::PreviewClaims => apps::preview::show(visit, named).await,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the web console over HTTP, as a browser uses it.
 
+mod apis;
 mod apps;
 mod browsers;
 mod large_directories;

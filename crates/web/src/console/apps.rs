@@ -1,178 +1,76 @@
-//! Web console pages with which operators register apps for single sign-on and replace their client secrets.
+//! Web console pages with which operators register apps, APIs and machines, and replace their client secrets.
 //!
-//! An app is a service account with redirect URIs. `objects` changes, disables and deletes it like any other account, and
-//! `tokens` creates its client secrets.
+//! Each of them is a service account. `objects` changes, disables and deletes it like any other account, and `tokens`
+//! creates its client secrets.
+
+mod details;
+pub(super) mod grants;
+pub(super) mod new;
+pub(super) mod preview;
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, EditAction, GroupName, OPENS_APP, ObjectId,
-    ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose,
+    API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
+    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject, EditAction, OPENS_APP, ObjectId,
+    ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, is_api, is_app,
 };
 use quorid_oidc::{
-    AUTHORIZE_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH, USERINFO_PATH,
+    AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
+    USERINFO_PATH,
 };
-use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability};
+use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAvailability};
 
 use super::{
     Reply,
-    fields::{self, FormFieldErrors, WebFormWithErrors},
+    fields::{self, WebFormWithErrors},
+    memberships::find_group,
     objects,
     own_apps::APPS_MAX,
     tokens,
     visit::Visit,
 };
 use crate::{
-    html::{
-        page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection,
-        },
-        problem,
+    html::page::{
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
+        PageSection,
     },
     url::{Object, Url},
 };
 
-/// Web console form field for an attribute of a single sign-on app, with its label and help text.
-struct SsoAppFormField {
-    attribute: &'static str,
-    label: &'static str,
-    help: &'static str,
-    /// Labels for the values false and true of a boolean attribute. Empty for other attributes.
-    choices: [&'static str; 2],
-    /// Whether this field also appears in the form that creates an app.
-    is_for_new: bool,
+/// The part that a service account has in OAuth.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    App,
+    Api,
+    Machine,
 }
 
-const fn text(attribute: &'static str, label: &'static str, help: &'static str) -> SsoAppFormField {
-    SsoAppFormField {
-        attribute,
-        label,
-        help,
-        choices: ["", ""],
-        is_for_new: true,
+impl Kind {
+    /// Returns the kinds of a service account, at least one. An app can also be an API. An account without any of their
+    /// attributes counts as an unfinished app.
+    pub(super) fn all_of(service: &DirectoryObject) -> &'static [Self] {
+        match (is_app(service), is_api(service)) {
+            (true, true) => &[Self::App, Self::Api],
+            (false, true) => &[Self::Api],
+            (false, false) if !service.values(CALLS_API).is_empty() => &[Self::Machine],
+            (_, false) => &[Self::App],
+        }
     }
-}
 
-const fn flag(
-    attribute: &'static str,
-    label: &'static str,
-    choices: [&'static str; 2],
-) -> SsoAppFormField {
-    SsoAppFormField {
-        choices,
-        ..text(attribute, label, "")
+    /// The name within a sentence.
+    fn name(self) -> &'static str {
+        match self {
+            Self::App => "app",
+            Self::Api => "API",
+            Self::Machine => "machine",
+        }
     }
-}
 
-/// Form fields on an app's web console page. All other attributes are edited on the page of the
-/// app's service account.
-const FIELDS: [SsoAppFormField; 13] = [
-    text("app_name", "Name", "As people see it, such as Gitea."),
-    text(
-        "login_name",
-        "Client ID",
-        "A short name such as gitea. The app's settings must have the same one.",
-    ),
-    text(
-        "app_address",
-        "Start page",
-        "Where people open the app, such as https://git.example.org/.",
-    ),
-    text(
-        "redirect_uri",
-        "Redirect URIs",
-        "Where a login returns to the app. Its documentation may call this a callback URL. One on each line.",
-    ),
-    flag(
-        "public_client",
-        "The app runs",
-        [
-            "on a server, and keeps a client secret",
-            "in browsers, on phones or desktops, without a secret",
-        ],
-    ),
-    flag(
-        "asks_consent",
-        "Before the app gets data",
-        ["nobody is asked", "each person is asked"],
-    ),
-    SsoAppFormField {
-        is_for_new: false,
-        ..text(
-            "logout_uri",
-            "Addresses after a logout",
-            "Where a logout returns to the app. One on each line.",
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..text(
-            "logout_notice_address",
-            "Address for logout notices",
-            "Where the app learns that a session has ended (back-channel logout).",
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..text(
-            "id_token_lifetime",
-            "Lifetime of ID tokens",
-            "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..text(
-            "signing_algorithm",
-            "Signing algorithm",
-            "Every app accepts RS256. Some must be configured for ES256.",
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..flag(
-            "needs_second_factor",
-            "Second factor",
-            ["not required by this app", "required"],
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..flag(
-            "needs_fresh_login",
-            "Fresh login",
-            ["not required by this app", "required"],
-        )
-    },
-    SsoAppFormField {
-        is_for_new: false,
-        ..flag(
-            "disabled",
-            "State",
-            ["people can log in", "disabled: nobody can log in"],
-        )
-    },
-];
-
-impl SsoAppFormField {
-    fn worded(&self, field: HtmlFormField) -> HtmlFormField {
-        let [unset, set] = self.choices;
-        // A boolean attribute can be off by being absent or `false`. The "off" choice keeps the
-        // stored variant, so that saving the form changes nothing.
-        let unset_value = if field.value == "false" { "false" } else { "" };
-        let input = match set {
-            "" => field.input,
-            _ => FormInputType::choice(vec![(unset_value, unset), ("true", set)]),
-        };
-        HtmlFormField {
-            label: self.label.to_owned(),
-            help: match self.help {
-                "" => field.help,
-                help => Some(help.to_owned()),
-            },
-            input,
-            is_required: field.is_required || self.attribute == "redirect_uri",
-            ..field
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::App => "App",
+            Self::Api => "API",
+            Self::Machine => "Machine",
         }
     }
 }
@@ -182,7 +80,7 @@ pub(super) fn path(app: &ObjectId) -> Url<'static> {
     Url::Object(Object::App(*app))
 }
 
-/// Lists all apps.
+/// Lists all apps, APIs and machines.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("All apps");
     if matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
@@ -193,17 +91,22 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let reading = visit.reading().await?;
     let mut rows = Vec::new();
-    for listed in reading.apps(APPS_MAX).await? {
-        let app = listed.app;
+    for (listed, service) in clients(&reading).await? {
+        let (app, kinds) = (listed.app, Kind::all_of(&service));
         let groups = reading.groups_that_open(&app.id).await?;
-        let groups: Vec<_> = groups.iter().map(|group| group.name().to_owned()).collect();
+        let mut groups: Vec<_> = groups.iter().map(|group| group.name().to_owned()).collect();
+        if groups.is_empty() && kinds != [Kind::Machine] {
+            let open = match service.values(API_SCOPE).is_empty() || is_app(&service) {
+                true => "everybody",
+                false => "everybody with a scope",
+            };
+            groups.push(open.to_owned());
+        }
         rows.push(vec![
             HtmlTableCell::link(&app.registration.name, path(&app.id).into()),
+            HtmlTableCell::lines(kinds.iter().map(|it| it.title().to_owned()).collect()),
             HtmlTableCell::text(&app.registration.client_id),
-            HtmlTableCell::lines(match groups.is_empty() {
-                true => vec!["everybody".to_owned()],
-                false => groups,
-            }),
+            HtmlTableCell::lines(groups),
             HtmlTableCell::text(if listed.is_active {
                 "active"
             } else {
@@ -215,10 +118,12 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         APPS_MAX => format!("The first {APPS_MAX}. `quorid app list` lists all of them."),
         _ => String::new(),
     };
-    let head = &["Name", "Client ID", "Open to", "State"];
+    let head = &["Name", "Kind", "Client ID", "Open to", "State"];
     let table = HtmlTable::new(head, "There are no apps yet.", rows.into_iter());
     let page = page
         .link("New app", Url::NewApp)
+        .link("New API", Url::NewApi)
+        .link("New machine", Url::NewMachine)
         .section(PageSection::default().lead(lead).table(table));
     Ok(Reply::Page(page))
 }
@@ -231,146 +136,57 @@ fn how_to_set_up() -> PageSection {
         .setting("Command", "quorid sso init https://id.example.org")
 }
 
-/// Shows the form for a new app.
-pub(super) async fn new(visit: &Visit) -> Result<Reply, ServiceError> {
-    let page = match visit.service().sso().availability()? {
-        SsoAvailability::Off => Page::new("New app").section(how_to_set_up()),
-        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
-            new_page(visit, &visit.reading().await?, &FormFieldErrors::new())
-        }
-    };
-    Ok(Reply::Page(page))
+/// Returns the first apps, APIs and machines, each with its service account.
+async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObject)>, ServiceError> {
+    let mut clients = Vec::new();
+    for listed in reading.clients(APPS_MAX).await? {
+        let service = reading.find(&ObjectSelector::AccountId(listed.app.id))?;
+        clients.extend(service.map(|service| (listed, service)));
+    }
+    Ok(clients)
 }
 
-fn new_page(visit: &Visit, reading: &Reader, wrong: &FormFieldErrors) -> Page {
-    let given = |field: &SsoAppFormField| {
-        let row = reading.schema().by_usual_name(field.attribute)?;
-        let mut input = fields::field(row);
-        input.value = visit.form.get(&input.name).to_owned();
-        input.error = wrong.get(&row.number).cloned();
-        Some(field.worded(input))
-    };
-    let mut all: Vec<_> = FIELDS
-        .iter()
-        .filter(|it| it.is_for_new)
-        .filter_map(given)
-        .collect();
-    all.push(HtmlFormField {
-        help: Some(
-            "Names of groups, one on each line. Without a group, everybody may open it.".to_owned(),
-        ),
-        input: FormInputType::Lines,
-        ..HtmlFormField::new(
-            "groups",
-            "Groups that may open it",
-            visit.form.get("groups"),
-        )
-    });
-    all.push(tokens::own_password());
-    let form = PageForm {
-        to: Url::NewApp.into(),
-        fields: all,
-        submit: "Create app",
-        ..PageForm::default()
-    };
-    Page::new("New app")
-        .link("All apps", Url::AllApps)
-        .section(PageSection::default().form(form))
+fn find(reading: &Reader, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
+    let found = reading.find(named)?;
+    let found = found.filter(|it| it.kind == ObjectKind::Service);
+    found.ok_or_else(|| objects::missing(reading, named))
 }
 
-/// Creates a single sign-on app, and shows its settings and, only this once, its client secret.
-///
-/// This takes several writes, in the same order as `quorid app add`. The redirect URIs are set
-/// last, so nobody can log in to the app before its allowed groups are set.
-pub(super) async fn create(visit: &Visit) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let again = |wrong: &FormFieldErrors, status, text: &str| {
-        let page = new_page(visit, &reading, wrong).error(status, text);
-        Ok(Reply::Page(page))
-    };
-    let marked = "Nothing was created: see the fields that are marked.";
-    let edits = match fields::edits(&reading, None, ObjectKind::Service, &visit.form)? {
-        Ok(edits) => edits,
-        Err(wrong) => return again(&wrong, StatusCode::UNPROCESSABLE_ENTITY, marked),
-    };
-    let (addresses, edits): (Vec<_>, Vec<_>) = edits
-        .into_iter()
-        .partition(|edit| edit.attribute == REDIRECT_URI);
-    if addresses.is_empty() {
-        let text = "An app needs at least one address to which a login returns.";
-        let wrong = FormFieldErrors::from([(REDIRECT_URI, text.to_owned())]);
-        return again(&wrong, StatusCode::UNPROCESSABLE_ENTITY, marked);
+fn called_apis(
+    reading: &Reader,
+    client: &DirectoryObject,
+) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let mut apis = Vec::new();
+    for id in quorid_directory::called_apis(client) {
+        apis.extend(reading.find(&ObjectSelector::AccountId(id))?.filter(is_api));
     }
-    let mut groups = Vec::new();
-    let names = visit.form.get("groups").lines().map(str::trim);
-    for name in names.filter(|name| !name.is_empty()) {
-        match find_group(&reading, name)? {
-            Some(group) => groups.push(group.id),
-            None => {
-                let text = format!("There is no group \"{name}\". Nothing was created.");
-                return again(&FormFieldErrors::new(), StatusCode::NOT_FOUND, &text);
-            }
-        }
+    Ok(apis)
+}
+
+fn display_name(app: &DirectoryObject) -> &str {
+    match app.text(APP_NAME) {
+        "" => app.name(),
+        name => name,
     }
-    let new = CreateRequest::new(ObjectKind::Service, edits);
-    let created = match visit.by_password() {
-        Ok(caller) => visit.service().create(&caller, new).await,
-        Err(error) => Err(error),
-    };
-    let app = match created {
-        Ok(created) => created.value.object,
-        Err(error) if problem::is_session_ended(&error) => return Err(error),
-        Err(error) => {
-            let (status, text) = (problem::status(&error), problem::text(&error));
-            return again(&FormFieldErrors::new(), status, &text);
-        }
-    };
-    drop(reading);
-    let (app, is_public) = (app.id, app.text(PUBLIC_CLIENT) == "true");
-    let named = ObjectSelector::AccountId(app);
-    let finished = async {
-        for group in groups {
-            let edit = EditAction::Add(vec![reference(&app)]);
-            change_group(visit, group, edit).await?;
-        }
-        let change = ChangeRequest::new(named.clone(), addresses);
-        visit.service().modify(&visit.caller, change).await
-    };
-    match finished.await {
-        Err(error) => {
-            let text = format!(
-                "The service account was created, but the app is not finished: {} Add below what is missing.",
-                problem::text(&error)
-            );
-            let page = page(visit, &named, None).await?;
-            Ok(Reply::Page(page.error(problem::status(&error), text)))
-        }
-        Ok(_) if is_public => Ok(Reply::To(path(&app).done("created"))),
-        Ok(_) => with_secret(visit, &named).await,
-    }
+}
+
+/// The client id for the program's settings: the first alias, or else the login name.
+fn client_id(app: &DirectoryObject) -> &str {
+    app.texts(CLIENT_ALIAS).next().unwrap_or(app.login_name())
 }
 
 fn reference(app: &ObjectId) -> AttributeValue {
     AttributeValue::Text(app.to_string())
 }
 
-fn find_group(reading: &Reader, name: &str) -> Result<Option<DirectoryObject>, ServiceError> {
-    match GroupName::parse(name) {
-        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
-        Err(_) => Ok(None),
-    }
-}
-
-/// Changes which apps the members of a group may open.
+/// Changes an attribute by which a group refers to apps.
 async fn change_group(
     visit: &Visit,
     group: ObjectId,
+    attribute: AttributeNumber,
     action: EditAction,
 ) -> Result<(), ServiceError> {
-    let edit = AttributeEdit {
-        attribute: OPENS_APP,
-        action,
-    };
+    let edit = AttributeEdit { attribute, action };
     let change = ChangeRequest::new(ObjectSelector::GroupId(group), vec![edit]);
     visit.service().modify(&visit.caller, change).await?;
     Ok(())
@@ -378,15 +194,17 @@ async fn change_group(
 
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
 async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    // Read first: an error after the secret was created would lose it.
+    let app = find(&visit.reading().await?, named)?;
     match tokens::create(visit, named, TokenPurpose::ClientSecret).await {
         Ok(created) => {
-            let app = created.shown.token.account;
-            let client_id = &created.shown.login_name;
-            let page = Page::new(format!("Settings for {client_id}"))
+            let page = Page::new(format!("Settings for {}", app.login_name()))
                 .lead("Copy the client secret now: it is shown only once, and no server stores it.")
-                .link("I have copied it", path(&app));
-            let [settings, addresses] = settings(visit, client_id, Some(&created.text))?;
-            Ok(Reply::Page(page.section(settings).section(addresses)))
+                .link("I have copied it", path(&app.id));
+            let (settings, addresses) = settings(visit, &app, Some(&created.text))?;
+            let mut page = page.section(settings);
+            page.sections.extend(addresses);
+            Ok(Reply::Page(page))
         }
         Err(error) => {
             let (status, text) = error.shown();
@@ -396,98 +214,107 @@ async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, Ser
     }
 }
 
-/// Creates the page sections with the OpenID Connect settings that an operator copies into the
-/// app's configuration.
+/// Creates the page section with the settings that an operator copies into the program's configuration. An app has a
+/// second one, with each address.
 fn settings(
     visit: &Visit,
-    client_id: &str,
+    app: &DirectoryObject,
     secret: Option<&str>,
-) -> Result<[PageSection; 2], ServiceError> {
-    let section = PageSection::new("Settings for the app");
+) -> Result<(PageSection, Option<PageSection>), ServiceError> {
+    let kinds = Kind::all_of(app);
+    let section = PageSection::new(&format!("Settings for the {}", kinds[0].name()));
     let sso = match visit.service().sso().availability()? {
         SsoAvailability::Ready(sso) => sso,
-        SsoAvailability::Off => return Ok([how_to_set_up(), PageSection::default()]),
+        SsoAvailability::Off => return Ok((how_to_set_up(), None)),
         SsoAvailability::SecretMissing => {
             let lead = "This server is still waiting for the keys of single sign-on. Reload the page in a moment.";
-            return Ok([section.lead(lead), PageSection::default()]);
+            return Ok((section.lead(lead), None));
         }
     };
     let issuer = &sso.issuer;
     let mut section = section
         .setting("Issuer", issuer.as_str())
         .setting("Discovery address", issuer.url(OPENID_CONFIGURATION_PATH))
-        .setting("Client ID", client_id);
+        .setting("Client ID", client_id(app));
     if let Some(secret) = secret {
         section = section.setting("Client secret", secret);
     }
-    let addresses = PageSection::new("If the app asks for each address")
-        .setting("Authorization", issuer.url(AUTHORIZE_PATH))
-        .setting("Token", issuer.url(TOKEN_PATH))
-        .setting("User info", issuer.url(USERINFO_PATH))
-        .setting("Public keys", issuer.url(JWKS_PATH))
-        .setting("Logout", issuer.url(LOGOUT_PATH));
-    Ok([
-        section.setting("Scopes", "openid profile email groups"),
-        addresses,
-    ])
+    for kind in kinds {
+        section = match kind {
+            Kind::App => section.setting("Scopes", "openid profile email groups"),
+            Kind::Api => section
+                .setting("Audience", app.text(API_ADDRESS))
+                .setting("Public keys", issuer.url(JWKS_PATH))
+                .setting("Introspection", issuer.url(INTROSPECT_PATH)),
+            Kind::Machine => section
+                .setting("Token address", issuer.url(TOKEN_PATH))
+                .setting("Grant type", "client_credentials"),
+        };
+    }
+    let addresses = kinds.contains(&Kind::App).then(|| {
+        PageSection::new("If the app asks for each address")
+            .setting("Authorization", issuer.url(AUTHORIZE_PATH))
+            .setting("Token", issuer.url(TOKEN_PATH))
+            .setting("User info", issuer.url(USERINFO_PATH))
+            .setting("Public keys", issuer.url(JWKS_PATH))
+            .setting("Logout", issuer.url(LOGOUT_PATH))
+    });
+    Ok((section, addresses))
 }
 
-/// Creates the page of an app.
+/// Creates the page of an app, an API or a machine.
 pub(super) async fn page(
     visit: &Visit,
     named: &ObjectSelector,
     given: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let found = reading
-        .find(named)?
-        .filter(|it| it.kind == ObjectKind::Service);
-    let app = found.ok_or_else(|| objects::missing(&reading, named))?;
+    let app = find(&reading, named)?;
     let allowed = visit.service().allowed_actions(&visit.caller, &app).await?;
-    let text = |name: &str| {
-        let row = reading.schema().by_usual_name(name);
-        let value = row.and_then(|row| app.values(row.number).first());
-        value.map_or_else(String::new, ToString::to_string)
-    };
-    let (name, address) = (text("app_name"), text("app_address"));
-    let mut page = Page::new(if name.is_empty() { app.name() } else { &name });
-    page = page.link("All apps", Url::AllApps);
-    if !address.is_empty() {
-        page = page.link("Open the app", address);
+    let mut page = Page::new(display_name(&app)).link("All apps", Url::AllApps);
+    if !app.text(APP_ADDRESS).is_empty() {
+        page = page.link("Open the app", app.text(APP_ADDRESS));
     }
     let account = objects::path(app.kind, app.id);
     page = page
         .link("Service account", account)
         .link("History", Url::History(Object::of(app.kind, app.id)));
-    let [settings, addresses] = settings(visit, app.login_name(), None)?;
+    let (settings, addresses) = settings(visit, &app, None)?;
     page = page.section(settings);
-    if text("public_client") != "true" {
+    if app.text(PUBLIC_CLIENT) != "true" {
         page = page.section(secrets(visit, named, &app).await?);
     }
-    page = page.section(groups(&reading, &app).await?);
-    let mut inputs = fields::fields(
-        &reading,
-        &visit.zone,
-        &app,
-        &allowed.attributes,
-        given.as_ref(),
-    )?;
-    let ordered = FIELDS.iter().filter_map(|field| {
-        let name = fields::name(reading.schema().by_usual_name(field.attribute)?);
-        let at = inputs.iter().position(|input| input.name == name)?;
-        Some(field.worded(inputs.swap_remove(at)))
-    });
-    let details = PageForm {
-        to: path(&app.id).into(),
-        hidden: vec![("version", app.version.etag())],
-        fields: ordered.collect(),
-        submit: "Save",
-        ..PageForm::default()
-    };
+    if Kind::all_of(&app) == [Kind::Machine] {
+        page = page.section(apis(&reading, &app)?);
+    } else {
+        page = page.section(groups(&reading, &app).await?);
+        let grants = grants::sections(visit, &reading, &app).await?;
+        page.sections.extend(grants);
+    }
+    let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
     page = page
-        .section(PageSection::new("Details").form(details))
-        .section(addresses);
+        .section(preview::section(visit, &reading, &app).await?)
+        .section(details);
+    page.sections.extend(addresses);
     Ok(page.section(objects::delete_section(Object::App(app.id), &app)))
+}
+
+/// Creates the page section with the APIs that a machine calls.
+fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
+    let rows = called_apis(reading, machine)?.into_iter().map(|api| {
+        vec![
+            HtmlTableCell::link(display_name(&api), path(&api.id).into()),
+            HtmlTableCell::text(api.text(API_ADDRESS)),
+        ]
+    });
+    Ok(PageSection::new("APIs")
+        .lead("The machine gets the scopes that its groups grant. The page of an API names these groups.")
+        .table(HtmlTable::new(&["API", "Address"], "", rows))
+        .action(PageAction {
+            name: "Change its groups",
+            to: objects::path(machine.kind, machine.id).into(),
+            is_quiet: true,
+        }))
 }
 
 async fn secrets(
@@ -496,9 +323,12 @@ async fn secrets(
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let to = Url::Secrets(app.id).to_string();
-    let lead = "To replace a client secret without an interruption: create another one, put it into the app, and revoke \
-                the old one.";
-    let table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
+    let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
+                revoke the old one.";
+    let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
+    if !is_app(app) || !app.values(CLIENT_KEY).is_empty() {
+        table.empty = "There is none.";
+    }
     let form = PageForm {
         to,
         fields: vec![tokens::own_password()],
@@ -514,10 +344,16 @@ async fn secrets(
 async fn groups(reading: &Reader, app: &DirectoryObject) -> Result<PageSection, ServiceError> {
     let to = Url::GroupsOf(Object::App(app.id)).to_string();
     let groups = reading.groups_that_open(&app.id).await?;
-    let lead = match groups.len() {
-        0 => "Everybody may open this app. Once you add a group, only its members may.",
-        1 => "Only members of this group may open the app. If you remove the group, everybody may.",
-        _ => "Only members of these groups may open the app.",
+    let lead = match (Kind::all_of(app).contains(&Kind::App), groups.len()) {
+        (true, 0) => "Everybody may open this app. Once you add a group, only its members may.",
+        (true, 1) => {
+            "Only members of this group may open the app. If you remove the group, everybody may."
+        }
+        (true, _) => "Only members of these groups may open the app.",
+        (false, 0) => {
+            "No group is required beside the scopes. Once you add one, only its members get tokens."
+        }
+        (false, _) => "Only members of these groups get tokens for the API.",
     };
     let rows = groups.into_iter().map(|group| {
         let remove = ButtonForm {
@@ -574,7 +410,7 @@ pub(super) async fn change_groups(
         }
     };
     drop(reading);
-    change_group(visit, group, action).await?;
+    change_group(visit, group, OPENS_APP, action).await?;
     Ok(Reply::To(path(&app.id).done("saved")))
 }
 
@@ -595,11 +431,8 @@ pub(super) async fn allow_redirect_uri(
     visit: &Visit,
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let row = reading.schema().by_number(REDIRECT_URI);
-    let parsed = row.map(|row| row.syntax.parse(visit.form.get("add")));
-    drop(reading);
-    let Some(Ok(uri)) = parsed else {
+    let parsed = fields::parse(&visit.reading().await?, REDIRECT_URI, visit.form.get("add"));
+    let Ok(uri) = parsed else {
         let text = "This is not a valid redirect URI. Nothing was changed.";
         let page = page(visit, named, None).await?;
         return Ok(Reply::Page(

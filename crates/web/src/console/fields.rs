@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, DEPARTMENT, DirectoryObject,
-    EditAction, LoginRequirement, OPENS_APP, ObjectId, ObjectKind, Schema, SchemaAttribute,
+    EditAction, LoginRequirement, OPENS_APP, OauthSyntax, ObjectId, ObjectKind, Schema,
+    SchemaAttribute,
 };
 use quorid_service::{Reader, ServiceError};
 
@@ -20,7 +21,7 @@ use crate::html::{
 pub(super) const ZONE_FIELD: &str = "zone";
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
-const SECTIONS: [(&str, &[&str]); 6] = [
+const SECTIONS: [(&str, &[&str]); 8] = [
     (
         "Name",
         &[
@@ -46,6 +47,7 @@ const SECTIONS: [(&str, &[&str]); 6] = [
             "expires",
             "role",
             "opens_app",
+            "grants",
             "needs_second_factor",
             "needs_fresh_login",
         ],
@@ -53,6 +55,21 @@ const SECTIONS: [(&str, &[&str]); 6] = [
     (
         "Unix",
         &["posix_number", "gecos", "home", "shell", "ssh_public_key"],
+    ),
+    (
+        "OAuth",
+        &[
+            "api_address",
+            "api_scope",
+            "calls_api",
+            "client_alias",
+            "client_key",
+            "allows_registration",
+        ],
+    ),
+    (
+        "Claims",
+        &["subject", "claim", "staff_claim", "group_filter"],
     ),
     ("Other", &[]),
 ];
@@ -74,11 +91,14 @@ pub(super) fn label(row: &SchemaAttribute) -> String {
     let name = match &*row.name {
         "zone" => "time zone".to_owned(),
         "locale" => "language".to_owned(),
+        "calls_api" => "calls API".to_owned(),
         name => name.replace('_', " "),
     };
     let name = sentence(&name);
     let name = name.trim_end_matches('.');
-    name.replace("Ssh ", "SSH ").replace("Posix ", "POSIX ")
+    name.replace("Ssh ", "SSH ")
+        .replace("Posix ", "POSIX ")
+        .replace("Api ", "API ")
 }
 
 /// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
@@ -232,7 +252,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
 )]
 pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let several = row.values_max > 1;
-    let help = match row.syntax {
+    let help = oauth_help(row).unwrap_or(match row.syntax {
         AttributeSyntax::SshKey => "One key on each line, as in the file id_ed25519.pub.",
         _ if row.number == OPENS_APP => "Client IDs of apps, one on each line.",
         AttributeSyntax::Reference if several => "Login names, one on each line.",
@@ -244,7 +264,7 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         AttributeSyntax::Language => "For example pt-PT.",
         _ if several => "One on each line.",
         _ => "",
-    };
+    });
     let input = match row.syntax {
         AttributeSyntax::Flag => {
             FormInputType::choice(vec![("", "not set"), ("true", "yes"), ("false", "no")])
@@ -253,6 +273,12 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
             ("", "not set: RS256"),
             ("RS256", "RS256"),
             ("ES256", "ES256"),
+        ]),
+        AttributeSyntax::Oauth(OauthSyntax::Subject) => FormInputType::choice(vec![
+            ("", "not set: the account's id"),
+            ("id", "the account's id"),
+            ("mail", "the mail address"),
+            ("login_name", "the login name"),
         ]),
         AttributeSyntax::Text { .. } => FormInputType::Lines,
         _ if several => FormInputType::Lines,
@@ -270,6 +296,55 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         is_required: row.required,
         ..HtmlFormField::new(&name(row), &label(row), "")
     }
+}
+
+/// Help text for the attributes of APIs, machines and claims. `None` for other attributes.
+fn oauth_help(row: &SchemaAttribute) -> Option<&'static str> {
+    Some(match row.usual_name()? {
+        "api_address" => "The audience of the API's tokens, such as https://billing.example.org.",
+        "api_scope" => "As clients request them, such as billing:read. One on each line.",
+        "calls_api" => "Client IDs of the APIs for which it may get tokens, one on each line.",
+        "grants" => {
+            "Scopes of APIs and roles in apps that members get, such as billing:read or grafana:admin. One on each line."
+        }
+        "claim" => "CLAIM=ATTRIBUTE, such as dept=department. One on each line.",
+        "staff_claim" => {
+            "CLAIM=ATTRIBUTE, also for attributes that only staff read, such as number=employee_number. The program \
+             learns these values."
+        }
+        "group_filter" => {
+            "Patterns such as git-*, one on each line. The claim groups has only names that match. Without a pattern, it \
+             has all."
+        }
+        "subject" => {
+            "Only the id never changes. Programs recognize people by this claim, so after a change they see new people."
+        }
+        "client_alias" => {
+            "For a program with a built-in client ID, or the URL of a metadata document. One on each line."
+        }
+        "client_key" => {
+            "For private_key_jwt instead of a client secret: RSA or P-256. Paste blocks that begin with -----BEGIN PUBLIC \
+             KEY-----."
+        }
+        "allows_registration" => {
+            "For an app without a secret, such as an MCP client. The program must use redirect URIs of this app, and each \
+             person is asked."
+        }
+        _ => return None,
+    })
+}
+
+/// Parses a value of a built-in attribute. The error is a sentence.
+pub(super) fn parse(
+    reading: &Reader,
+    attribute: AttributeNumber,
+    text: &str,
+) -> Result<AttributeValue, String> {
+    let row = reading.schema().by_number(attribute);
+    let row = row.ok_or("The feature level of the directory is too low for this.")?;
+    row.syntax
+        .parse(text)
+        .map_err(|why| sentence(&why.to_string()))
 }
 
 /// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form fields.
@@ -316,6 +391,7 @@ pub(super) fn edits(
         }
         let lines: Vec<&str> = match row.values_max {
             1 => vec![sent.as_str()],
+            _ if row.syntax == AttributeSyntax::Oauth(OauthSyntax::PublicKey) => keys(&sent),
             _ => sent.lines().collect(),
         };
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
@@ -340,4 +416,32 @@ pub(super) fn edits(
         true => Ok(edits),
         false => Err(wrong),
     })
+}
+
+/// Splits the text of a field for public keys. A pasted PEM block is one key, and so is each line outside of a block.
+fn keys(text: &str) -> Vec<&str> {
+    let (mut keys, mut start, mut end, mut in_block) = (Vec::new(), 0, 0, false);
+    for line in text.split_inclusive('\n') {
+        end += line.len();
+        in_block = (in_block || line.contains("-----BEGIN")) && !line.contains("-----END");
+        if !in_block || end == text.len() {
+            keys.push(text[start..end].trim());
+            start = end;
+        }
+    }
+    keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pem_block_is_one_key_among_lines() {
+        let block = "-----BEGIN PUBLIC KEY-----\nAA\nBB\n-----END PUBLIC KEY-----";
+        let cut = "-----BEGIN PUBLIC KEY-----\nAA";
+        for expected in [vec![block], vec!["AA", block, block, "BB"], vec!["AA", cut]] {
+            assert_eq!(keys(&expected.join("\n")), expected);
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection,
-    Revision, Role, has_second_factor, is_app,
+    Revision, Role, has_second_factor, is_oauth_client,
 };
 use quorid_service::{
     AllowedObjectActions, ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, Reader,
@@ -111,8 +111,9 @@ pub(super) async fn page(
             page = page.link("Tokens", Url::Tokens(object.id));
         }
     }
-    if is_app(&object) && visit.has(Role::Operator) {
-        page = page.link("App", apps::path(&object.id));
+    if is_oauth_client(&object) && visit.has(Role::Operator) {
+        let kind = apps::Kind::all_of(&object)[0];
+        page = page.link(kind.title(), apps::path(&object.id));
     }
     page.lead = match AccountState::of(&reading, &object) {
         None | Some(AccountState::Active) => None,

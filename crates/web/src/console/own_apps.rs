@@ -1,5 +1,7 @@
 //! Web console page with the apps that the visitor may open, and those that have access to the visitor's data.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use quorid_directory::{ObjectId, Role, TokenSelector};
 use quorid_oidc::OauthScopeSet;
 use quorid_service::{ActiveGrant, ServiceError, SsoApp};
@@ -43,14 +45,21 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     apps.tiles = tiles.collect();
     let lead = "These apps may read data about you, because you have logged in to them. If you end the access of an app, \
                 it asks you to log in again. It can take some minutes until it notices.";
-    let head = &["App", "May read", "Since", "Action"];
-    let rows = connected.iter().map(|(app, grants)| row(app, grants));
-    let table = HtmlTable::new(head, "No app has access to your data.", rows);
+    let head = &["App", "Access", "Since", "Action"];
+    let rows = connected
+        .iter()
+        .map(|(app, grants)| row(visit, app, grants));
+    let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
+    let table = HtmlTable::new(head, "No app has access to your data.", rows.into_iter());
     let connected = PageSection::new("Connected apps").lead(lead).table(table);
     Ok(Reply::Page(page.section(apps).section(connected)))
 }
 
-fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
+fn row(
+    visit: &Visit,
+    app: &SsoApp,
+    grants: &[ActiveGrant],
+) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let name = &app.registration.name;
     let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
@@ -64,15 +73,33 @@ fn row(app: &SsoApp, grants: &[ActiveGrant]) -> Vec<HtmlTableCell> {
     };
     let mut lines = vec![name.clone(), app.address.clone()];
     lines.retain(|line| !line.is_empty());
-    vec![
+    Ok(vec![
         HtmlTableCell {
             to: non_empty(&app.address),
             ..HtmlTableCell::lines(lines)
         },
-        HtmlTableCell::lines(may_read.collect()),
+        HtmlTableCell::lines(may_read.chain(apis(visit, grants)?).collect()),
         HtmlTableCell::text(since.map_or_else(String::new, time)),
         HtmlTableCell::button(Some(end)),
-    ]
+    ])
+}
+
+/// Describes each API that an app may call in the visitor's name, with the scopes of all its grants.
+fn apis(visit: &Visit, grants: &[ActiveGrant]) -> Result<Vec<String>, ServiceError> {
+    let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
+    for access in grants.iter().filter_map(|it| it.token.api.as_ref()) {
+        let allowed = scopes_by_api.entry(access.api).or_default();
+        allowed.extend(access.scopes.iter().cloned());
+    }
+    let mut lines = Vec::new();
+    for (api, allowed) in scopes_by_api {
+        // A deleted API gets no more tokens.
+        let Some(name) = visit.service().sso().api_name(&api)? else {
+            continue;
+        };
+        lines.push(scopes::describe_api(&name, &Vec::from_iter(allowed)));
+    }
+    Ok(lines)
 }
 
 /// Ends the access of an app to the visitor's data.

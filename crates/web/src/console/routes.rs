@@ -3,6 +3,7 @@
 use quorid_frontend::route_table::{HttpHandlersByMethod, HttpRouteTable};
 
 use super::{
+    apps::Kind,
     factors::SecondFactorRoute,
     members::{WebConsoleClusterAction, WebConsoleClusterPage},
 };
@@ -28,8 +29,8 @@ pub(super) enum Route {
     OwnApps,
     EndAppAccess,
     AllApps,
-    NewApp,
-    CreateApp,
+    NewApp(Kind),
+    CreateApp(Kind),
     Search,
     /// Action on the accounts that are selected in a list.
     Selection,
@@ -66,6 +67,9 @@ pub(super) enum ObjectRoute {
     ChangeClientSecrets,
     ChangeAppGroups,
     AllowRedirectUri,
+    /// Changes the groups that grant a scope or a role.
+    ChangeGrants,
+    PreviewClaims,
 }
 
 /// Routes of the web console. Browsers read pages by `GET`, and send forms by `POST`.
@@ -125,7 +129,24 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ("apps/all", &[("GET", Route::AllApps)]),
     (
         "apps/new",
-        &[("GET", Route::NewApp), ("POST", Route::CreateApp)],
+        &[
+            ("GET", Route::NewApp(Kind::App)),
+            ("POST", Route::CreateApp(Kind::App)),
+        ],
+    ),
+    (
+        "apps/new-api",
+        &[
+            ("GET", Route::NewApp(Kind::Api)),
+            ("POST", Route::CreateApp(Kind::Api)),
+        ],
+    ),
+    (
+        "apps/new-machine",
+        &[
+            ("GET", Route::NewApp(Kind::Machine)),
+            ("POST", Route::CreateApp(Kind::Machine)),
+        ],
     ),
     ("apps/{id}", OBJECT),
     (
@@ -139,6 +160,14 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     (
         "apps/{id}/redirect-uris",
         &[("POST", Route::Object(ObjectRoute::AllowRedirectUri))],
+    ),
+    (
+        "apps/{id}/grants",
+        &[("POST", Route::Object(ObjectRoute::ChangeGrants))],
+    ),
+    (
+        "apps/{id}/preview",
+        &[("POST", Route::Object(ObjectRoute::PreviewClaims))],
     ),
     ("apps/{id}/delete", DELETE),
     ("accounts", &[("GET", Route::Search)]),

@@ -215,6 +215,7 @@ def run_tests(chromium, cluster, pictures):
     for scripts in [False, True]:
         check_apps(chromium, cluster, issuer, scripts)
     check_app_layout(chromium, cluster, issuer, pictures)
+    check_apis(chromium, cluster, issuer, pictures)
     check_security(chromium, cluster)
     check_failover(chromium, cluster)
     check_server_removal(chromium, cluster)
@@ -566,7 +567,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.shows("You are logged out")
     ben.open()
     ben.shows("Log in")
-    ana.page.get_by_label("State").select_option("disabled: nobody can log in")
+    ana.page.get_by_label("State").select_option("disabled: no logins and no tokens")
     ana.press("Save")
     open_app(ben, app, "no app has the client id")
     ana.press("Delete")
@@ -639,6 +640,44 @@ def check_app_layout(chromium, cluster, issuer, pictures):
             browser.context.close()
     cluster.run("delete", app.client_id)
     report(f"{seen} pages about apps have no violation that axe finds, and fit their screen")
+
+
+def check_apis(chromium, cluster, issuer, pictures):
+    """Adds an API and a machine without scripts, previews the machine's token, and checks each of these pages."""
+    from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
+
+    ana = Browser(chromium, issuer, java_script_enabled=False).log_in(path="/apps/all")
+    api = {"Client ID": "billing", "Address": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
+    machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
+    paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
+    for kind, fields in [("API", api), ("machine", machine)]:
+        ana.follow(f"New {kind}")
+        for label, text in {**fields, "Your own password": PASSWORD}.items():
+            ana.page.get_by_label(label, exact=True).fill(text)
+        ana.press(f"Create {kind}")
+        ana.shows("shown only once")
+        ana.follow("I have copied it")
+        paths.append(urllib.parse.urlsplit(ana.page.url).path)
+        ana.follow("All apps")
+    ana.follow("billing")
+    ana.page.get_by_label("Scope", exact=True).select_option("write")
+    ana.page.get_by_label("For the group").fill("writers")
+    ana.press("Grant scope")
+    ana.press("Preview")
+    ana.shows('"read write"')
+
+    for scheme, width in [("light", 1280), ("dark", 360)]:
+        viewport = {"width": width, "height": 800}
+        ana = Browser(chromium, issuer, color_scheme=scheme, viewport=viewport).log_in()
+        for name, path in zip(["apis-all", "api-new", "machine-new", "api", "machine"], paths):
+            ana.page.goto(issuer + path)
+            check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
+        ana.press("Preview")
+        check_page(ana, Axe(), f"preview-{scheme}-{width}", pictures)
+        ana.context.close()
+    for name in ["reports", "billing"]:
+        cluster.run("delete", name)
+    report("operators add an API and a machine, grant a scope and preview a token")
 
 
 def check_layout(chromium, cluster, pictures):

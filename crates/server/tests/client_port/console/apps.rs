@@ -18,9 +18,15 @@ const GITEA: &str = "a-app_name=Gitea&a-login_name=gitea&a-redirect_uri=https://
 
 /// Starts a server with single sign-on, at which the operator ana is logged in. Returns her session cookie and the CSRF
 /// token of her forms.
-async fn start() -> (TestServer, String, String) {
+pub(super) async fn start() -> (TestServer, String, String) {
     let server = TestServer::start(AccessMode::Closed).await;
-    create_ana(&server).await;
+    let (cookie, seal) = set_up(&server).await;
+    (server, cookie, seal)
+}
+
+/// Like [`start`], for a server that already leads.
+pub(super) async fn set_up(server: &TestServer) -> (String, String) {
+    create_ana(server).await;
     let operator = server.connect_as_operator().await;
     let mut groups = GroupsClient::new(operator.clone());
     for (name, role) in [("operators", Some("operator")), ("writers", None)] {
@@ -41,14 +47,14 @@ async fn start() -> (TestServer, String, String) {
         .change_sso(issuer)
         .await
         .expect("set up");
-    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let cookie = log_in(server, "sesame").await.expect("logged in");
     let page = server.get_with("/console", &[&cookie]).await;
     let seal = hidden(&page, "seal").to_owned();
-    (server, cookie, seal)
+    (cookie, seal)
 }
 
 /// Returns the value that the copy button with this name copies on a web console page.
-fn copied<'a>(page: &'a str, name: &str) -> &'a str {
+pub(super) fn copied<'a>(page: &'a str, name: &str) -> &'a str {
     let sign = format!("data-copy=\"{name}\">");
     let (_, rest) = page
         .split_once(&sign)

@@ -1,0 +1,192 @@
+//! The scopes of an API and the roles of an app, with the groups that grant them.
+
+use http::StatusCode;
+use quorid_directory::{
+    API_SCOPE, DirectoryObject, EditAction, GRANTS, ObjectId, ObjectSelector, grant_value,
+};
+use quorid_service::{Reader, ServiceError};
+
+use super::{Kind, change_group, find, page, path};
+use crate::{
+    console::{Reply, fields, memberships, objects, visit::Visit},
+    html::page::{
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
+        SuggestionKind,
+    },
+    url::Url,
+};
+
+/// One value of a group's attribute `grants`.
+struct Grant<'a> {
+    value: String,
+    group: &'a DirectoryObject,
+}
+
+/// Creates the section "Scopes" for an API, and "Roles" for an app.
+pub(super) async fn sections(
+    visit: &Visit,
+    reading: &Reader,
+    app: &DirectoryObject,
+) -> Result<Vec<PageSection>, ServiceError> {
+    let groups = reading.groups_that_grant(app.login_name()).await?;
+    let prefix = format!("{}:", app.login_name());
+    let mut grants = Vec::new();
+    for group in &groups {
+        let values = group.values(GRANTS).iter().map(ToString::to_string);
+        let values = values.filter(|value| value.starts_with(&prefix));
+        grants.extend(values.map(|value| Grant { value, group }));
+    }
+    grants.sort_by(|a, b| (&a.value, a.group.name()).cmp(&(&b.value, b.group.name())));
+
+    let scopes = app.values(API_SCOPE).iter().map(ToString::to_string);
+    let scopes: Vec<_> = scopes.collect();
+    let values = scopes.iter().map(|it| grant_value(app.login_name(), it));
+    let values: Vec<_> = values.collect();
+    let mut scope_rows = Vec::new();
+    for (scope, value) in scopes.iter().zip(&values) {
+        let granting = grants.iter().filter(|grant| grant.value == *value);
+        let mut rows: Vec<_> = granting.map(|grant| row(app, scope, grant)).collect();
+        if rows.is_empty() {
+            let cells = [scope.as_str(), "none", ""].map(HtmlTableCell::text);
+            rows.push(cells.into());
+        }
+        scope_rows.extend(rows);
+    }
+    let others = grants.iter().filter(|it| !values.contains(&it.value));
+
+    let (kinds, mut sections) = (Kind::all_of(app), Vec::new());
+    if kinds.contains(&Kind::App) {
+        let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
+        sections.push(roles(visit, app, rows));
+    } else {
+        // These would become effective if the API got a scope of their name.
+        let name = |grant: &Grant<'_>| format!("{} (no scope of this API)", grant.value);
+        scope_rows.extend(others.map(|grant| row(app, &name(grant), grant)));
+    }
+    if kinds.contains(&Kind::Api) {
+        sections.push(self::scopes(visit, app, &scopes, scope_rows));
+    }
+    Ok(sections)
+}
+
+fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCell> {
+    let Grant { value, group } = grant;
+    let remove = ButtonForm {
+        name: "Remove",
+        about: format!("{name} from {}", group.name()),
+        to: Url::Grants(app.id).into(),
+        hidden: vec![("remove", group.id.to_string()), ("grant", value.clone())],
+    };
+    vec![
+        HtmlTableCell::text(name),
+        HtmlTableCell::link(group.name(), objects::path(group.kind, group.id).into()),
+        HtmlTableCell::button(Some(remove)),
+    ]
+}
+
+fn scopes(
+    visit: &Visit,
+    api: &DirectoryObject,
+    scopes: &[String],
+    rows: Vec<Vec<HtmlTableCell>>,
+) -> PageSection {
+    let table = HtmlTable::new(&["Scope", "Group", "Action"], "", rows.into_iter());
+    let section = PageSection::new("Scopes").table(table);
+    if scopes.is_empty() {
+        return section.lead(
+            "This API has no scopes, so its tokens need no grant. Add scopes under Details.",
+        );
+    }
+    let scope = HtmlFormField {
+        input: FormInputType::choice(scopes.iter().map(|it| (it.as_str(), it.as_str()))),
+        ..HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
+    };
+    section
+        .lead("People and machines get the scopes that their groups grant. Without any, they get no token.")
+        .form(form(visit, api, scope, "Grant scope"))
+}
+
+fn roles(
+    visit: &Visit,
+    app: &DirectoryObject,
+    rows: impl Iterator<Item = Vec<HtmlTableCell>>,
+) -> PageSection {
+    let role = HtmlFormField {
+        help: Some("As the app expects it, such as admin.".to_owned()),
+        is_required: true,
+        ..HtmlFormField::new("role", "Role", visit.form.get("role"))
+    };
+    PageSection::new("Roles")
+        .lead("The claim roles tells the app which roles a person's groups grant.")
+        .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))
+        .form(form(visit, app, role, "Grant role"))
+}
+
+fn form(
+    visit: &Visit,
+    app: &DirectoryObject,
+    granted: HtmlFormField,
+    submit: &'static str,
+) -> PageForm {
+    // The names differ, because they are also ids and one page can have both forms.
+    let name = format!("{}-group", granted.name);
+    let group = HtmlFormField {
+        is_required: true,
+        suggestions: Some(SuggestionKind::Groups),
+        ..HtmlFormField::new(&name, "For the group", visit.form.get(&name))
+    };
+    PageForm {
+        to: Url::Grants(app.id).into(),
+        fields: vec![granted, group],
+        submit,
+        ..PageForm::default()
+    }
+}
+
+/// Lets a group grant a scope or a role, or removes such a grant.
+pub(in crate::console) async fn change(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
+    let reading = visit.reading().await?;
+    let app = find(&reading, named)?;
+    let requested = requested(visit, &reading, &app)?;
+    drop(reading);
+    match requested {
+        Ok((group, action)) => {
+            change_group(visit, group, GRANTS, action).await?;
+            Ok(Reply::To(path(&app.id).done("saved")))
+        }
+        Err((status, why)) => {
+            let page = page(visit, named, None).await?;
+            let text = format!("{why} Nothing was changed.");
+            Ok(Reply::Page(page.error(status, text)))
+        }
+    }
+}
+
+/// A group and the edit of its grants, or the status and text of an error.
+type Requested = Result<(ObjectId, EditAction), (StatusCode, String)>;
+
+fn requested(
+    visit: &Visit,
+    reading: &Reader,
+    app: &DirectoryObject,
+) -> Result<Requested, ServiceError> {
+    let form = &visit.form;
+    let parse = |text: &str| match fields::parse(reading, GRANTS, text) {
+        Ok(value) => Ok(vec![value]),
+        Err(why) => Err((StatusCode::UNPROCESSABLE_ENTITY, why)),
+    };
+    if let Ok(group) = form.get("remove").parse::<ObjectId>() {
+        return Ok(parse(form.get("grant")).map(|it| (group, EditAction::Remove(it))));
+    }
+    let field = form.find("scope").map_or("role", |_| "scope");
+    let name = form.get(&format!("{field}-group")).trim();
+    let Some(group) = memberships::find_group(reading, name)? else {
+        let text = format!("There is no group \"{name}\".");
+        return Ok(Err((StatusCode::NOT_FOUND, text)));
+    };
+    let grant = grant_value(app.login_name(), form.get(field).trim());
+    Ok(parse(&grant).map(|it| (group.id, EditAction::Add(it))))
+}

@@ -1,0 +1,308 @@
+//! Forms that create an app, an API or a machine.
+
+use http::StatusCode;
+use quorid_directory::{
+    API_ADDRESS, API_SCOPE, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API, CLIENT_KEY,
+    DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind, ObjectSelector,
+    PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, grant_value,
+};
+use quorid_oidc::JwtSigningAlgorithm;
+use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability};
+
+use super::{Kind, change_group, details, how_to_set_up, page, path, reference, with_secret};
+use crate::{
+    console::{
+        Reply,
+        fields::{self, FormFieldErrors},
+        memberships, tokens,
+        visit::Visit,
+    },
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind},
+        problem,
+    },
+    url::Url,
+};
+
+/// What differs between the forms of the three kinds.
+struct Form {
+    title: &'static str,
+    lead: &'static str,
+    submit: &'static str,
+    url: Url<'static>,
+    attributes: &'static [&'static str],
+    /// Attribute that makes a service account one of this kind, and the error if it is missing.
+    required: (AttributeNumber, &'static str),
+    /// Name, label and help text of the field that names groups.
+    groups: [&'static str; 3],
+}
+
+const APP: Form = Form {
+    title: "New app",
+    lead: "",
+    submit: "Create app",
+    url: Url::NewApp,
+    attributes: &[
+        "app_name",
+        "login_name",
+        "app_address",
+        "redirect_uri",
+        "public_client",
+        "asks_consent",
+    ],
+    required: (
+        REDIRECT_URI,
+        "An app needs at least one address to which a login returns.",
+    ),
+    groups: [
+        "groups",
+        "Groups that may open it",
+        "Names of groups, one on each line. Without a group, everybody may open it.",
+    ],
+};
+
+const API: Form = Form {
+    title: "New API",
+    lead: "An API accepts access tokens that apps and machines get for it.",
+    submit: "Create API",
+    url: Url::NewApi,
+    attributes: &["app_name", "login_name", "api_address"],
+    required: (API_ADDRESS, "An API needs an address."),
+    groups: [
+        "scopes",
+        "Scopes",
+        "One on each line, with the group that grants it, such as billing:read=staff. The group can be added later. \
+         Without scopes, tokens need no grant.",
+    ],
+};
+
+const MACHINE: Form = Form {
+    title: "New machine",
+    lead: "A machine is a program that calls APIs in its own name, without a person.",
+    submit: "Create machine",
+    url: Url::NewMachine,
+    attributes: &["app_name", "login_name", "calls_api", "client_key"],
+    required: (CALLS_API, "A machine needs at least one API to call."),
+    groups: [
+        "groups",
+        "Groups",
+        "Names of groups, one on each line. The machine joins them, and gets the scopes that they grant.",
+    ],
+};
+
+impl Form {
+    fn of(kind: Kind) -> &'static Self {
+        match kind {
+            Kind::App => &APP,
+            Kind::Api => &API,
+            Kind::Machine => &MACHINE,
+        }
+    }
+}
+
+/// The writes that a valid form asks for.
+struct Draft {
+    edits: Vec<AttributeEdit>,
+    groups: Vec<(ObjectId, Relation)>,
+}
+
+/// What a group has to do with the new service account.
+enum Relation {
+    Opens,
+    Grants { scope: String },
+    Contains,
+}
+
+/// Reason why a form created nothing.
+enum Refusal {
+    Fields(FormFieldErrors),
+    Other(StatusCode, String),
+    Service(ServiceError),
+}
+
+impl From<ServiceError> for Refusal {
+    fn from(error: ServiceError) -> Self {
+        Self::Service(error)
+    }
+}
+
+/// Shows the empty form.
+pub(in crate::console) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+    let page = match visit.service().sso().availability()? {
+        SsoAvailability::Off => Page::new(Form::of(kind).title).section(how_to_set_up()),
+        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
+            form_page(visit, kind, &FormFieldErrors::new()).await?
+        }
+    };
+    Ok(Reply::Page(page))
+}
+
+async fn form_page(
+    visit: &Visit,
+    kind: Kind,
+    wrong: &FormFieldErrors,
+) -> Result<Page, ServiceError> {
+    let (reading, form) = (visit.reading().await?, Form::of(kind));
+    let given = |attribute: &&str| {
+        let row = reading.schema().by_usual_name(attribute)?;
+        let mut input = fields::field(row);
+        input.value = visit.form.get(&input.name).to_owned();
+        input.error = wrong.get(&row.number).cloned();
+        input.is_required |= row.number == form.required.0;
+        Some(details::worded(attribute, input))
+    };
+    let mut all: Vec<_> = form.attributes.iter().filter_map(given).collect();
+    let [name, label, help] = form.groups;
+    all.push(HtmlFormField {
+        help: Some(help.to_owned()),
+        input: FormInputType::Lines,
+        suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
+        ..HtmlFormField::new(name, label, visit.form.get(name))
+    });
+    all.push(tokens::own_password());
+    let section = PageSection::default().form(PageForm {
+        to: form.url.into(),
+        fields: all,
+        submit: form.submit,
+        ..PageForm::default()
+    });
+    Ok(Page::new(form.title)
+        .lead(form.lead)
+        .link("All apps", Url::AllApps)
+        .section(section))
+}
+
+/// Creates an app, an API or a machine, and shows its settings and, only this once, its client secret.
+pub(in crate::console) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+    let (wrong, status, text) = match write(visit, kind).await {
+        Ok(reply) => return Ok(reply),
+        Err(Refusal::Fields(wrong)) => {
+            let text = "Nothing was created: see the fields that are marked.";
+            (wrong, StatusCode::UNPROCESSABLE_ENTITY, text.to_owned())
+        }
+        Err(Refusal::Other(status, text)) => (FormFieldErrors::new(), status, text),
+        Err(Refusal::Service(error)) if problem::is_session_ended(&error) => return Err(error),
+        Err(Refusal::Service(error)) => {
+            let (status, text) = (problem::status(&error), problem::text(&error));
+            (FormFieldErrors::new(), status, text)
+        }
+    };
+    let page = form_page(visit, kind, &wrong).await?;
+    Ok(Reply::Page(page.error(status, text)))
+}
+
+/// Makes several writes, in the same order as `quorid app add`. The redirect URIs are set last, so nobody can log in to
+/// an app before its allowed groups are set.
+async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
+    let Draft { edits, groups } = draft(visit, &visit.reading().await?, kind)?;
+    let (addresses, edits): (Vec<_>, Vec<_>) = edits
+        .into_iter()
+        .partition(|edit| edit.attribute == REDIRECT_URI);
+    let new = CreateRequest::new(ObjectKind::Service, edits);
+    let created = visit.service().create(&visit.by_password()?, new).await?;
+    let app = created.value.object;
+    let named = ObjectSelector::AccountId(app.id);
+    let needs_secret = app.text(PUBLIC_CLIENT) != "true" && app.values(CLIENT_KEY).is_empty();
+    match finish(visit, &app, groups, addresses).await {
+        Err(error) => {
+            let text = format!(
+                "The service account was created, but the {} is not finished: {} Add below what is missing.",
+                kind.name(),
+                problem::text(&error)
+            );
+            let page = page(visit, &named, None).await?;
+            Ok(Reply::Page(page.error(problem::status(&error), text)))
+        }
+        Ok(()) if needs_secret => Ok(with_secret(visit, &named).await?),
+        Ok(()) => Ok(Reply::To(path(&app.id).done("created"))),
+    }
+}
+
+async fn finish(
+    visit: &Visit,
+    app: &DirectoryObject,
+    groups: Vec<(ObjectId, Relation)>,
+    addresses: Vec<AttributeEdit>,
+) -> Result<(), ServiceError> {
+    let named = ObjectSelector::AccountId(app.id);
+    for (group, relation) in groups {
+        let (attribute, value) = match relation {
+            Relation::Opens => (OPENS_APP, reference(&app.id)),
+            Relation::Grants { scope } => {
+                let grant = grant_value(app.login_name(), &scope);
+                (GRANTS, AttributeValue::Text(grant))
+            }
+            Relation::Contains => {
+                let group = ObjectSelector::GroupId(group);
+                let join = ChangeRequest::adding_member(group, named.clone());
+                visit.service().modify(&visit.caller, join).await?;
+                continue;
+            }
+        };
+        change_group(visit, group, attribute, EditAction::Add(vec![value])).await?;
+    }
+    if !addresses.is_empty() {
+        let change = ChangeRequest::new(named, addresses);
+        visit.service().modify(&visit.caller, change).await?;
+    }
+    Ok(())
+}
+
+/// Checks the whole form before the first write.
+fn draft(visit: &Visit, reading: &Reader, kind: Kind) -> Result<Draft, Refusal> {
+    let form = Form::of(kind);
+    let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
+    let mut edits = edits.map_err(Refusal::Fields)?;
+    let (required, if_missing) = form.required;
+    if edits.iter().all(|edit| edit.attribute != required) {
+        let wrong = FormFieldErrors::from([(required, if_missing.to_owned())]);
+        return Err(Refusal::Fields(wrong));
+    }
+    let (mut groups, mut scopes) = (Vec::new(), Vec::new());
+    let lines = visit.form.get(form.groups[0]).lines().map(str::trim);
+    for line in lines.filter(|line| !line.is_empty()) {
+        match kind {
+            Kind::App => groups.push((group_id(reading, line)?, Relation::Opens)),
+            Kind::Machine => groups.push((group_id(reading, line)?, Relation::Contains)),
+            Kind::Api => {
+                let (scope, group) = line.split_once('=').unwrap_or((line, ""));
+                let scope = parse_scope(reading, scope.trim())?;
+                if !group.is_empty() {
+                    let scope = scope.to_string();
+                    groups.push((group_id(reading, group)?, Relation::Grants { scope }));
+                }
+                // Several groups may grant one scope.
+                if !scopes.contains(&scope) {
+                    scopes.push(scope);
+                }
+            }
+        }
+    }
+    let mut set = |attribute, values| {
+        let action = EditAction::Replace(values);
+        edits.push(AttributeEdit { attribute, action });
+    };
+    if !scopes.is_empty() {
+        set(API_SCOPE, scopes);
+    }
+    if kind == Kind::Api {
+        let algorithm = JwtSigningAlgorithm::Es256.as_str().to_owned();
+        set(SIGNING_ALGORITHM, vec![AttributeValue::Text(algorithm)]);
+    }
+    Ok(Draft { edits, groups })
+}
+
+fn parse_scope(reading: &Reader, text: &str) -> Result<AttributeValue, Refusal> {
+    fields::parse(reading, API_SCOPE, text).map_err(|why| {
+        let text = format!("The scope \"{text}\" is not valid. {why} Nothing was created.");
+        Refusal::Other(StatusCode::UNPROCESSABLE_ENTITY, text)
+    })
+}
+
+fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, Refusal> {
+    let group = memberships::find_group(reading, name)?;
+    group.map(|group| group.id).ok_or_else(|| {
+        let text = format!("There is no group \"{name}\". Nothing was created.");
+        Refusal::Other(StatusCode::NOT_FOUND, text)
+    })
+}

@@ -1,0 +1,170 @@
+//! Preview of the claims that a person or a machine would get.
+
+use http::StatusCode;
+use quorid_directory::{
+    API_ADDRESS, DirectoryObject, LoginName, ObjectId, ObjectSelector, is_api, is_app,
+};
+use quorid_service::{Preview, PreviewRequest, Reader, ServiceError};
+use serde_json::{Map, Value};
+
+use super::{Kind, called_apis, clients, display_name, find, path};
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+        SuggestionKind,
+    },
+    url::Url,
+};
+
+/// Creates the form that asks for a preview.
+pub(super) async fn section(
+    visit: &Visit,
+    reading: &Reader,
+    app: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let section = PageSection::new("Preview");
+    let field = |name, label| HtmlFormField::new(name, label, visit.form.get(name));
+    let mut fields = Vec::new();
+    if is_api(app) && !is_app(app) {
+        let callers = callers(reading, &app.id).await?;
+        if callers.is_empty() {
+            return Ok(section.lead("No app or machine calls this API yet."));
+        }
+        fields.push(HtmlFormField {
+            input: FormInputType::Choice(callers),
+            ..field("client", "App or machine")
+        });
+    }
+    if Kind::all_of(app) != [Kind::Machine] {
+        let help = match is_app(app) {
+            true => "A login name.",
+            false => "A login name. Leave it empty for the token of a machine.",
+        };
+        fields.push(HtmlFormField {
+            help: Some(help.to_owned()),
+            is_required: is_app(app),
+            suggestions: Some(SuggestionKind::Accounts),
+            ..field("person", "Person")
+        });
+    }
+    let apis = called_apis(reading, app)?;
+    if !apis.is_empty() && (is_app(app) || !is_api(app)) {
+        let apis = apis.iter();
+        let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
+        fields.push(HtmlFormField {
+            input: FormInputType::choice(
+                [("", "not named in the request")].into_iter().chain(apis),
+            ),
+            ..field("resource", "API")
+        });
+    }
+    fields.push(HtmlFormField {
+        help: Some("Optional. As in the program's request, separated by spaces.".to_owned()),
+        ..field("requested", "Requested scopes")
+    });
+    let form = PageForm {
+        to: Url::Preview(app.id).into(),
+        fields,
+        submit: "Preview",
+        ..PageForm::default()
+    };
+    let lead =
+        "Shows the claims in the tokens, or why there would be no tokens. No token is issued.";
+    Ok(section.lead(lead).form(form))
+}
+
+/// Returns the id and name of each service that may get tokens for an API.
+async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String)>, ServiceError> {
+    let mut callers = Vec::new();
+    for (_, client) in clients(reading).await? {
+        if quorid_directory::called_apis(&client).any(|it| it == *api) {
+            callers.push((client.id.to_string(), display_name(&client).to_owned()));
+        }
+    }
+    Ok(callers)
+}
+
+/// Answers the form with the preview, and the form again.
+pub(in crate::console) async fn show(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
+    let reading = visit.reading().await?;
+    let app = find(&reading, named)?;
+    let form = section(visit, &reading, &app).await?;
+    let request = request(visit, &reading, &app)?;
+    drop(reading);
+    let name = display_name(&app);
+    let page = Page::new(format!("Claims for {name}")).link(name, path(&app.id));
+    let page = match request {
+        Some(request) => {
+            let preview = visit.service().sso().preview(&visit.caller, request);
+            with_result(page, preview.await?.value)
+        }
+        None => {
+            let text = format!("There is no account \"{}\".", visit.form.get("person"));
+            page.error(StatusCode::NOT_FOUND, text)
+        }
+    };
+    Ok(Reply::Page(page.section(form)))
+}
+
+/// Parses the form. `None` if it names a person who does not exist.
+fn request(
+    visit: &Visit,
+    reading: &Reader,
+    app: &DirectoryObject,
+) -> Result<Option<PreviewRequest>, ServiceError> {
+    let form = &visit.form;
+    let (client, resource) = match form.get("client").parse::<ObjectId>() {
+        Ok(client) => (client, app.text(API_ADDRESS)),
+        Err(_) => (app.id, form.get("resource")),
+    };
+    let account = match form.get("person").trim() {
+        "" => Some(client),
+        typed => match LoginName::parse(typed) {
+            Ok(name) => reading
+                .find(&ObjectSelector::LoginName(name))?
+                .map(|it| it.id),
+            Err(_) => None,
+        },
+    };
+    Ok(account.map(|account| PreviewRequest {
+        app: ObjectSelector::AccountId(client),
+        account: ObjectSelector::AccountId(account),
+        scope: form.get("requested").trim().to_owned(),
+        resource: resource.to_owned(),
+    }))
+}
+
+fn with_result(mut page: Page, preview: Preview) -> Page {
+    if let Some(refusal) = preview.refusal {
+        page = page.section(PageSection::new("No tokens").lead(refusal));
+    }
+    if !preview.requirements.is_empty() {
+        page = page.section(PageSection {
+            items: preview.requirements,
+            ..PageSection::new("Requirements")
+        });
+    }
+    for (title, claims) in [
+        ("ID token", preview.id_token),
+        ("Access token", preview.access_token),
+    ] {
+        let section = claims.map(|claims| PageSection::new(title).table(table(&claims)));
+        page.sections.extend(section);
+    }
+    page
+}
+
+/// Values are shown as JSON, because programs tell a string from a number or a list.
+fn table(claims: &Map<String, Value>) -> HtmlTable {
+    let rows = claims.iter().map(|(name, value)| {
+        vec![
+            HtmlTableCell::text(name),
+            HtmlTableCell::text(value.to_string()),
+        ]
+    });
+    HtmlTable::new(&["Claim", "Value"], "", rows)
+}
