@@ -1,20 +1,34 @@
-//! Fuzz target `sso_requests`: everything that browsers and apps send for single sign-on.
+//! Fuzz target `sso_requests`: everything that browsers, apps and machines send for single sign-on.
+
+use std::sync::LazyLock;
+
+use base64::{
+    Engine as _,
+    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
+};
+use serde_json::{Map, Value, json};
 
 use crate::{
-    AuthorizationCode, AuthorizationResponse, ClusterSecret, DeviceAuthorizationRequest,
-    DeviceLoginUserCode, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey,
-    OauthAuthorizationError, OauthAuthorizationRequest, OauthRedirectTarget, OauthTokenRequest,
-    OidcAppRegistration, OidcIssuerUrl, OidcLogoutRequest, PendingAuthorization, SignatureNonces,
-    TokenSubmission, bearer_token, closest_redirect_uri, first_difference, redirect_uri_matches,
-    verify,
+    ACCESS_TOKEN_TYPE, ApiRequest, AuthorizationCode, AuthorizationResponse, ClusterSecret,
+    DeviceAuthorizationRequest, DeviceLoginUserCode, JwtSigningAlgorithm, JwtSigningKey,
+    JwtVerificationKey, OauthAccessTokenClaims, OauthAuthorizationError, OauthAuthorizationRequest,
+    OauthGrantToRedeem, OauthRedirectTarget, OauthTokenRequest, OidcAppRegistration, OidcIssuerUrl,
+    OidcLogoutRequest, PendingAuthorization, RegistrationRequest, SignatureNonces, TokenSubmission,
+    assertion::JWT_BEARER, bearer_token, closest_redirect_uri, first_difference, generate_key,
+    redirect_uri_matches, token::TOKEN_EXCHANGE_GRANT, verify,
 };
 
 const NOW_MS: u64 = 1_800_000_000_000;
+const ISSUER: &str = "https://id.example.org";
 const REDIRECT_URIS: [&str; 3] = [
     "https://a.example/cb?x=1",
     "http://localhost:8000/cb",
     "app.immich:///oauth-callback",
 ];
+
+/// Key that signs fuzzed JWTs, so that the checks behind the signature are reached.
+static KEY: LazyLock<JwtSigningKey> = LazyLock::new(|| signing_key(1));
+static OTHER_KEY: LazyLock<JwtSigningKey> = LazyLock::new(|| signing_key(2));
 
 /// Runs one fuzz input. Its first byte selects the decoder. The other bytes are one text, or two
 /// texts with a line feed between them.
@@ -24,14 +38,12 @@ pub fn check(data: &[u8]) {
     };
     let text = String::from_utf8_lossy(bytes);
     let (first, second) = text.split_once('\n').unwrap_or((&text, ""));
-    match kind % 8 {
+    match kind % 12 {
         0 => check_authorization(bytes),
         1 => {
             let form = || form_urlencoded::parse(second.as_bytes());
             let header = Some(first).filter(|header| !header.is_empty());
-            if let Ok(request) = OauthTokenRequest::parse(header, form()) {
-                assert!(!request.client.client_id.is_empty());
-            }
+            check_token_request(header, second.as_bytes());
             let _ = TokenSubmission::parse(header, form());
             let _ = DeviceAuthorizationRequest::parse(header, form());
             let _ = bearer_token(header, form());
@@ -57,7 +69,7 @@ pub fn check(data: &[u8]) {
             assert!(!first_difference(first, second).is_empty());
             assert!(closest_redirect_uri(&[first.to_owned()], second).is_some());
         }
-        _ => {
+        7 => {
             if let Some(key) = JwtVerificationKey::from_bytes(bytes) {
                 assert_eq!(key.to_bytes(), bytes);
             }
@@ -65,7 +77,30 @@ pub fn check(data: &[u8]) {
                 let _ = JwtSigningKey::from_pkcs8(algorithm, bytes, SignatureNonces::Random);
             }
         }
+        8 => check_assertion(first, second),
+        9 => check_access_token(&text),
+        10 => check_registration(bytes),
+        _ => check_client_key(bytes),
     }
+}
+
+fn issuer() -> OidcIssuerUrl {
+    OidcIssuerUrl::parse(ISSUER).expect("a valid issuer")
+}
+
+fn signing_key(byte: u8) -> JwtSigningKey {
+    let algorithm = JwtSigningAlgorithm::Es256;
+    let private = generate_key(algorithm, &mut |bytes| bytes.fill(byte));
+    JwtSigningKey::from_pkcs8(algorithm, &private, SignatureNonces::Random).expect("a valid key")
+}
+
+/// Returns a JWT with a valid signature of [`KEY`]. Header and claims need not be JSON.
+fn sign(header: &str, claims: &str) -> String {
+    let signed = [header, claims]
+        .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it))
+        .join(".");
+    let signature = BASE64_URL_SAFE_NO_PAD.encode(KEY.signature(signed.as_bytes()));
+    format!("{signed}.{signature}")
 }
 
 fn app() -> OidcAppRegistration {
@@ -83,8 +118,7 @@ fn app() -> OidcAppRegistration {
 fn check_target(target: &OauthRedirectTarget) {
     let is_registered = |uri: &&str| redirect_uri_matches(uri, &target.redirect_uri);
     assert!(REDIRECT_URIS.iter().any(is_registered), "{target:?}");
-    let issuer = OidcIssuerUrl::parse("https://id.example.org").expect("a valid issuer");
-    match target.success(&issuer, "code") {
+    match target.success(&issuer(), "code") {
         AuthorizationResponse::Redirect { location } => check_location(&location),
         AuthorizationResponse::FormPost { action, .. } => {
             assert_eq!(action, target.redirect_uri)
@@ -103,6 +137,7 @@ fn check_authorization(bytes: &[u8]) {
     let Ok(request) = OauthAuthorizationRequest::parse(form_urlencoded::parse(bytes)) else {
         return;
     };
+    check_api(&request.api(), bytes);
     match request.check(&app()) {
         Ok(request) => {
             check_target(&request.target);
@@ -121,6 +156,140 @@ fn check_authorization(bytes: &[u8]) {
             let _ = (fault.to_string(), fault.difference());
         }
         Err(OauthAuthorizationError::Redirect { target, .. }) => check_target(&target),
+    }
+}
+
+/// The values of a parameter in a form. An empty one counts as omitted.
+fn values(form: &[u8], name: &str) -> Vec<String> {
+    let pairs =
+        form_urlencoded::parse(form).filter(|(has, value)| has == name && !value.is_empty());
+    pairs.map(|(_, value)| value.into_owned()).collect()
+}
+
+/// Checks that no `resource` or `audience` of a form is dropped, and that no scope is made up.
+fn check_api(api: &ApiRequest, form: &[u8]) {
+    if let Ok(targets) = &api.targets {
+        assert_eq!(
+            *targets,
+            [values(form, "resource"), values(form, "audience")].concat()
+        );
+    }
+    let sent = values(form, "scope").join(" ");
+    for scope in &api.scopes {
+        assert!(!scope.is_empty() && sent.split(' ').any(|it| it == scope));
+    }
+}
+
+fn check_token_request(header: Option<&str>, form: &[u8]) {
+    let Ok(request) = OauthTokenRequest::parse(header, form_urlencoded::parse(form)) else {
+        return;
+    };
+    assert!(!request.client.client_id.is_empty());
+    check_api(&request.api, form);
+    if let Some(assertion) = &request.client.assertion {
+        assert!(header.is_none() && values(form, "client_secret").is_empty());
+        let keys = [OTHER_KEY.public().clone()];
+        assert!(assertion.verify(&issuer(), &keys, NOW_MS).is_err());
+    }
+    if let OauthGrantToRedeem::TokenExchange {
+        subject_token,
+        issued_type,
+    } = &request.grant
+    {
+        assert_eq!(values(form, "subject_token"), [subject_token.expose()]);
+        assert!(values(form, "actor_token").is_empty());
+        assert!(
+            values(form, "requested_token_type")
+                .iter()
+                .all(|it| it == issued_type)
+        );
+    }
+}
+
+fn assertion_form(assertion: &str) -> String {
+    format!(
+        "grant_type=client_credentials&client_assertion_type={JWT_BEARER}&client_assertion={assertion}"
+    )
+}
+
+/// Checks that a signed client assertion is accepted only for this issuer, from its client, and for about an hour.
+fn check_assertion(header: &str, claims: &str) {
+    let form = assertion_form(&sign(header, claims));
+    let Ok(request) = OauthTokenRequest::parse(None, form_urlencoded::parse(form.as_bytes()))
+    else {
+        return;
+    };
+    let assertion = request.client.assertion.expect("the form has an assertion");
+    let keys = [OTHER_KEY.public().clone(), KEY.public().clone()];
+    let Ok(verified) = assertion.verify(&issuer(), &keys, NOW_MS) else {
+        return;
+    };
+    assert_eq!(verified.key_id, KEY.public().id());
+    assert!((NOW_MS..=NOW_MS + 61 * 60_000).contains(&verified.expires_at_ms));
+    let claims: Value = serde_json::from_str(claims).expect("accepted claims are JSON");
+    assert_eq!(claims["iss"], request.client.client_id);
+    assert_eq!(claims["sub"], request.client.client_id);
+    assert!(claims["aud"] == ISSUER || claims["aud"] == json!([ISSUER]));
+    assert!(!verified.id.is_empty() && claims["jti"] == verified.id);
+    // The verifier skips unknown members, also those that a map cannot hold, such as 1e999.
+    if let Ok(header) = serde_json::from_str::<Map<String, Value>>(header) {
+        let header = Value::Object(header);
+        assert_eq!(header["alg"], "ES256");
+        assert!(header["crit"].is_null() && header["typ"] != ACCESS_TOKEN_TYPE);
+    }
+}
+
+fn verify_access_token(claims: &str) -> Option<OauthAccessTokenClaims> {
+    let header = json!({ "alg": "ES256", "kid": KEY.public().id(), "typ": ACCESS_TOKEN_TYPE });
+    let token = sign(&header.to_string(), claims);
+    OauthAccessTokenClaims::verify(&token, &issuer(), &[KEY.public().clone()]).ok()
+}
+
+/// Checks that the claims of an accepted access token are of this issuer, and mean the same when they are signed again.
+fn check_access_token(claims: &str) {
+    let Some(token) = verify_access_token(claims) else {
+        return;
+    };
+    let sent: Value = serde_json::from_str(claims).expect("accepted claims are JSON");
+    let written = Value::Object(token.claims(&issuer()));
+    for name in ["iss", "sub", "aud", "client_id", "rev", "exp"] {
+        assert_eq!(written[name], sent[name], "{name}");
+    }
+    assert_eq!(verify_access_token(&written.to_string()), Some(token));
+}
+
+/// Checks that a registration gets a public app only, and no redirect URI that the app lacks.
+fn check_registration(body: &[u8]) {
+    let Ok(request) = RegistrationRequest::parse(body) else {
+        return;
+    };
+    let public = OidcAppRegistration {
+        client_id: "public".to_owned(),
+        is_public: true,
+        ..app()
+    };
+    let apps = [app(), public];
+    let Ok(chosen) = request.choose(apps.iter()) else {
+        return;
+    };
+    let response = request.response(chosen);
+    assert_eq!(response["client_id"], "public");
+    let uris = response["redirect_uris"].as_array().expect("a list");
+    assert!(!uris.is_empty());
+    for uri in uris {
+        let uri = uri.as_str().expect("a text");
+        assert!(
+            REDIRECT_URIS.iter().any(|it| redirect_uri_matches(it, uri)),
+            "{uri}"
+        );
+    }
+}
+
+/// Checks that an accepted `SubjectPublicKeyInfo` is a well-formed key, which does not verify a made-up signature.
+fn check_client_key(der: &[u8]) {
+    if let Some(key) = JwtVerificationKey::from_spki(&BASE64_STANDARD.encode(der)) {
+        assert!(!key.verifies(b"message", &[7; 64]) && !key.verifies(b"message", &[7; 256]));
+        assert_eq!(JwtVerificationKey::from_bytes(&key.to_bytes()), Some(key));
     }
 }
 
@@ -144,10 +313,18 @@ fn check_secrets(text: &str, bytes: &[u8]) {
 
 /// Valid inputs, from which the fuzzer starts.
 pub fn seeds() -> Vec<Vec<u8>> {
+    let texts = login_seeds().into_iter().chain(api_seeds());
+    let texts = texts.map(|(kind, text)| [&[kind], text.as_bytes()].concat());
+    texts
+        .chain(client_keys().map(|der| [&[11], &der[..]].concat()))
+        .collect()
+}
+
+fn login_seeds() -> Vec<(u8, String)> {
     let challenge = "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
     let request =
         "client_id=a&response_type=code&scope=openid+email&state=s&nonce=n&prompt=login&max_age=5";
-    [
+    vec![
         (0, format!("{request}&redirect_uri=http%3A%2F%2Flocalhost%3A1%2Fcb&response_mode=form_post")),
         (0, format!("{request}&redirect_uri=https%3A%2F%2Fa.example%2Fcb%3Fx%3D1")),
         (
@@ -173,13 +350,106 @@ pub fn seeds() -> Vec<Vec<u8>> {
         (6, "https://a.example:1/cb?x\nhttp://[::1]:5/cb/".to_owned()),
         (7, format!("\u{2}\u{4}{}", "a".repeat(64))),
     ]
-    .map(|(kind, text)| [&[kind], text.as_bytes()].concat())
-    .to_vec()
+}
+
+fn api_seeds() -> Vec<(u8, String)> {
+    let api = "scope=openid+billing:read&resource=https://b.example&audience=b";
+    let urn = "urn:ietf:params:oauth:token-type";
+    let exchange = format!(
+        "grant_type={TOKEN_EXCHANGE_GRANT}&subject_token=t&subject_token_type={urn}:access_token\
+         &requested_token_type={urn}:jwt&actor_token="
+    );
+    let now_s = NOW_MS / 1_000;
+    let plain = json!({ "iss": "a", "sub": "a", "aud": ISSUER, "jti": "j", "exp": now_s + 60 });
+    let full = json!({
+        "iss": "a", "sub": "a", "aud": [ISSUER], "jti": "j", "iat": now_s, "nbf": 1.5, "exp": now_s + 3_600,
+    });
+    let header = r#"{"alg":"ES256"}"#;
+    let full_header = r#"{"alg":"ES256","kid":"k","typ":"client-authentication+jwt","crit":null}"#;
+    let of_person = json!({
+        "iss": ISSUER, "sub": "ana@example.org", "account_id": "1", "aud": issuer().url(crate::USERINFO_PATH),
+        "client_id": "a", "scope": "openid email", "sid": "s", "grant_id": "g", "jti": "j", "iat": 1, "exp": 2,
+    });
+    let exchanged = json!({
+        "iss": ISSUER, "sub": "1", "aud": "https://b.example", "client_id": "a", "scope": "email billing:read",
+        "credential_id": "c", "rev": 7, "jti": "j", "iat": 1, "exp": 2,
+        "act": { "sub": "2", "client_id": "b", "act": { "sub": "3", "client_id": "c" } },
+    });
+    let registration = json!({
+        "client_name": "A", "redirect_uris": ["http://localhost:1/cb", REDIRECT_URIS[2]],
+    });
+    vec![
+        (
+            0,
+            format!("client_id=a&response_type=code&redirect_uri=http://localhost:1/cb&{api}"),
+        ),
+        (
+            1,
+            format!("Basic YTpi\ngrant_type=client_credentials&{api}"),
+        ),
+        (1, format!("Basic YTpi\n{exchange}&{api}")),
+        (
+            1,
+            format!(
+                "\nclient_id=a&{}",
+                assertion_form(&sign(header, &plain.to_string()))
+            ),
+        ),
+        (8, format!("{header}\n{plain}")),
+        (8, format!("{full_header}\n{full}")),
+        (9, of_person.to_string()),
+        (9, exchanged.to_string()),
+        (10, registration.to_string()),
+    ]
+}
+
+/// A P-256 key and an RSA key, each as a `SubjectPublicKeyInfo`.
+fn client_keys() -> [Vec<u8>; 2] {
+    let decode = |text| BASE64_STANDARD.decode(text).expect("base64");
+    let p256 = decode("MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgA=");
+    let rsa = decode("MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEA");
+    [
+        [&p256[..], &KEY.public().to_bytes()[1..]].concat(),
+        [&rsa[..], &[0xc5; 256], &[2, 3, 1, 0, 1]].concat(),
+    ]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A seed that is refused would leave the checks of its decoder unreached.
+    #[test]
+    fn the_seeds_for_apis_are_accepted() {
+        for (kind, text) in api_seeds() {
+            let (first, second) = text.split_once('\n').unwrap_or_default();
+            let request = |header, form: &str| {
+                OauthTokenRequest::parse(header, form_urlencoded::parse(form.as_bytes()))
+            };
+            let is_accepted = match kind {
+                0 => OauthAuthorizationRequest::parse(form_urlencoded::parse(text.as_bytes()))
+                    .is_ok_and(|it| it.check(&app()).is_ok() && it.api().targets.is_ok()),
+                1 => request(Some(first).filter(|it| !it.is_empty()), second).is_ok(),
+                8 => {
+                    let client = request(None, &assertion_form(&sign(first, second)))
+                        .unwrap()
+                        .client;
+                    let keys = [KEY.public().clone()];
+                    client
+                        .assertion
+                        .unwrap()
+                        .verify(&issuer(), &keys, NOW_MS)
+                        .is_ok()
+                }
+                9 => verify_access_token(&text).is_some(),
+                _ => RegistrationRequest::parse(text.as_bytes()).is_ok(),
+            };
+            assert!(is_accepted, "{text}");
+        }
+        for der in client_keys() {
+            assert!(JwtVerificationKey::from_spki(&BASE64_STANDARD.encode(der)).is_some());
+        }
+    }
 
     /// A simple fuzzer for ordinary test runs: replaces, removes or repeats bytes at pseudo-random
     /// positions. libFuzzer is more thorough, but only `make fuzz` runs it.

@@ -4,6 +4,7 @@ use quorid_storage::{StateRowHashSum, fuzzing};
 
 use super::TABLES;
 
+mod api_commands;
 mod factor_commands;
 pub mod log_entries;
 

@@ -100,7 +100,7 @@ fn factor(byte: u8, kind: SecondFactorKind) -> NewSecondFactor {
     }
 }
 
-fn token(byte: u8, purpose: TokenPurpose) -> NewTokenSpec {
+pub(super) fn token(byte: u8, purpose: TokenPurpose) -> NewTokenSpec {
     NewTokenSpec {
         id: id(byte),
         digest: TokenSecretDigest::from_bytes([byte; 32]),

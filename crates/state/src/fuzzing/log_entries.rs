@@ -15,11 +15,13 @@ use quorid_storage::{
     fuzzing::{InMemoryFuzzDisk, records},
 };
 
-use super::factor_commands;
+use super::{api_commands, factor_commands};
 use crate::{DirectoryStore, change, decode_command, encode_command, object, outcome};
 
 /// Maximum number of commands in one fuzz input. Longer inputs reach no new code.
 const COMMANDS_MAX: usize = 64;
+/// Time before the first command of an initial input, in ms of Unix time.
+pub(super) const BEGINNING_MS: u64 = 1_800_000_000_000;
 
 /// Checks that each record that can be decoded is encoded to an equal record, and that commands
 /// have the same valid result in the in-memory model and on disk.
@@ -150,7 +152,12 @@ pub fn seeds() -> Vec<Vec<u8>> {
         .zip(operations)
         .map(|(number, operation)| command(number, operation))
         .collect();
-    [seeds_of(&commands), seeds_of(&factor_commands::commands())].concat()
+    let sequences = [
+        commands,
+        factor_commands::commands(),
+        api_commands::commands(),
+    ];
+    sequences.iter().flat_map(|it| seeds_of(it)).collect()
 }
 
 /// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that it produces.
@@ -178,7 +185,7 @@ fn seeds_of(commands: &[Command]) -> Vec<Vec<u8>> {
 
 /// Creates a command whose request id and time are derived from `number`.
 pub fn command(number: u64, operation: Operation) -> Command {
-    let time = Time(1_800_000_000_000 + number);
+    let time = Time(BEGINNING_MS + number);
     Command {
         request: RequestId::new(Revision(0), number),
         time,
