@@ -8,6 +8,7 @@
 )]
 
 mod certificates;
+mod client_credentials;
 mod clients;
 mod disk;
 mod followers;

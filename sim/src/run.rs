@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use futures_util::future::join;
+use futures_util::future::join3;
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport, witness};
 use tokio::{
     sync::Semaphore,
@@ -18,6 +18,7 @@ use turmoil::{Builder, Sim};
 
 use crate::{
     certificates::SimCertificateFolder,
+    client_credentials::MachineWorkload,
     clients::{SimClientTargetServers, probe, worker},
     disk::SimDiskDataLossCounts,
     followers::follower,
@@ -197,7 +198,8 @@ impl SimulationRun {
         }
     }
 
-    /// Adds an app that uses single sign-on, the people who log in to it, and those who log in with one-time codes.
+    /// Adds an app that uses single sign-on, the people who log in to it, those who log in with one-time codes, and a
+    /// machine that gets tokens.
     fn add_app(&self, sim: &mut Sim<'_>) {
         let (seed, observer) = (self.settings.seed, self.observer.clone());
         sim.host(APP_HOST, move || receive_notices(seed, observer.clone()));
@@ -214,7 +216,9 @@ impl SimulationRun {
                 SimAuthenticatorUsers::new(&settings, &plan, &observer, users.operator());
             // Logins with codes wait for faults, so they are cancelled when the faults end.
             let with_codes = timeout_at(until, with_codes.run());
-            let ((), _cancelled) = join(users.run(there_is_time), with_codes).await;
+            let machine = MachineWorkload::new(&settings, &observer, &users.operator())?;
+            let (people, machine) = (users.run(there_is_time), machine.run(there_is_time));
+            let ((), (), _cancelled) = join3(people, machine, with_codes).await;
             done.add_permits(1);
             Ok(())
         });

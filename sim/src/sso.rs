@@ -25,6 +25,7 @@ use crate::{
     trace::note,
 };
 
+pub(crate) const ISSUER: &str = "https://id.example.org";
 const PEOPLE: [&str; 2] = ["sara", "tomas"];
 const PASSWORD: &str = "seventh-sesame";
 /// Port on which the simulated app receives back-channel logout notices.
@@ -38,7 +39,7 @@ const REDIRECT_URI: [&str; 2] = [
 const VERIFIER: &str = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk";
 const CHALLENGE: &str = "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
 /// HTTP method and path of the OAuth token endpoint.
-const TOKEN: &str = "POST /oauth2/token";
+pub(crate) const TOKEN: &str = "POST /oauth2/token";
 /// Time-out for one attempt of the simulated operator to set up single sign-on.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(6);
 /// Deadline for one attempt of a request by the simulated operator, who repeats the request until
@@ -126,7 +127,7 @@ impl SimSsoWorkload {
             return Ok(false);
         }
         let issuer = ChangeSsoRequest {
-            issuer: "https://id.example.org".to_owned(),
+            issuer: ISSUER.to_owned(),
             ..ChangeSsoRequest::default()
         };
         self.operator.change_sso(issuer).await?;

@@ -2,6 +2,7 @@
 //! on the simulated disk. The Raft log is the real implementation, with real files.
 
 mod app_logins;
+mod assertions;
 mod commands;
 mod log_folder;
 mod machine;
@@ -69,7 +70,11 @@ pub(crate) fn storage(
     })?;
     let mut sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
     if mutant.is_none() && cuts >= CUTS_WITH_ALL_COUNTED_COMMANDS {
-        for figure in second_factors::FIGURES.into_iter().chain([
+        let of_logins = second_factors::FIGURES
+            .into_iter()
+            .chain(assertions::FIGURES);
+        for figure in of_logins.chain([
+            app_logins::FIGURE,
             staged_changes::FIGURE,
             page_cache::FIGURE,
             tail_damage::FIGURE,

@@ -4,21 +4,32 @@
 use std::iter;
 
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeValue, CommonName, HashChange, LOGOUT_NOTICE_ADDRESS,
-    LoginName, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId, ObjectKind,
-    ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision, SsoConfiguration,
-    SsoSigningKey, StoredHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
-    TokenSecretDigest, TokenSelector,
+    ApiAccess, AttributeEdit, AttributeNumber, AttributeValue, CommonName, HashChange,
+    LOGOUT_NOTICE_ADDRESS, LoginName, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId,
+    ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision,
+    SsoConfiguration, SsoSigningKey, StoredHash, Time, TokenId, TokenLabel, TokenPurpose,
+    TokenScope, TokenSecretDigest, TokenSelector,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
 /// Ids of the only person and of the only app in the generated commands of single sign-on.
 const PERSON: ObjectId = ObjectId::from_bytes([1; 16]);
 const APP: ObjectId = ObjectId::from_bytes([2; 16]);
+/// Id of the API in grants. The rules store it without looking for its account.
+const API: ObjectId = ObjectId::from_bytes([3; 16]);
+
+/// Name of the report's counter for accepted grants with an API.
+pub(super) const FIGURE: &str = "logins to apps with an API";
+
+/// Kinds of the first commands, which chance alone would seldom put in this order: the person, the app, a password, a
+/// session and a grant.
+const FIRST_KINDS: [u64; 5] = [0, 1, 11, 10, 7];
 
 /// Generator of commands of single sign-on. It remembers what the earlier commands created, if they succeeded.
 #[derive(Default)]
 pub(super) struct RandomSsoCommandGenerator {
+    /// Number of commands so far.
+    generated: usize,
     /// Log index of the command that set the person's password last.
     password: Revision,
     /// Log index of the command that changed the configuration of single sign-on last.
@@ -41,7 +52,10 @@ impl RandomSsoCommandGenerator {
             id: session,
             account: PERSON,
         };
-        let operation = match (chance.in_range(0..=13), self.session, self.grant) {
+        let first = FIRST_KINDS.get(self.generated).copied();
+        let kind = first.unwrap_or_else(|| chance.in_range(0..=13));
+        self.generated += 1;
+        let operation = match (kind, self.session, self.grant) {
             (0, ..) => create(PERSON, ObjectKind::Person, "sara", &[(REAL_NAME, "Sara")]),
             (1, ..) => {
                 let attributes = [
@@ -104,7 +118,13 @@ impl RandomSsoCommandGenerator {
         } else {
             "openid"
         };
+        let api = chance.percent(70).then(|| {
+            let count = *chance.choose(&[0, 1, ApiAccess::SCOPES_MAX]);
+            let scopes = (0..count).map(|it| format!("billing:scope{it}")).collect();
+            ApiAccess { api: API, scopes }
+        });
         let token = NewTokenSpec {
+            api,
             grant: Some(OauthAppGrant::new(APP, session, scopes.to_owned(), Time(0))),
             ..new_token(TokenPurpose::Grant, digest, chance)
         };

@@ -16,8 +16,8 @@ use quorid_storage::LogPayload;
 use uuid::Uuid;
 
 use super::{
-    app_logins::RandomSsoCommandGenerator, second_factors::SecondFactorCommandGenerator,
-    staged_changes::StagedChangeCommandGenerator,
+    app_logins::RandomSsoCommandGenerator, assertions,
+    second_factors::SecondFactorCommandGenerator, staged_changes::StagedChangeCommandGenerator,
 };
 
 /// Time of the first generated command, in ms of Unix time.
@@ -97,6 +97,10 @@ impl RandomRaftLogEntryGenerator {
             35..55 if !self.made.is_empty() => {
                 (operator, self.staged_changes.next(&mut self.chance))
             }
+            55..60 if !self.made.is_empty() => (
+                Principal::Unauthenticated,
+                assertions::next(time, &mut self.chance),
+            ),
             _ => (operator, self.operation()),
         };
         let command = Command {

@@ -9,7 +9,7 @@ use quorid_directory::{
 use quorid_state::{DirectoryStore, decode_command};
 use quorid_storage::{Fault, LogPayload, RaftLogPosition, RaftLogSummary};
 
-use super::{second_factors, staged_changes};
+use super::{app_logins, assertions, second_factors, staged_changes};
 use crate::disk::{SimRaftLogContent, SimRaftLogWrite};
 
 /// Number of the snapshot table that stores the last applied position, the cluster membership, the
@@ -101,7 +101,7 @@ pub(super) struct ExpectedDirectoryState {
     pub(super) applied: Option<RaftLogPosition>,
     directory: MemoryState,
     membership: Vec<u8>,
-    /// Number of accepted commands for second factors and staged changes, by the name of their counter in the report.
+    /// Number of commands of the counted kinds, by the name of their counter in the report.
     pub(super) counted_commands: BTreeMap<&'static str, u64>,
 }
 
@@ -133,14 +133,17 @@ impl ExpectedDirectoryState {
             }
             LogPayload::Command(bytes) => {
                 let command = decode_command(bytes)?;
+                let assertions_before = self.directory.assertions().count();
                 let reply = self.directory.execute(Revision(at.index), &command);
                 let is_retry = reply.outcome.revision.0 != at.index;
-                let is_commit = matches!(command.operation, Operation::CommitStaged(_));
-                let figure = second_factors::figure_of(&command.operation);
-                if let Some(figure) = figure.or(is_commit.then_some(staged_changes::FIGURE))
-                    && reply.outcome.result.is_ok()
-                    && !is_retry
-                {
+                let is_accepted = reply.outcome.result.is_ok();
+                let figure = if let Operation::UseAssertion(it) = &command.operation {
+                    let added = self.directory.assertions().count() > assertions_before;
+                    Some(assertions::figure_of(it, command.time, is_accepted, added))
+                } else {
+                    figure_of(&command.operation).filter(|_| is_accepted)
+                };
+                if let Some(figure) = figure.filter(|_| !is_retry) {
                     *self.counted_commands.entry(figure).or_default() += 1;
                 }
                 Ok(Some(reply))
@@ -196,10 +199,20 @@ impl ExpectedDirectoryState {
             + 2 * directory.tokens().len()
             + directory.last_logins().len()
             + usize::from(sso.is_some())
+            + directory.assertions().count()
             + directory.logout_notices().count();
         match rows == expected {
             true => Ok(()),
             false => differs("the state has more rows than it should have"),
         }
     }
+}
+
+/// Returns the name of the report's counter for an accepted operation, if its kind is counted.
+fn figure_of(operation: &Operation) -> Option<&'static str> {
+    let is_commit = matches!(operation, Operation::CommitStaged(_));
+    let has_api = matches!(operation, Operation::CreateToken { token, .. } if token.api.is_some());
+    second_factors::figure_of(operation)
+        .or(is_commit.then_some(staged_changes::FIGURE))
+        .or(has_api.then_some(app_logins::FIGURE))
 }

@@ -50,6 +50,8 @@ pub(super) struct DirectoryModelFromCommittedLog {
     pub(super) app_logins: BTreeMap<TokenId, TokenId>,
     /// Session that each one-time code began, by the id of its authenticator app and its time step.
     pub(super) sessions_by_code: BTreeMap<(TokenId, u64), TokenId>,
+    /// Ids of all client assertions that were accepted, including those that the directory has removed.
+    pub(super) used_assertions: BTreeSet<TokenId>,
     /// All change records of the directory by revision, in their original form, including discarded ones.
     pub(super) changes: BTreeMap<u64, HistoryRecord>,
     /// Redacted change records: the revision of the change, and the log index at which its record was redacted. A
@@ -149,6 +151,9 @@ impl DirectoryModelFromCommittedLog {
                 checked.violations.push(format!("entry {index}: {why}"));
             }
             if let Some(why) = replay.record_code_use(&command.operation, &decision.events) {
+                checked.violations.push(format!("entry {index}: {why}"));
+            }
+            if let Some(why) = replay.record_assertion_use(&command.operation, &decision.events) {
                 checked.violations.push(format!("entry {index}: {why}"));
             }
             replay

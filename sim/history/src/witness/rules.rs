@@ -178,6 +178,21 @@ impl DirectoryModelFromCommittedLog {
         ))
     }
 
+    /// Records an accepted client assertion. Returns a description of the violation if it was accepted before, even if no
+    /// machine received that token. Test clients never give two assertions the same `jti`.
+    pub(super) fn record_assertion_use(
+        &mut self,
+        operation: &Operation,
+        events: &[StateChangeEvent],
+    ) -> Option<String> {
+        let Operation::UseAssertion(assertion) = operation else {
+            return None;
+        };
+        let is_accepted = events.contains(&StateChangeEvent::AssertionStored(*assertion));
+        (is_accepted && !self.used_assertions.insert(assertion.id))
+            .then(|| format!("the client assertion {} is accepted again", assertion.id))
+    }
+
     /// Checks the directory after all events of a command: an account or group owns its unique values, and a deleted
     /// one owns none and is in no group. Returns a description of the violation.
     pub(super) fn find_incomplete_change(&self, events: &[StateChangeEvent]) -> Option<String> {
