@@ -230,6 +230,8 @@ impl MachineWorkload {
             let why = "a client secret was refused after its creation was acknowledged";
             self.observer.saw_violation(why.to_owned());
         }
+        // A server that is cut off during the pause knows the secret, but misses its revocation.
+        sleep(Duration::from_millis(self.chance.in_range(0..=1000))).await;
         answers.into()
     }
 
