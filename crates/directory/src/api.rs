@@ -6,6 +6,8 @@
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`ApiCall::scopes`] decides anew each time
 //! that a token is issued, introspected or exchanged.
 
+use std::collections::BTreeSet;
+
 use crate::factor::{LoginMethod, LoginRequirement};
 use crate::id::ObjectId;
 use crate::model::Time;
@@ -22,6 +24,8 @@ pub struct ApiAccess {
     pub api: ObjectId,
     /// Names of the scopes, as the API has them.
     pub scopes: Vec<String>,
+    /// Whether the app did not ask for the API, so that the login goes on without it.
+    pub is_optional: bool,
 }
 
 impl ApiAccess {
@@ -41,6 +45,9 @@ pub enum ApiRefusal {
     /// The account may not open the API, by the rules for apps.
     #[error(transparent)]
     NotOpen(AppRefusal),
+    /// A service has logged in with a password, which the help desk can set.
+    #[error("a service gets tokens for an API only by its client secret or key")]
+    NoPerson,
     /// The API needs a second factor, which the login did not have.
     #[error("the API needs a login with a second factor")]
     SecondFactor,
@@ -60,7 +67,7 @@ pub struct ApiCall<'a> {
     pub account: &'a DirectoryObject,
     /// Values of `grants` of all groups of the account, also of indirect ones.
     pub grants: &'a [String],
-    /// How the person has logged in; `None` for a machine, or if that is checked later.
+    /// How the person has logged in; `None` for a machine.
     pub login: Option<LoginMethod>,
 }
 
@@ -81,13 +88,18 @@ impl ApiCall<'_> {
         if let Some(refusal) = app_refusal(objects, self.api, self.account)? {
             return Ok(Err(ApiRefusal::NotOpen(refusal)));
         }
+        if self.login.is_some() && self.account.kind != ObjectKind::Person {
+            return Ok(Err(ApiRefusal::NoPerson));
+        }
         let is_weak = self.login.is_some_and(|it| !it.is_multi_factor());
         if is_weak && LoginRequirement::SecondFactor.is_set_by(self.api) {
             return Ok(Err(ApiRefusal::SecondFactor));
         }
         let granted: Vec<_> = granted_names(self.grants, self.api).collect();
         let is_granted = |scope: &&str| {
-            granted.contains(scope) || granted.contains(&short_scope(self.api.login_name(), scope))
+            granted
+                .iter()
+                .any(|name| grants_scope(self.api, name, scope))
         };
         let scopes = self
             .api
@@ -121,8 +133,19 @@ pub fn grant_value(service: &str, name: &str) -> String {
     format!("{service}:{}", short_scope(service, name))
 }
 
+/// The roles that values of `grants` give in an app. If it is an API too, its scopes are no roles.
+pub fn granted_roles<'a>(grants: &'a [String], app: &'a DirectoryObject) -> BTreeSet<&'a str> {
+    let is_scope = |name: &str| {
+        app.texts(API_SCOPE)
+            .any(|scope| grants_scope(app, name, scope))
+    };
+    granted_names(grants, app)
+        .filter(|name| !is_scope(name))
+        .collect()
+}
+
 /// The scopes or roles that values of `grants` give at a service. One may occur twice.
-pub fn granted_names<'a>(
+fn granted_names<'a>(
     grants: &'a [String],
     service: &'a DirectoryObject,
 ) -> impl Iterator<Item = &'a str> {
@@ -130,6 +153,10 @@ pub fn granted_names<'a>(
     grants
         .iter()
         .filter_map(move |grant| grant.strip_prefix(name)?.strip_prefix(':'))
+}
+
+fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) -> bool {
+    granted == scope || granted == short_scope(api.login_name(), scope)
 }
 
 /// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.

@@ -52,6 +52,15 @@ impl Subject {
     }
 }
 
+/// The claim `sub` that an app gets for an account, unless it is the id, which cannot change.
+pub(crate) fn changeable_subject(
+    app: &DirectoryObject,
+    account: &DirectoryObject,
+) -> Option<String> {
+    let chosen = Subject::chosen_by(app);
+    (chosen != Subject::Id).then(|| chosen.of(account))?
+}
+
 /// The claims that an app or an API has chosen, each with the attribute that it copies.
 pub fn attribute_claims<'a>(
     schema: &'a Schema,

@@ -24,7 +24,7 @@ use crate::token::{AccountToken, TokenId, TokenSecretDigest};
 pub(crate) use logins::Logins;
 pub use logins::has_stale_logins;
 pub(crate) use rules::check_new_grant;
-pub use rules::{grant_parties, is_grant_valid};
+pub use rules::{GrantParties, grant_parties, is_grant_valid};
 
 /// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the response.
 const RETRY_MS: u64 = 10_000;
@@ -77,6 +77,9 @@ pub struct OauthAppGrant {
     pub changed: Option<Time>,
     /// Id of the pending login of a device, which the grant uses up.
     pub device: Option<TokenId>,
+    /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not change within a login
+    /// (OpenID Connect Core, section 12.2).
+    pub subject: Option<String>,
 }
 
 impl OauthAppGrant {
@@ -98,6 +101,7 @@ impl OauthAppGrant {
             state: GrantState::Redeemed,
             changed: None,
             device: None,
+            subject: None,
         }
     }
 

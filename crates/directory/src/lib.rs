@@ -58,7 +58,7 @@ mod value;
 mod view;
 
 pub use api::{
-    ApiAccess, ApiCall, ApiRefusal, called_apis, exchangeable_scopes, grant_value, granted_names,
+    ApiAccess, ApiCall, ApiRefusal, called_apis, exchangeable_scopes, grant_value, granted_roles,
     is_api, is_oauth_client,
 };
 pub use assertion::Assertion;
@@ -86,7 +86,9 @@ pub use factor::{
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,
 };
-pub use grant::{GrantState, OauthAppGrant, grant_parties, has_stale_logins, is_grant_valid};
+pub use grant::{
+    GrantParties, GrantState, OauthAppGrant, grant_parties, has_stale_logins, is_grant_valid,
+};
 pub use history::{
     DirectoryHistoryReader, last_record_of_deleted, object_at_version, object_in_first_answer,
 };
@@ -123,8 +125,8 @@ pub use schema::{
     ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
     AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
     DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GRANTS,
-    GROUP_FILTER, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
-    LOGOUT_URI, MAIL, OPENS_APP, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE,
+    GROUP_FILTER, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOCALE, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
+    LOGOUT_URI, MAIL, OPENS_APP, PHONE, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE,
     ReadAccess, SECOND_FACTORS, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
     UnknownAttributeError, WriteAccess, ZONE,
 };

@@ -323,8 +323,12 @@ pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
 pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
 /// Number of the attribute for the family name of a person.
 pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
+/// Number of the attribute for the phone numbers of a person.
+pub const PHONE: AttributeNumber = AttributeNumber(6);
 /// Number of the attribute for the department of a person.
 pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
+/// Number of the attribute for the language of a person.
+pub const LOCALE: AttributeNumber = AttributeNumber(10);
 /// Number of the attribute for the time zone of a person.
 pub const ZONE: AttributeNumber = AttributeNumber(11);
 /// Number of the attribute for the description of an account or a group.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::api::is_api;
 use crate::claim::Subject;
 use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, reject};
@@ -282,7 +283,7 @@ pub fn is_app(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
 }
 
-/// Refuses to delete the only group with access to an app, because an app without such a group is
+/// Refuses to delete the only group with access to an app or an API, because one without such a group is
 /// open to everybody.
 pub(crate) fn check_apps_of_deleted<V: StateView>(
     view: &V,
@@ -294,8 +295,8 @@ pub(crate) fn check_apps_of_deleted<V: StateView>(
             Some(id) => view.object(&id)?,
             None => None,
         };
-        let is_app = object.is_some_and(|it| is_app(&it));
-        if is_app && view.indexed(&SearchKey::of(OPENS_APP, app))? == [deleted.id] {
+        let is_guarded = object.is_some_and(|it| is_app(&it) || is_api(&it));
+        if is_guarded && view.indexed(&SearchKey::of(OPENS_APP, app))? == [deleted.id] {
             return reject(Rejection::SchemaViolation {
                 attribute: view.schema().name(OPENS_APP),
                 violation: SchemaViolation::OnlyGroupOfApp,

@@ -87,18 +87,9 @@ impl DirectoryService {
         given: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Option<(AccountToken, DirectoryObject)>, ServiceError> {
-        let now = self.clock.now();
-        let fits = |token: &AccountToken| {
-            let digests = [&token.digest, &given.digest].map(|it| it.as_bytes().as_slice());
-            let fits = bool::from(digests[0].ct_eq(digests[1]));
-            fits && token.purpose == purpose
-        };
-        let Some(token) = view.token(&given.id)?.filter(fits) else {
+        let Some(token) = self.valid_token(view, given, purpose)? else {
             return Ok(None);
         };
-        if token.has_ended(view, now)? {
-            return Ok(None);
-        }
         let account = view
             .object(&token.account)?
             .filter(|it| self.may_log_in(it));
@@ -108,6 +99,24 @@ impl DirectoryService {
             return Ok(None);
         }
         Ok(account.map(|account| (token, account)))
+    }
+
+    /// Returns the token if it is valid for this purpose, whatever the state of its account.
+    pub(super) fn valid_token(
+        &self,
+        view: &ReadView,
+        given: &PresentedToken,
+        purpose: TokenPurpose,
+    ) -> Result<Option<AccountToken>, ServiceError> {
+        let fits = |token: &AccountToken| {
+            let digests = [&token.digest, &given.digest].map(|it| it.as_bytes().as_slice());
+            let fits = bool::from(digests[0].ct_eq(digests[1]));
+            fits && token.purpose == purpose
+        };
+        match view.token(&given.id)?.filter(fits) {
+            Some(token) if !token.has_ended(view, self.clock.now())? => Ok(Some(token)),
+            Some(_) | None => Ok(None),
+        }
     }
 
     /// Counts an invalid access token like a wrong password from the same address. Returns the

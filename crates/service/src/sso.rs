@@ -16,11 +16,16 @@ mod grants;
 mod introspection;
 mod issuer;
 mod logout_notices;
+mod memo;
 mod preview;
 mod profile;
 mod revocation;
 mod stale_logins;
 mod tokens;
+
+use std::sync::Arc;
+
+use quorid_directory::TokenId;
 
 pub use self::{
     apis::LoginApi,
@@ -40,7 +45,7 @@ pub use self::{
     preview::{Preview, PreviewRequest},
     tokens::Redeemed,
 };
-use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache};
+use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache, memo::Memo};
 use crate::DirectoryService;
 
 /// The service's operations for single sign-on.
@@ -62,4 +67,6 @@ impl DirectoryService {
 pub(crate) struct State {
     issuer: SsoIssuerCache,
     device_polls: DeviceLoginPollTimes,
+    clients: Memo<String, SsoApp>,
+    grants: Memo<TokenId, Arc<ActiveGrant>>,
 }

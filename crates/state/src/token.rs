@@ -151,11 +151,11 @@ stored_struct! {
 
 stored_struct! {
     OauthAppGrant as AppGrant {
-        app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device,
+        app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device, subject,
     }
 }
 
-stored_struct! { ApiAccess as ApiAccess { api, scopes } }
+stored_struct! { ApiAccess as ApiAccess { api, scopes, is_optional } }
 
 stored_struct! { TokenEffect as TokenChange { id, purpose, label, created } }
 

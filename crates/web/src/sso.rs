@@ -3,6 +3,7 @@
 //! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and tokens. A login in progress
 //! is stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
 
+mod admission;
 mod apps;
 mod authorize;
 mod consent;
@@ -270,7 +271,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
     };
-    let answer = respond(&web, remote.as_ref(), endpoint, request);
+    let answer = Box::pin(respond(&web, remote.as_ref(), endpoint, request));
     let code = |response: &Response| http_status::code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     let headers = response.headers_mut();
@@ -350,6 +351,7 @@ async fn respond(
         is_post,
         parameters,
     };
+    // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy and wipe their memory.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
             return cacheable_response(discovery(&request.sso.issuer, &request.sso.public_keys));
@@ -357,24 +359,24 @@ async fn respond(
         SsoEndpoint::Keys => return cacheable_response(key_set(&request.sso.public_keys)),
         SsoEndpoint::Logo => return pages::logo(&request.sso.appearance.logo),
         SsoEndpoint::Color => return pages::color(&request.sso.appearance.color),
-        SsoEndpoint::Token => return for_app(apps::token(&request).await),
+        SsoEndpoint::Token => return for_app(Box::pin(apps::token(&request)).await),
         SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),
         SsoEndpoint::Introspect => return for_app(apps::introspect(&request).await),
-        SsoEndpoint::Revoke => return for_app(apps::revoke(&request).await),
+        SsoEndpoint::Revoke => return for_app(Box::pin(apps::revoke(&request)).await),
         SsoEndpoint::Register => {
             return match apps::register(&request).await {
                 Ok(client) => document_response(StatusCode::CREATED, &client),
                 refused => for_app(refused),
             };
         }
-        SsoEndpoint::Device => return for_app(devices::begin(&request).await),
-        SsoEndpoint::DevicePage => devices::page(&request).await,
+        SsoEndpoint::Device => return for_app(Box::pin(devices::begin(&request)).await),
+        SsoEndpoint::DevicePage => Box::pin(devices::page(&request)).await,
         SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
-        SsoEndpoint::Authorize => authorize::begin(&request).await,
-        SsoEndpoint::Resume => authorize::resume(&request).await,
-        SsoEndpoint::Consent => authorize::consent(&request).await,
-        SsoEndpoint::LogIn => login::answer(&request).await,
-        SsoEndpoint::LogOut => logout::answer(&request).await,
+        SsoEndpoint::Authorize => Box::pin(authorize::begin(&request)).await,
+        SsoEndpoint::Resume => Box::pin(authorize::resume(&request)).await,
+        SsoEndpoint::Consent => Box::pin(authorize::consent(&request)).await,
+        SsoEndpoint::LogIn => Box::pin(login::answer(&request)).await,
+        SsoEndpoint::LogOut => Box::pin(logout::answer(&request)).await,
     };
     match page {
         Ok(page) => page.into_response(&request),
@@ -400,7 +402,12 @@ fn cacheable_response(document: Json) -> Response {
 
 fn document_response(status: StatusCode, document: &Json) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/json")];
-    (status, kind, document.to_string()).into_response()
+    (
+        status,
+        kind,
+        serde_json::to_vec(document).expect("a JSON value has a text"),
+    )
+        .into_response()
 }
 
 #[cfg(test)]

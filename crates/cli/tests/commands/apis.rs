@@ -216,6 +216,11 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
         ("a --calls ana", 3, "no API `ana`"),
         ("a --calls billing --public", 2, "redirect URI"),
         ("a --calls billing --registration", 2, "redirect URI"),
+        (
+            &format!("billing {app} --registration"),
+            2,
+            "without its secret",
+        ),
         ("a --calls billing --group staff", 2, "quorid group add"),
         (&format!("a {app} --role admin"), 2, "NAME=GROUP"),
         (&format!("a {app} --claim sub=mail"), 2, "claim"),

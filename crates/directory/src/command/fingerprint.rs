@@ -272,7 +272,7 @@ impl RequestFieldHasher {
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
         self.each(api, |hash, api| {
-            hash.bytes(api.api.as_bytes());
+            hash.bytes(api.api.as_bytes()).flag(api.is_optional);
             hash.list(&api.scopes, |hash, scope| hash.text(scope))
         })
     }

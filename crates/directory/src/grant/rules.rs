@@ -1,6 +1,7 @@
 //! Rules for the steps that an app takes with a grant, and the conditions under which a grant is valid.
 
 use super::{GrantState, Logins, OauthAppGrant};
+use crate::claim::changeable_subject;
 use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
@@ -154,13 +155,39 @@ pub fn is_grant_valid<O: ObjectView>(
     Ok(grant_parties(objects, token, now)?.is_some())
 }
 
-/// The app and the person of a valid grant: it has not ended, the person may log in and has access to the app, and the
-/// session has not ended unless the grant outlives it.
+/// The records on which a valid grant depends.
+#[derive(Debug, Clone)]
+pub struct GrantParties {
+    /// The app that has the grant.
+    pub app: DirectoryObject,
+    /// The person who has logged in.
+    pub person: DirectoryObject,
+    /// The session of the login, unless it was removed.
+    pub session: Option<AccountToken>,
+}
+
+impl GrantParties {
+    /// Whether the grant is valid at this time. Nothing else can end it while the state stays the same.
+    pub fn are_active(&self, token: &AccountToken, now: Time) -> bool {
+        let has_session = self.session.as_ref().is_some_and(|it| !it.is_expired(now))
+            || token
+                .grant
+                .as_ref()
+                .is_some_and(OauthAppGrant::outlives_session);
+        !token.is_expired(now)
+            && has_session
+            && self.app.may_log_in(now)
+            && self.person.may_log_in(now)
+    }
+}
+
+/// The parties of a valid grant: it has not ended, the person may log in, has access to the app and is still known to it
+/// by the same subject, and the session has not ended unless the grant outlives it.
 pub fn grant_parties<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
     now: Time,
-) -> Result<Option<(DirectoryObject, DirectoryObject)>, O::Error> {
+) -> Result<Option<GrantParties>, O::Error> {
     let Some(grant) = token.grant.as_ref().filter(|it| !it.state.is_final()) else {
         return Ok(None);
     };
@@ -173,16 +200,18 @@ pub fn grant_parties<O: ObjectView>(
     else {
         return Ok(None);
     };
-    let has_session = grant.outlives_session()
-        || objects
-            .token(&grant.session)?
-            .is_some_and(|it| !it.is_expired(now));
+    let session = objects.token(&grant.session)?;
+    let parties = GrantParties {
+        app,
+        person,
+        session,
+    };
+    let (app, person) = (&parties.app, &parties.person);
     let is_valid = is_planted(PlantedBug::AppLoginUnchecked)
-        || has_session
-            && is_app(&app)
-            && app.may_log_in(now)
-            && person.may_log_in(now)
-            && app_refusal(objects, &app, &person)?.is_none()
-            && is_strong_enough(objects, token.login, &token.account, &app)?;
-    Ok(is_valid.then_some((app, person)))
+        || parties.are_active(token, now)
+            && is_app(app)
+            && grant.subject == changeable_subject(app, person)
+            && app_refusal(objects, app, person)?.is_none()
+            && is_strong_enough(objects, token.login, &token.account, app)?;
+    Ok(is_valid.then_some(parties))
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::change_record::ChangeRecord;
+use crate::claim::changeable_subject;
 use crate::command::{Principal, TokenSelector};
 use crate::event::StateChangeEvent;
 use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
@@ -142,6 +143,12 @@ pub(crate) fn new_token_events<V: StateView>(
         true => Some(view.setting(DirectorySetting::SessionIdle)?),
         false => None,
     };
+    let mut grant = new.grant.clone();
+    if let Some(grant) = &mut grant {
+        grant.subject = view
+            .object(&grant.app)?
+            .and_then(|app| changeable_subject(&app, account));
+    }
     let token = AccountToken {
         id: new.id,
         account: account.id,
@@ -153,7 +160,7 @@ pub(crate) fn new_token_events<V: StateView>(
         expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
         used: None,
         idle_max_ms,
-        grant: new.grant.clone(),
+        grant,
         api: new.api.clone(),
         login,
         credential: None,

@@ -1,13 +1,24 @@
 //! Rules for APIs: used assertions, and the names by which groups grant.
 
 use quorid_directory::{
-    Assertion, Command, ObjectKind, Operation, Rejection, Role, Time, grant_value,
+    Assertion, Command, ObjectKind, Operation, Rejection, Role, SchemaViolation, Time, grant_value,
 };
 
 use crate::support::{
     CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change, command,
-    create_group, create_with_password, logged_in, members, rename, request_at, set,
+    create_group, create_with_password, delete, logged_in, members, rename, request_at, set,
 };
+
+/// Creates a service that has an address as the value of `attribute`.
+fn create_service(id: u8, name: &str, attribute: &str) -> Operation {
+    Operation::Create {
+        id: account_id(id),
+        kind: ObjectKind::Service,
+        edits: vec![set("login_name", name), set(attribute, "https://a.example")],
+        verifier: None,
+        members: Vec::new(),
+    }
+}
 
 fn use_at(
     log: &mut CommandExecutingTestDirectory,
@@ -100,14 +111,7 @@ fn a_user_manager_neither_grants_nor_moves_an_api_to_the_name_of_other_grants() 
         (5, "agent", "client_alias"),
         (6, "plain", "description"),
     ] {
-        let service = Operation::Create {
-            id: account_id(id),
-            kind: ObjectKind::Service,
-            edits: vec![set("login_name", name), set(attribute, "https://a.example")],
-            verifier: None,
-            members: Vec::new(),
-        };
-        log.run(service).expect("made");
+        log.run(create_service(id, name, attribute)).expect("made");
     }
     for (operation, is_allowed) in [
         (
@@ -134,4 +138,25 @@ fn a_user_manager_neither_grants_nor_moves_an_api_to_the_name_of_other_grants() 
             Err(other) => panic!("{other:?}"),
         }
     }
+}
+
+#[test]
+fn the_only_group_that_opens_an_api_is_not_deleted() {
+    let mut log = CommandExecutingTestDirectory::new();
+    log.run(create_service(1, "payroll", "api_address"))
+        .expect("made");
+    log.run(create_group(2, "staff")).expect("made");
+    log.run(change(
+        by_group_name("staff"),
+        vec![set("opens_app", "payroll")],
+    ))
+    .expect("changed");
+    let refused = log.run(delete(by_group_name("staff")));
+    assert!(matches!(
+        refused,
+        Err(Rejection::SchemaViolation {
+            violation: SchemaViolation::OnlyGroupOfApp,
+            ..
+        })
+    ));
 }

@@ -241,6 +241,7 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
                 by_login("ana"),
                 NewTokenSpec {
                     api: Some(ApiAccess {
+                        is_optional: false,
                         api: account_id(2),
                         scopes: Vec::new(),
                     }),

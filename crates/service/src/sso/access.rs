@@ -1,6 +1,11 @@
 //! The access that a token gives: decided before the token is signed, and again whenever it is presented.
 
-use quorid_directory::{API_ADDRESS, DirectoryObject, LoginMethod, ObjectId, ObjectView as _};
+use std::sync::Arc;
+
+use quorid_directory::{
+    API_ADDRESS, DirectoryObject, GROUP_FILTER, LoginMethod, ObjectId, ObjectView as _,
+    exchangeable_scopes,
+};
 use quorid_oidc::{
     Actor, ApiClaims, OauthAccessTokenClaims, OauthScopeSet, OidcIssuerUrl, TokenOrigin,
 };
@@ -14,9 +19,9 @@ use crate::ServiceError;
 #[derive(Debug)]
 pub(super) struct Access {
     /// The person, or the machine.
-    pub(super) profile: Profile,
+    pub(super) profile: Arc<Profile>,
     /// The app to which the person has logged in, or the machine.
-    pub(super) app: DirectoryObject,
+    pub(super) app: Arc<DirectoryObject>,
     /// How the person has logged in; `None` for a machine.
     pub(super) login: Option<LoginMethod>,
     pub(super) session: Option<String>,
@@ -25,43 +30,47 @@ pub(super) struct Access {
     pub(super) scopes: OauthScopeSet,
     pub(super) api: Option<ScopedApi>,
     pub(super) actor: Option<Actor>,
+    /// The accounts of all actors, the earliest first.
+    pub(super) actors: Vec<DirectoryObject>,
 }
 
 impl Access {
     pub(super) fn of_grant(
-        active: ActiveGrant,
+        active: &ActiveGrant,
         scopes: OauthScopeSet,
         api: Option<ScopedApi>,
     ) -> Self {
         Self {
-            profile: active.profile,
-            app: active.app,
+            profile: Arc::clone(&active.profile),
+            app: Arc::clone(&active.app),
             login: Some(active.token.login),
             session: Some(active.grant.session.to_string()),
             origin: TokenOrigin::Grant(active.token.id.to_string()),
             scopes,
             api,
             actor: None,
+            actors: Vec::new(),
         }
     }
 
     /// The access of a machine before its API is decided.
     pub(super) fn of_machine(profile: Profile, credential: String) -> Self {
         Self {
-            app: profile.account.clone(),
-            profile,
+            app: Arc::new(profile.account.clone()),
+            profile: Arc::new(profile),
             login: None,
             session: None,
             origin: TokenOrigin::Credential(credential),
             scopes: OauthScopeSet::default(),
             api: None,
             actor: None,
+            actors: Vec::new(),
         }
     }
 
     /// The service for which the token is meant, and whose options it follows.
     pub(super) fn receiver(&self) -> &DirectoryObject {
-        self.api.as_ref().map_or(&self.app, |it| &it.api)
+        self.api.as_ref().map_or(&*self.app, |it| &it.api)
     }
 
     /// Whether this client has got the token.
@@ -84,7 +93,9 @@ impl Access {
     /// The data of the account that the receiver gets.
     pub(super) fn account_claims(&self) -> Map<String, Value> {
         let user = match &self.api {
-            Some(scoped) => self.profile.for_api(&scoped.api, &self.app),
+            Some(scoped) => self
+                .profile
+                .for_api(&scoped.api, self.actors.iter().chain([&*self.app])),
             None => self.profile.for_app(&self.app),
         };
         user.claims(&self.scopes)
@@ -96,12 +107,15 @@ impl Access {
         issuer: &OidcIssuerUrl,
         claims: &OauthAccessTokenClaims,
     ) -> Map<String, Value> {
-        let mut all = claims.claims(issuer);
-        if self.api.is_some() {
-            for (name, value) in self.account_claims() {
-                all.entry(name).or_insert(value);
-            }
+        let Some(scoped) = &self.api else {
+            return claims.claims(issuer);
+        };
+        let mut all = self.account_claims();
+        // Hundreds of groups would not fit into a header.
+        if scoped.api.values(GROUP_FILTER).is_empty() {
+            all.remove("groups");
         }
+        all.extend(claims.claims(issuer));
         all
     }
 
@@ -141,29 +155,55 @@ impl Sso<'_> {
         let Some(signed) = &claims.api else {
             return Ok(Some(access));
         };
-        let mut last_actor = None;
         for actor in signed.actor.iter().flat_map(Actor::chain) {
             let Some(actor) = self.enabled_account(view, &actor.sub)? else {
                 return Ok(None);
             };
-            last_actor.get_or_insert(actor);
+            access.actors.insert(0, actor);
         }
         let Some(api) = view.holder_of(API_ADDRESS, &signed.audience)? else {
             return Ok(None);
         };
-        let client = last_actor.as_ref().unwrap_or(&access.app);
-        let wanted = ScopedApi {
-            api,
-            scopes: signed.scopes.clone(),
-        };
-        access.api = self
-            .grant_scopes(view, client, &access.profile, access.login, wanted)?
-            .ok();
-        access.actor.clone_from(&signed.actor);
-        Ok(access.api.is_some().then_some(access))
+        // Each actor was the audience of an earlier token. All of them are decided again, so that none outlives its source.
+        let mut held: Option<ScopedApi> = None;
+        let earlier = access.actors.iter().map(|actor| (actor.clone(), None));
+        for (api, limit) in earlier.chain([(api, Some(&signed.scopes))]) {
+            let (client, mut wanted) = match &held {
+                Some(held) => (
+                    &held.api,
+                    ScopedApi {
+                        scopes: exchangeable_scopes(&held.api, &held.scopes, &api),
+                        api,
+                    },
+                ),
+                None => (
+                    &*access.app,
+                    ScopedApi {
+                        api,
+                        scopes: Vec::new(),
+                    }
+                    .or_all_scopes(),
+                ),
+            };
+            wanted
+                .scopes
+                .retain(|scope| limit.is_none_or(|it| it.contains(scope)));
+            let Ok(granted) =
+                self.grant_scopes(view, client, &access.profile, access.login, wanted)?
+            else {
+                return Ok(None);
+            };
+            held = Some(granted);
+        }
+        Ok(Some(Access {
+            api: held,
+            actor: signed.actor.clone(),
+            ..access
+        }))
     }
 
-    fn access_by_origin(
+    /// Returns the access that a token's grant or credential gives, without an API.
+    pub(super) fn access_by_origin(
         self,
         view: &ReadView,
         claims: &OauthAccessTokenClaims,
@@ -173,7 +213,7 @@ impl Sso<'_> {
                 let active = id
                     .parse()
                     .map_or(Ok(None), |id| self.active_grant(view, &id))?;
-                Ok(active.map(|it| Access::of_grant(it, claims.scopes, None)))
+                Ok(active.map(|it| Access::of_grant(&it, claims.scopes, None)))
             }
             TokenOrigin::Credential(id) => match self.enabled_account(view, &claims.account_id)? {
                 Some(machine) if self.has_credential(view, &machine, id)? => Ok(Some(

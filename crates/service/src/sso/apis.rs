@@ -15,6 +15,9 @@ use quorid_storage::Fault;
 use super::{GrantError, Sso, SsoApp, apps::to_sso_app, profile::Profile};
 use crate::ServiceError;
 
+/// Stands for a login whose strength is checked later.
+pub(super) const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
+
 /// An API with some of its scopes.
 #[derive(Debug)]
 pub(super) struct ScopedApi {
@@ -40,6 +43,7 @@ pub struct LoginApi {
     pub api: SsoApp,
     /// The scopes that the person allows by the login. Tokens have those of them that the person's groups grant.
     pub scopes: Vec<String>,
+    pub(super) is_optional: bool,
 }
 
 impl LoginApi {
@@ -48,6 +52,7 @@ impl LoginApi {
         ApiAccess {
             api: self.api.id,
             scopes: self.scopes.clone(),
+            is_optional: self.is_optional,
         }
     }
 }
@@ -57,6 +62,7 @@ pub(super) fn stored_access(chosen: &ChosenApi) -> Option<ApiAccess> {
     Some(ApiAccess {
         api: chosen.id.parse().ok()?,
         scopes: chosen.scopes.clone(),
+        is_optional: chosen.is_optional,
     })
 }
 
@@ -109,7 +115,7 @@ impl Sso<'_> {
                     &view,
                     &app.account,
                     &Profile::read(&view, person.clone())?,
-                    None,
+                    Some(STRONGEST_LOGIN),
                     wanted,
                 )?
             }
@@ -118,6 +124,7 @@ impl Sso<'_> {
         Ok(match granted {
             Ok(ScopedApi { api, scopes }) => Ok(Some(LoginApi {
                 api: to_sso_app(api),
+                is_optional: chosen.is_optional,
                 // Apps repeat their first request at each refresh, so the scopes that it named stay allowed.
                 scopes: if chosen.scopes.is_empty() {
                     scopes

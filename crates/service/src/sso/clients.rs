@@ -33,21 +33,17 @@ impl Sso<'_> {
         Ok(client.filter(|it| is_app(&it.account)))
     }
 
-    /// Finds an enabled client by an alias, or else by its login name. Aliases come first, because only operators set them.
+    /// Finds an enabled client.
     fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
-        let aliased = view.holder_of(CLIENT_ALIAS, client_id)?;
-        let is_alias = aliased.is_some();
-        let account = match (aliased, LoginName::parse(client_id)) {
-            (None, Ok(name)) => view.find(&ObjectSelector::LoginName(name))?.ok(),
-            (aliased, _) => aliased,
-        };
-        let account = account.filter(|it| is_oauth_client(it) && self.service.may_log_in(it));
-        Ok(account.map(|account| {
-            let mut app = to_sso_app(account);
-            app.registration.client_id =
-                if is_alias { client_id } else { &app.login_name }.to_owned();
-            app
-        }))
+        let (memo, revision) = (&self.service.sso.clients, view.revision()?);
+        let mut client = memo.get(revision, client_id);
+        if client.is_none() {
+            client = find_client(view, client_id)?;
+            if let Some(client) = &client {
+                memo.put(revision, client_id.to_owned(), client.clone());
+            }
+        }
+        Ok(client.filter(|it| self.service.may_log_in(&it.account)))
     }
 
     /// Checks the secret or the assertion of a client by this server's own state.
@@ -63,7 +59,9 @@ impl Sso<'_> {
         };
         let app = app.ok_or(GrantError::UnknownClient)?;
         let credential = match &sent.assertion {
-            Some(assertion) => Some(self.use_assertion(caller, sso, &app, assertion).await?),
+            Some(assertion) => {
+                Some(Box::pin(self.use_assertion(caller, sso, &app, assertion)).await?)
+            }
             None => match sent.secret_for(&app.registration)? {
                 Some(secret) => Some(
                     self.check_secret(caller, &app, secret.expose())
@@ -91,18 +89,17 @@ impl Sso<'_> {
             app: app.login_name.clone(),
         };
         let presented = PresentedToken::parse(secret).ok_or_else(wrong)?;
-        let good = self.service.good_token(
+        let good = self.service.valid_token(
             &self.service.node.read()?,
-            None,
             &presented,
             TokenPurpose::ClientSecret,
         )?;
-        let Some((token, account)) = good.filter(|(_, account)| account.id == app.id) else {
+        let Some(token) = good.filter(|it| it.account == app.id) else {
             // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-            self.service.refuse_token(caller, &presented).await;
+            Box::pin(self.service.refuse_token(caller, &presented)).await;
             return Err(wrong());
         };
-        self.service.token_used(caller, &token, &account)?;
+        self.service.token_used(caller, &token, &app.account)?;
         Ok(token.id)
     }
 
@@ -165,6 +162,30 @@ impl Sso<'_> {
         self.service.client_registered(caller, &app.client_id);
         Ok(request.response(app))
     }
+}
+
+/// Finds a client by an alias, or else by its login name in any case. Only operators set aliases, so no name counts that is
+/// the alias of another client.
+fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
+    let named = |account, client_id: &str| {
+        let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
+        client_id.clone_into(&mut app.registration.client_id);
+        Some(app)
+    };
+    if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
+        return Ok(named(account, client_id));
+    }
+    let Ok(name) = LoginName::parse(client_id) else {
+        return Ok(None);
+    };
+    let Ok(account) = view.find(&ObjectSelector::LoginName(name))? else {
+        return Ok(None);
+    };
+    let name = account.login_name().to_owned();
+    let is_taken = view
+        .holder_of(CLIENT_ALIAS, &name)?
+        .is_some_and(|it| it.id != account.id);
+    Ok(named(account, &name).filter(|_| !is_taken))
 }
 
 fn keys(client: &DirectoryObject) -> impl Iterator<Item = JwtVerificationKey> {

@@ -3,6 +3,8 @@
 //! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a cookie has the encrypted
 //! id of the grant.
 
+use std::sync::Arc;
+
 use data_encoding::HEXLOWER;
 use quorid_directory::TokenId;
 use quorid_oidc::STATE_BYTES_MAX;
@@ -99,7 +101,7 @@ impl ForwardAuth<'_> {
         self,
         app: &SsoApp,
         sealed: &str,
-    ) -> Result<Option<ActiveGrant>, ServiceError> {
+    ) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
         let id = self.issuer.secret.open(GRANT, sealed);
         let Some(id) = id.and_then(|id| id.as_slice().try_into().ok()) else {
             return Ok(None);

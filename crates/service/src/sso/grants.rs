@@ -8,10 +8,12 @@ pub(super) mod error;
 mod refresh_token;
 mod token_exchange;
 
+use std::sync::Arc;
+
 use quorid_directory::{
-    AccountToken, ApiAccess, DirectoryObject, FeatureLevel, NewTokenSpec, OauthAppGrant, ObjectId,
-    ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecret, grant_parties, is_grant_valid,
+    AccountToken, ApiAccess, ApiRefusal, DirectoryObject, FeatureLevel, GrantParties, NewTokenSpec,
+    OauthAppGrant, ObjectId, ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, grant_parties, is_grant_valid,
 };
 use quorid_oidc::{
     ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
@@ -36,16 +38,11 @@ pub struct ActiveGrant {
     pub token: AccountToken,
     /// Details of the person's login that created the OAuth grant.
     pub grant: OauthAppGrant,
-    pub(super) app: DirectoryObject,
-    pub(super) profile: Profile,
-}
-
-impl ActiveGrant {
+    parties: GrantParties,
+    pub(super) app: Arc<DirectoryObject>,
+    pub(super) profile: Arc<Profile>,
     /// The data of the person, as the app gets it.
-    #[must_use]
-    pub fn user(&self) -> OidcUserClaims {
-        self.profile.for_app(&self.app)
-    }
+    pub user: OidcUserClaims,
 }
 
 impl Sso<'_> {
@@ -59,6 +56,7 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let app = &client.app;
+        // The futures that can propose a command are large, and most requests need none of them.
         let (redeemed, api) = match grant {
             OauthGrantToRedeem::AuthorizationCode {
                 code,
@@ -77,7 +75,7 @@ impl Sso<'_> {
                     request,
                     code.api.as_ref().and_then(stored_access).as_ref(),
                 )?;
-                let redeemed = self.redeem_code(caller, sso, app, &code).await?;
+                let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, None, GrantError::Code)?;
                 (redeemed, api)
             }
@@ -86,7 +84,7 @@ impl Sso<'_> {
                     .await?
             }
             OauthGrantToRedeem::DeviceCode { code } => {
-                let redeemed = self.redeem_device_code(caller, sso, app, &code).await?;
+                let redeemed = Box::pin(self.redeem_device_code(caller, sso, app, &code)).await?;
                 self.check_target(app, request, redeemed.active.token.api.as_ref())?;
                 let api = self.api_of_grant(&redeemed.active, None, GrantError::DeviceCode)?;
                 (redeemed, api)
@@ -125,7 +123,7 @@ impl Sso<'_> {
 
     /// Returns the API of a grant with the scopes that the person has there now: of those that the login allowed, or of
     /// the `narrowed` ones. `refused` is the variant for a person without access.
-    fn api_of_grant(
+    pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
         narrowed: Option<Vec<String>>,
@@ -134,43 +132,43 @@ impl Sso<'_> {
         let Some(allowed) = &active.token.api else {
             return Ok(None);
         };
-        let view = self.service.node.read()?;
-        let wanted = ScopedApi {
-            api: view
-                .object(&allowed.api)?
-                .ok_or(refused(GrantRefusal::Ended))?,
-            scopes: narrowed.unwrap_or_else(|| allowed.scopes.clone()),
+        let (view, is_narrowed) = (self.service.node.read()?, narrowed.is_some());
+        let scopes = narrowed.unwrap_or_else(|| allowed.scopes.clone());
+        let granted = match view.object(&allowed.api)? {
+            Some(api) => self.grant_scopes(
+                &view,
+                &active.app,
+                &active.profile,
+                Some(active.token.login),
+                ScopedApi { api, scopes },
+            )?,
+            None => Err(ApiRefusal::NotCalled),
         };
-        let granted = self.grant_scopes(
-            &view,
-            &active.app,
-            &active.profile,
-            Some(active.token.login),
-            wanted,
-        )?;
-        granted
-            .map(Some)
-            .map_err(|why| refused(GrantRefusal::Api(why)))
+        match granted {
+            Ok(api) => Ok(Some(api)),
+            // The refresh token is still good for its other scopes.
+            Err(why @ ApiRefusal::NoScope) if is_narrowed => Err(why.into()),
+            Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
+            Err(why) => Err(refused(GrantRefusal::Api(why))),
+        }
     }
 
     /// Finds an OAuth grant by its id. Returns none if the grant has ended, or if the person or the
     /// app may no longer log in. The caller must have passed a read barrier.
-    pub(super) fn grant(self, id: &TokenId) -> Result<Option<ActiveGrant>, ServiceError> {
+    pub(super) fn grant(self, id: &TokenId) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
         self.active_grant(&self.service.node.read()?, id)
     }
 
     /// Records that an app has used its OAuth grant. This counts as activity of the person's
     /// session, so that the session does not expire while the app is in use.
-    pub fn grant_used(self, caller: &Caller, active: &ActiveGrant) -> Result<(), Fault> {
-        let session = self.service.node.read()?.token(&active.grant.session)?;
-        let used = [Some(&active.token), session.as_ref()];
+    pub fn grant_used(self, caller: &Caller, active: &ActiveGrant) {
+        let used = [Some(&active.token), active.parties.session.as_ref()];
         let now = self.service.clock.now();
         for token in used.into_iter().flatten() {
             if token.should_store_use(now) && !token.is_expired(now) {
                 self.service.propose_use(caller, token.id);
             }
         }
-        Ok(())
     }
 
     /// Whether the app has access to all of these scopes already, so that the person need not consent again.
@@ -204,18 +202,18 @@ impl Sso<'_> {
     pub async fn connected_apps(
         self,
         caller: &Caller,
-    ) -> Result<Vec<(SsoApp, Vec<ActiveGrant>)>, ServiceError> {
+    ) -> Result<Vec<(SsoApp, Vec<Arc<ActiveGrant>>)>, ServiceError> {
         let principal = self.service.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let view = self.service.node.read()?;
-        let mut apps: Vec<(SsoApp, Vec<ActiveGrant>)> = Vec::new();
+        let mut apps: Vec<(SsoApp, Vec<Arc<ActiveGrant>>)> = Vec::new();
         for token in view.tokens_of(&account)? {
             let Some(active) = self.active_grant(&view, &token.id)? else {
                 continue;
             };
             match apps.iter_mut().find(|(app, _)| app.id == active.grant.app) {
                 Some((_, grants)) => grants.push(active),
-                None => apps.push((to_sso_app(active.app.clone()), vec![active])),
+                None => apps.push((to_sso_app(active.parties.app.clone()), vec![active])),
             }
         }
         apps.sort_by(|(a, _), (b, _)| a.registration.name.cmp(&b.registration.name));
@@ -230,24 +228,36 @@ impl Sso<'_> {
         self,
         view: &ReadView,
         id: &TokenId,
-    ) -> Result<Option<ActiveGrant>, ServiceError> {
+    ) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
+        let (memo, revision, now) = (
+            &self.service.sso.grants,
+            view.revision()?,
+            self.service.clock.now(),
+        );
+        if let Some(active) = memo.get(revision, id) {
+            return Ok(Some(active).filter(|it| it.parties.are_active(&it.token, now)));
+        }
         let Some(token) = view.token(id)? else {
             return Ok(None);
         };
-        let parties = grant_parties(view, &token, self.service.clock.now())?;
-        let (Some(grant), Some((app, person))) = (token.grant.clone(), parties) else {
+        let Some((grant, parties)) = token.grant.clone().zip(grant_parties(view, &token, now)?)
+        else {
             return Ok(None);
         };
-        if self.distrusts(view, &person)? {
+        if self.distrusts(view, &parties.person)? {
             return Ok(None);
         }
-        let profile = Profile::read(view, person)?;
-        Ok(Some(ActiveGrant {
+        let profile = Profile::read(view, parties.person.clone())?;
+        let active = Arc::new(ActiveGrant {
+            user: profile.for_app(&parties.app),
+            app: Arc::new(parties.app.clone()),
+            profile: Arc::new(profile),
             token,
             grant,
-            app,
-            profile,
-        }))
+            parties,
+        });
+        memo.put(revision, *id, Arc::clone(&active));
+        Ok(Some(active))
     }
 }
 

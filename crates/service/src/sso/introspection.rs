@@ -54,12 +54,12 @@ impl Sso<'_> {
         if active.grant.app != client.app.id {
             return Ok(Err(GrantRefusal::OtherApp));
         }
-        let of_api = active
-            .token
-            .api
-            .iter()
-            .flat_map(|it| &it.scopes)
-            .map(String::as_str);
+        let api = match self.api_of_grant(&active, None, GrantError::RefreshToken) {
+            Ok(api) => api,
+            Err(GrantError::Failed(error)) => return Err(error),
+            Err(_) => return Ok(Err(GrantRefusal::Ended)),
+        };
+        let of_api = api.iter().flat_map(|it| &it.scopes).map(String::as_str);
         let scopes: Vec<_> = active
             .grant
             .scopes
@@ -70,7 +70,7 @@ impl Sso<'_> {
             "active": true,
             "client_id": client.app.registration.client_id,
             "username": active.profile.account.login_name(),
-            "sub": active.profile.subject(&active.app),
+            "sub": active.user.sub,
             "scope": scopes.join(" "),
             "iss": sso.issuer.as_str(),
         })))
@@ -84,7 +84,7 @@ impl Sso<'_> {
         if claims.api.is_some() && !claims.scopes.contains(OauthScope::Openid) {
             return Err(GrantError::NoOpenid);
         }
-        let access = self.access_of(&self.service.node.read()?, claims)?;
+        let access = self.access_by_origin(&self.service.node.read()?, claims)?;
         let access = access.ok_or(GrantError::AccessEnded)?;
         Ok(access.profile.for_app(&access.app).claims(&access.scopes))
     }

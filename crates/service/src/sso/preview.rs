@@ -2,17 +2,22 @@
 //!
 //! The preview takes the steps of a real request, by the same functions.
 
+use std::sync::Arc;
+
 use quorid_directory::{
     AppRefusal, DirectoryObject, LoginRequirement, ObjectKind, ObjectSelector, Revision,
-    app_refusal, has_second_factor, is_app,
+    StateView as _, app_refusal, has_second_factor, is_app,
 };
 use quorid_oidc::{ApiRequest, OauthScope, OidcIssuerUrl, TokenOrigin};
 use quorid_state::ReadView;
 use serde_json::{Map, Value, json};
 
 use super::{
-    AuthenticatedClient, GrantError, Sso, SsoAvailability, access::Access, apis::ScopedApi,
-    apps::to_sso_app, profile::Profile,
+    AuthenticatedClient, GrantError, Sso,
+    access::Access,
+    apis::{STRONGEST_LOGIN, ScopedApi},
+    apps::to_sso_app,
+    profile::Profile,
 };
 use crate::{AtRevision, Caller, ServiceError};
 
@@ -63,16 +68,15 @@ impl Sso<'_> {
                 .map_err(|rejection| ServiceError::rejected(rejection, revision))
         };
         let (app, account) = (find(&request.app)?, find(&request.account)?);
-        let value = match self.availability()? {
-            SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing),
-            SsoAvailability::Off => refusal("single sign-on is not set up"),
-            SsoAvailability::Ready(sso) => {
-                match self.imitate(&view, &sso.issuer, app, account, &request) {
-                    Ok(preview) => preview,
-                    Err(GrantError::Failed(error)) => return Err(error),
-                    Err(error) => refusal(error),
-                }
-            }
+        let issuer = view
+            .sso_configuration()?
+            .and_then(|it| OidcIssuerUrl::parse(&it.issuer).ok());
+        let value = match issuer.map(|issuer| self.imitate(&view, &issuer, app, account, &request))
+        {
+            None => refusal("single sign-on is not set up"),
+            Some(Ok(preview)) => preview,
+            Some(Err(GrantError::Failed(error))) => return Err(error),
+            Some(Err(error)) => refusal(error),
         };
         Ok(AtRevision { value, revision })
     }
@@ -133,17 +137,24 @@ impl Sso<'_> {
                 api: (*allowed.api.account).clone(),
                 scopes: allowed.scopes,
             };
-            api = Some(self.grant_scopes(view, &app.account, &profile, None, wanted)??);
+            api = Some(self.grant_scopes(
+                view,
+                &app.account,
+                &profile,
+                Some(STRONGEST_LOGIN),
+                wanted,
+            )??);
         }
         let access = Access {
-            profile,
-            app: (*app.account).clone(),
+            profile: Arc::new(profile),
+            app: Arc::clone(&app.account),
             login: None,
             session: None,
             origin: TokenOrigin::Grant(String::new()),
             scopes: asked.identity_scopes(),
             api,
             actor: None,
+            actors: Vec::new(),
         };
         Ok(Preview {
             requirements: requirements(view, &access)?,

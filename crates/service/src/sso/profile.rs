@@ -1,10 +1,9 @@
 //! The data of an account, and the claims that each app and API gets of it.
 
-use std::collections::BTreeSet;
-
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, ObjectView as _, Schema, SchemaAttribute,
-    Subject, attribute_claims, filter_groups, granted_names,
+    AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL,
+    ObjectView as _, PHONE, REAL_NAME, Schema, SchemaAttribute, Subject, ZONE, attribute_claims,
+    filter_groups, granted_roles,
 };
 use quorid_oidc::OidcUserClaims;
 use quorid_state::ReadView;
@@ -41,26 +40,28 @@ impl Profile {
     /// The data for the ID token and the userinfo endpoint of an app.
     pub(super) fn for_app(&self, app: &DirectoryObject) -> OidcUserClaims {
         let mut user = self.for_service(app);
-        let roles: BTreeSet<_> = granted_names(&self.grants, app).collect();
+        let roles = granted_roles(&self.grants, app);
         if !roles.is_empty() {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
         user
     }
 
-    /// The data for the access token of an API. The app can read the token, so its filter of groups holds too.
-    pub(super) fn for_api(&self, api: &DirectoryObject, app: &DirectoryObject) -> OidcUserClaims {
+    /// The data for the access token of an API. Each of the `readers` has had the token or an earlier one, so its filter
+    /// of groups holds too.
+    pub(super) fn for_api<'a>(
+        &self,
+        api: &DirectoryObject,
+        readers: impl Iterator<Item = &'a DirectoryObject>,
+    ) -> OidcUserClaims {
         let mut user = self.for_service(api);
-        filter_groups(app, &mut user.groups);
+        readers.for_each(|reader| filter_groups(reader, &mut user.groups));
         user
     }
 
     fn for_service(&self, service: &DirectoryObject) -> OidcUserClaims {
         let account = &self.account;
-        let text = |name: &str| {
-            let row = self.schema.by_usual_name(name)?;
-            account.texts(row.number).next().map(str::to_owned)
-        };
+        let text = |attribute| account.texts(attribute).next().map(str::to_owned);
         let mut groups = self.group_names.clone();
         filter_groups(service, &mut groups);
         let mut chosen = Map::new();
@@ -72,13 +73,13 @@ impl Profile {
         OidcUserClaims {
             sub: self.subject(service),
             preferred_username: account.login_name().to_owned(),
-            name: text("real_name"),
-            given_name: text("given_name"),
-            family_name: text("family_name"),
-            email: text("mail"),
-            phone_number: text("phone"),
-            locale: text("locale"),
-            zoneinfo: text("zone"),
+            name: text(REAL_NAME),
+            given_name: text(GIVEN_NAME),
+            family_name: text(FAMILY_NAME),
+            email: text(MAIL),
+            phone_number: text(PHONE),
+            locale: text(LOCALE),
+            zoneinfo: text(ZONE),
             groups,
             updated_at: Some(account.changed.time.0 / 1_000),
             chosen,

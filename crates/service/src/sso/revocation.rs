@@ -1,5 +1,7 @@
 //! Ends grants and sessions at the request of their holders.
 
+use std::sync::Arc;
+
 use quorid_directory::{
     AccountToken, Operation, PresentedToken, Principal, Rejection, TokenSelector,
 };
@@ -36,7 +38,7 @@ impl Sso<'_> {
         };
         // The previous refresh token is accepted too, because the app may have lost the response that
         // replaced it.
-        let is_own = |it: &ActiveGrant| {
+        let is_own = |it: &Arc<ActiveGrant>| {
             let digests = [Some(it.token.digest), it.grant.previous];
             it.grant.app == app.id
                 && refresh.is_none_or(|token| digests.contains(&Some(token.digest)))

@@ -1,6 +1,6 @@
 //! Signs and verifies access tokens and ID tokens.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
@@ -29,7 +29,7 @@ pub(super) struct VerifiedTokens(Mutex<HashMap<[u8; 32], OauthAccessTokenClaims>
 
 /// A grant whose code or refresh token was accepted, with the content of its next tokens.
 pub struct Redeemed {
-    pub(super) active: ActiveGrant,
+    pub(super) active: Arc<ActiveGrant>,
     /// The scopes of the grant, or some of them.
     pub(super) scopes: OauthScopeSet,
     pub(super) nonce: Option<String>,
@@ -52,23 +52,19 @@ impl Sso<'_> {
             refresh_token,
         } = redeemed;
         let app = &client.app;
-        let (amr, logged_in) = (
-            self.authentication_methods(app, &active),
-            active.grant.logged_in,
-        );
-        let access = Access::of_grant(active, scopes, api);
+        let access = Access::of_grant(&active, scopes, api);
         let (claims, response) = self.sign_access_token(sso, client, &access, u64::MAX);
         let id_token = scopes.contains(OauthScope::Openid).then(|| {
             let id_token = IdTokenClaims {
                 client_id: &claims.client_id,
-                user: &access.profile.for_app(&access.app),
+                user: &active.user,
                 scopes,
                 session_id: claims.session_id.as_deref(),
                 id: &self.new_token_id(),
                 nonce: nonce.as_deref(),
                 access_token: Some(response.access_token.expose()),
-                amr: &amr,
-                authenticated_at_ms: logged_in.0,
+                amr: &self.authentication_methods(app, &active),
+                authenticated_at_ms: active.grant.logged_in.0,
                 issued_at_ms: claims.issued_at_ms,
                 expires_at_ms: claims.issued_at_ms + app.id_token_lifetime_ms,
             };

@@ -51,6 +51,7 @@ pub(super) fn commands() -> Vec<Command> {
     let grant = NewTokenSpec {
         grant: Some(OauthAppGrant::new(APP, session.id, scopes, Time(0))),
         api: Some(ApiAccess {
+            is_optional: true,
             api: API,
             scopes: vec!["billing:read".to_owned()],
         }),

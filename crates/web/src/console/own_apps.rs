@@ -1,6 +1,9 @@
 //! Web console page with the apps that the visitor may open, and those that have access to the visitor's data.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use quorid_directory::{ObjectId, Role, TokenSelector};
 use quorid_oidc::OauthScopeSet;
@@ -58,7 +61,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
 fn row(
     visit: &Visit,
     app: &SsoApp,
-    grants: &[ActiveGrant],
+    grants: &[Arc<ActiveGrant>],
 ) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let name = &app.registration.name;
     let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
@@ -85,7 +88,7 @@ fn row(
 }
 
 /// Describes each API that an app may call in the visitor's name, with the scopes of all its grants.
-fn apis(visit: &Visit, grants: &[ActiveGrant]) -> Result<Vec<String>, ServiceError> {
+fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
     let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
     for access in grants.iter().filter_map(|it| it.token.api.as_ref()) {
         let allowed = scopes_by_api.entry(access.api).or_default();

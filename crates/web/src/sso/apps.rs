@@ -2,7 +2,8 @@
 
 use quorid_directory::{PlantedBug, is_planted};
 use quorid_oidc::{
-    OauthClientCredentials, OauthTokenRequest, RegistrationRequest, TokenSubmission, bearer_token,
+    OauthClientCredentials, OauthError, OauthTokenRequest, RegistrationRequest, TokenSubmission,
+    bearer_token,
 };
 use quorid_service::{AuthenticatedClient, GrantError, ServiceError};
 use serde_json::{Value as Json, json};
@@ -33,12 +34,20 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let answer = answer.await;
     let result = answer.as_ref().map_or_else(errors::name, |_| "ok");
     request.web.metrics.token_requested(grant, result);
-    let action = if grant == "token_exchange" {
-        "exchange_token"
-    } else {
-        "issue_token"
+    let audit = |error: &_| {
+        let is_exchange = request.parameter("grant_type").ends_with(":token-exchange");
+        audit(
+            request,
+            if is_exchange {
+                "exchange_token"
+            } else {
+                "issue_token"
+            },
+            &client_id,
+            error,
+        );
     };
-    answer.inspect_err(|error| audit(request, action, &client_id, error))
+    answer.inspect_err(audit)
 }
 
 /// Writes a refusal to the audit log. A device that waits is not refused.
@@ -56,6 +65,17 @@ pub(super) fn audit(
             .service()
             .client_refused(&request.caller, action, client_id, error);
     }
+}
+
+/// Converts the error of a request that cannot be read, and writes it to the audit log.
+pub(super) fn malformed(
+    request: &SsoHttpRequest,
+    action: &'static str,
+    error: OauthError,
+) -> GrantError {
+    let error = error.into();
+    audit(request, action, "", &error);
+    error
 }
 
 /// Authenticates a client by its secret or its assertion.
@@ -101,7 +121,8 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
     let sso = request.service().sso();
     let verified = sso.verify_access_token(&request.sso, token.expose())?;
     wait_for_state(request).await?;
-    sso.user_info(&verified).map(Json::Object)
+    let user = sso.user_info(&verified).map(Json::Object);
+    user.inspect_err(|error| audit(request, "introspect_token", &verified.client_id, error))
 }
 
 /// Waits for the current state of the directory, for a request that only checks a token. With `sso.stale_reads`, this
@@ -117,7 +138,8 @@ async fn wait_for_state(request: &SsoHttpRequest) -> Result<(), ServiceError> {
 /// Introspection endpoint: tells a client whether a token that it got, or that is addressed to it, is still valid.
 pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     const ACTION: &str = "introspect_token";
-    let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
+    let asked = TokenSubmission::parse(request.authorization(), request.parameters());
+    let asked = asked.map_err(|error| malformed(request, ACTION, error))?;
     let (service, client_id) = (request.service(), &asked.client.client_id);
     wait_for_state(request).await?;
     let client = authenticate_by_own_state(request, &asked.client).await;
@@ -139,7 +161,8 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
 /// Revocation endpoint: ends the OAuth grant to which a token belongs. Revoking an unknown token
 /// also succeeds (RFC 7009).
 pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = TokenSubmission::parse(request.authorization(), request.parameters())?;
+    let asked = TokenSubmission::parse(request.authorization(), request.parameters());
+    let asked = asked.map_err(|error| malformed(request, "revoke_tokens", error))?;
     let revoked = async {
         let client = authenticate(request, &asked.client).await?;
         let sso = request.service().sso();
@@ -158,7 +181,8 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError>
 
 /// Registration endpoint (RFC 7591): returns the client id of an app that an operator has prepared.
 pub(super) async fn register(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = RegistrationRequest::parse(&request.parameters)?;
+    let asked = RegistrationRequest::parse(&request.parameters);
+    let asked = asked.map_err(|error| malformed(request, "register_client", error))?;
     request.service().read_barrier(&request.caller).await?;
     let registered = request.service().sso().register(&request.caller, &asked);
     registered.inspect_err(|error| audit(request, "register_client", "", error))

@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{ApiRefusal, LoginMethod, LoginRequirement, has_second_factor};
+use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_oidc::{
     AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
@@ -10,7 +10,9 @@ use quorid_oidc::{
 use quorid_service::{GrantError, LoginApi, ServiceError, SsoApp};
 
 use super::{
-    SsoHttpRequest, apps, consent,
+    SsoHttpRequest,
+    admission::admit,
+    apps, consent,
     errors::oauth_error,
     login::{self, LoggedInBrowserUser},
     pages::BrowserReply,
@@ -97,7 +99,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let response = match request.parameter("answer").as_str() {
-        "allow" => match admission(request, &pending, &app, &visitor)? {
+        "allow" => match admit(request, &app, pending.request.api.as_ref(), &visitor.user)? {
             Ok(api) => grant(request, &pending, &visitor, api),
             Err(refusal) => pending
                 .request
@@ -203,7 +205,7 @@ fn unmet_requirement(
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
     // A person who may not open the app is told so, instead of being asked for more.
-    let Ok(api) = admission(request, pending, app, visitor)? else {
+    let Ok(api) = admit(request, app, pending.request.api.as_ref(), user)? else {
         return Ok(None);
     };
     if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
@@ -293,19 +295,16 @@ async fn proceed(
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
-    let api = match admission(request, pending, app, &visitor)? {
+    let api = match admit(request, app, asked.api.as_ref(), &visitor.user)? {
         Ok(api) => api,
-        Err(refusal) if is_silent => {
-            return Ok(BrowserReply::response(
-                asked.target.failure(&request.sso.issuer, &refusal.error()),
-            ));
-        }
         Err(refusal) => {
-            let page = match refusal {
-                Refusal::App => not_open(app, &visitor),
-                Refusal::Api(why) => consent::api_refused(request, app, &visitor.user, why),
-            };
-            return Ok(with_exits(page, request, pending, app, &refusal.error()));
+            let page = refusal.report(request, app, &visitor.user);
+            let error = refusal.error();
+            return Ok(if is_silent {
+                BrowserReply::response(asked.target.failure(&request.sso.issuer, &error))
+            } else {
+                with_exits(page, request, pending, app, &error)
+            });
         }
     };
     let person = &visitor.user.account.id;
@@ -329,39 +328,6 @@ async fn proceed(
     )))
 }
 
-/// Reason why a person who is logged in gets no code.
-#[derive(Clone, Copy)]
-enum Refusal {
-    App,
-    Api(ApiRefusal),
-}
-
-impl Refusal {
-    fn error(self) -> OauthError {
-        let text = match self {
-            Self::App => "The person may not open this app.",
-            Self::Api(_) => "The person has no access to this API.",
-        };
-        OauthError::new(OauthErrorCode::AccessDenied, text)
-    }
-}
-
-/// Decides whether the person may open the app, and returns the API that the app may call for them.
-fn admission(
-    request: &SsoHttpRequest,
-    pending: &PendingAuthorization,
-    app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
-) -> Result<Result<Option<LoginApi>, Refusal>, ServiceError> {
-    let (sso, account) = (request.service().sso(), &visitor.user.account);
-    if !sso.may_open(app, &account.id)? {
-        return Ok(Err(Refusal::App));
-    }
-    Ok(sso
-        .login_api(app, pending.request.api.as_ref(), account)?
-        .map_err(Refusal::Api))
-}
-
 /// Creates the authorization response with a code, which the app redeems for tokens.
 fn grant(
     request: &SsoHttpRequest,
@@ -372,23 +338,6 @@ fn grant(
     let (sso, asked) = (request.service().sso(), &pending.request);
     let code = sso.issue_code(&request.sso, asked, &visitor.user, api);
     asked.target.success(&request.sso.issuer, &code)
-}
-
-/// Page for a person who is logged in but has no access to the app.
-fn not_open(app: &SsoApp, visitor: &LoggedInBrowserUser) -> Page {
-    let (name, account) = (&app.registration.name, &visitor.user.account);
-    let reason = if account.is_vouched == Some(false) {
-        ", because it was created or got its password without a login"
-    } else if app.subject(account).is_none() {
-        ", because it has no mail address"
-    } else {
-        ""
-    };
-    let text = format!(
-        "Your account {} has no access to {name}{reason}. If you need it, ask your administrator.",
-        account.login_name()
-    );
-    Page::new("No access").error(StatusCode::FORBIDDEN, text)
 }
 
 /// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.

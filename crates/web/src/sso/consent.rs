@@ -1,9 +1,7 @@
-//! Pages that ask a person to allow an app's access, or say that an API is closed to them.
+//! The page that asks a person to allow an app's access.
 
-use http::StatusCode;
-use quorid_directory::ApiRefusal;
 use quorid_oidc::PendingAuthorization;
-use quorid_service::{LoginApi, SessionUser, SsoApp};
+use quorid_service::{LoginApi, SsoApp};
 
 use super::{SsoHttpRequest, authorize::host, login::LoggedInBrowserUser, pages::BrowserReply};
 use crate::{
@@ -71,26 +69,4 @@ fn destination(redirect_uri: &str) -> String {
         }
         host => host.to_owned(),
     }
-}
-
-/// Page for a person who may open an app, but not the API that it asks for. The refusal goes to the audit log.
-pub(super) fn api_refused(
-    request: &SsoHttpRequest,
-    app: &SsoApp,
-    user: &SessionUser,
-    why: ApiRefusal,
-) -> Page {
-    let login_name = user.account.login_name();
-    let reason = format!("{login_name} has no access to the API: {why}");
-    request.service().client_refused(
-        &request.caller,
-        "issue_token",
-        &app.registration.client_id,
-        &reason,
-    );
-    let text = format!(
-        "{} asks for an API to which your account {login_name} has no access: {why}. If you need it, ask your administrator.",
-        app.registration.name
-    );
-    Page::new("No access").error(StatusCode::FORBIDDEN, text)
 }

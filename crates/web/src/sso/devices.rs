@@ -9,7 +9,7 @@ use quorid_oidc::{
 use quorid_service::{GrantError, ServiceError, Sso};
 use serde_json::Value as Json;
 
-use super::{SsoHttpRequest, apps, consent, login, pages::BrowserReply};
+use super::{SsoHttpRequest, admission::admit, apps, login, pages::BrowserReply};
 use crate::{
     html::{
         page::{HtmlFormField, Page, PageForm, PageSection, time},
@@ -21,7 +21,8 @@ use crate::{
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
 /// device code with which it polls for tokens.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters())?;
+    let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters());
+    let asked = asked.map_err(|error| apps::malformed(request, "begin_device_login", error))?;
     let begun = async {
         let client = apps::authenticate(request, &asked.client).await?;
         let sso = request.service().sso();
@@ -74,21 +75,16 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             question(&typed).error(StatusCode::NOT_FOUND, text),
         ));
     };
-    let api =
-        match service
-            .sso()
-            .login_api(&device.app, device.api().as_ref(), &visitor.user.account)?
-        {
-            Ok(api) => api,
-            Err(why) => {
-                return Ok(BrowserReply::Page(consent::api_refused(
-                    request,
-                    &device.app,
-                    &visitor.user,
-                    why,
-                )));
-            }
-        };
+    let api = match admit(request, &device.app, device.api().as_ref(), &visitor.user)? {
+        Ok(api) => api,
+        Err(refusal) => {
+            return Ok(BrowserReply::Page(refusal.report(
+                request,
+                &device.app,
+                &visitor.user,
+            )));
+        }
+    };
     let mut unmet = None;
     for app in [&device.app]
         .into_iter()

@@ -22,7 +22,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
             "The client_id or the client_secret is wrong, or the app was disabled.",
         ),
         GrantError::ReplayedAssertion => (OauthErrorCode::InvalidClient, &*own_text),
-        GrantError::NoApp | GrantError::NoMachine => {
+        GrantError::NoApp | GrantError::AgentOnDevice | GrantError::NoMachine => {
             (OauthErrorCode::UnauthorizedClient, &*own_text)
         }
         GrantError::UnknownTarget(_)
@@ -30,6 +30,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         | GrantError::OtherTarget
         | GrantError::Api(
             ApiRefusal::NotCalled
+            | ApiRefusal::NoPerson
             | ApiRefusal::Disabled
             | ApiRefusal::NotOpen(_)
             | ApiRefusal::SecondFactor,

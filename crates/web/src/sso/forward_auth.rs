@@ -6,6 +6,8 @@
 
 mod target;
 
+use std::sync::Arc;
+
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use data_encoding::HEXLOWER;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
@@ -53,17 +55,20 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         )));
     };
     if target.is_callback() {
-        return finish(request, &app, callback, &target).await;
+        return Box::pin(finish(request, &app, callback, &target)).await;
     }
     let Some(active) = logged_in(request, &app)? else {
         return Ok(begin(request, &app, callback, &target));
     };
-    service.sso().grant_used(&request.caller, &active)?;
+    service.sso().grant_used(&request.caller, &active);
     Ok(admit_response(&active))
 }
 
 /// Finds the app's active grant that a cookie of the browser refers to.
-fn logged_in(request: &SsoHttpRequest, app: &SsoApp) -> Result<Option<ActiveGrant>, ServiceError> {
+fn logged_in(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
     for name in [app_cookie(app).as_str(), HOST_COOKIE] {
         if let Some(sealed) = cookies::get(&request.headers, name)
             && let Some(active) = request.forward_auth().open_grant(app, sealed)?
@@ -82,7 +87,7 @@ fn app_cookie(app: &SsoApp) -> String {
 /// Creates the response that lets the reverse proxy admit a request, with the user's identity in
 /// headers for the application.
 fn admit_response(active: &ActiveGrant) -> Response {
-    let user = active.user();
+    let user = &active.user;
     let groups = groups_header(&user.groups);
     let mut response = StatusCode::OK.into_response();
     for (name, value) in [

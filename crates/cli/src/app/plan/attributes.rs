@@ -148,6 +148,20 @@ impl Stored<'_> {
             let hint = format!("quorid modify {name} --clear public_client, or --clear client_key");
             return Err(CommandFailure::usage(why).hints(is_client(self.account).then_some(hint)));
         }
+        let was_confidential =
+            is_client(self.account) && values(self.account, PUBLIC_CLIENT) != ["true"];
+        if was_confidential
+            && is_set(PUBLIC_CLIENT)
+            && (asks(ALLOWS_REGISTRATION) || spec.document.is_some())
+        {
+            let why = format!(
+                "`{name}` would become public, and its tokens would work without its secret"
+            );
+            return refuse(
+                why,
+                &format!("another name; or first: quorid app add {name} --public"),
+            );
+        }
         if is_set(ALLOWS_REGISTRATION) && !is_set(PUBLIC_CLIENT) {
             let why = format!("`{name}` must be public to allow registration");
             return refuse(why, "public = true, or registration = false");

@@ -66,7 +66,7 @@ impl Sso<'_> {
         code.api = api.map(|it| ChosenApi {
             id: it.api.id.to_string(),
             scopes: it.scopes,
-            is_optional: false,
+            is_optional: it.is_optional,
         });
         code.seal(&sso.secret, self.service.random_bytes())
     }

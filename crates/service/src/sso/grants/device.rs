@@ -79,7 +79,7 @@ impl PendingDeviceLogin {
         self.token.api.as_ref().map(|it| ChosenApi {
             id: it.api.to_string(),
             scopes: it.scopes.clone(),
-            is_optional: false,
+            is_optional: it.is_optional,
         })
     }
 }
@@ -99,6 +99,9 @@ impl Sso<'_> {
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
         if !is_app(&app.account) {
             return Err(GrantError::NoApp);
+        }
+        if app.is_agent {
+            return Err(GrantError::AgentOnDevice);
         }
         let api = self.choose_login_api(app, request)?;
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());

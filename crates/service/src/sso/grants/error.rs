@@ -27,6 +27,9 @@ pub enum GrantError {
     /// The grant type needs a client that people log in to.
     #[error("the client has no redirect URI, so nobody logs in to it")]
     NoApp,
+    /// Only its redirect URIs identify an agent, and the login of a device has none.
+    #[error("a client with a metadata document or by registration must use a redirect URI")]
+    AgentOnDevice,
     /// The grant type needs a client with a credential and an API to call.
     #[error("the client is public, or has no API in its calls_api")]
     NoMachine,

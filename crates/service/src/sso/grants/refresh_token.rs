@@ -1,5 +1,7 @@
 //! The refresh token grant (RFC 6749, section 6).
 
+use std::sync::Arc;
+
 use quorid_directory::{CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
 use quorid_oidc::{ApiRequest, OauthScopeSet, SecretFromOauthClient};
 
@@ -51,10 +53,13 @@ impl Sso<'_> {
             return Err(GrantError::Scopes);
         }
         let api = self.api_of_grant(&active, of_api, refused)?;
+        if api.is_none() {
+            self.check_target(app, request, None)?;
+        }
         let mut expected = token.digest;
         if app.registration.is_public {
             let next = sso.derive_secret("next refresh token", token.digest.as_bytes());
-            active = self.replace_refresh_token(caller, &token, &next).await?;
+            active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
             expected = next.digest();
             refresh_token = SecretFromOauthClient::new(next.text(token.id).to_string());
         }
@@ -62,7 +67,7 @@ impl Sso<'_> {
         if active.token.digest != expected {
             return Err(refused(GrantRefusal::WrongSecret));
         }
-        self.grant_used(caller, &active)?;
+        self.grant_used(caller, &active);
         let redeemed = Redeemed {
             active,
             scopes,
@@ -78,7 +83,7 @@ impl Sso<'_> {
         caller: &Caller,
         presented: &PresentedToken,
         next: &TokenSecret,
-    ) -> Result<ActiveGrant, GrantError> {
+    ) -> Result<Arc<ActiveGrant>, GrantError> {
         let operation = Operation::ReplaceRefreshToken {
             grant: presented.id,
             presented: presented.digest,

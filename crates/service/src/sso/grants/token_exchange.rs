@@ -37,7 +37,7 @@ impl Sso<'_> {
             .ok_or(refused(GrantRefusal::Ended))?;
         let held_api = held.api.as_ref().filter(|_| held.is_addressed_to(client));
         let held_api = held_api.ok_or(refused(GrantRefusal::OtherAudience))?;
-        if held.actor.iter().flat_map(Actor::chain).count() >= ACTORS_MAX {
+        if held.actors.len() >= ACTORS_MAX {
             return Err(refused(GrantRefusal::TooManyActors));
         }
 
@@ -67,6 +67,7 @@ impl Sso<'_> {
                 client_id: client.app.registration.client_id.clone(),
                 act: held.actor.map(Box::new),
             }),
+            actors: held.actors.into_iter().chain([from.clone()]).collect(),
             ..held
         };
         let (claims, response) = self.sign_access_token(sso, client, &access, old.expires_at_ms);

@@ -74,6 +74,11 @@ async fn an_agent_needs_consent_at_each_login_which_shows_where_the_access_goes(
     }
     let silent = agent.authorization(&[("prompt", "none")]);
     assert_eq!(browser.open(&silent).await.error(), "consent_required");
+    let (_, device) = apis
+        .http()
+        .post_as(&agent, "/oauth2/device", "scope=openid")
+        .await;
+    assert_eq!(device["error"], "unauthorized_client");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,4 +129,22 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
     );
     apis.set("cli", "disabled", "true").await;
     assert_eq!(register(&apis, &with(&[own])).await.0, 400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_app_gets_the_alias_of_another_by_a_renaming() {
+    let apis = Apis::start().await;
+    apis.set("gitea", "client_alias", "cloud").await;
+    apis.set("cli", "login_name", "cloud").await;
+    for client_id in ["cloud", "CLOUD"] {
+        let public = Client {
+            client_id,
+            secret: None,
+        };
+        let (_, answer) = apis
+            .http()
+            .post_as(&public, "/oauth2/device", "scope=openid")
+            .await;
+        assert_eq!(answer["error"], "invalid_client", "{client_id}");
+    }
 }

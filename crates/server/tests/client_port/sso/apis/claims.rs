@@ -4,14 +4,14 @@ use quorid_directory::{LoginName, ObjectSelector};
 use quorid_service::{Preview, PreviewRequest};
 use serde_json::{Value, json};
 
-use super::{Apis, BILLING, text};
+use super::{Apis, BILLING, CALLBACK, text};
 use crate::{
     sso::back_channel::{listen, receive},
     support::operator_caller,
 };
 
 async fn preview(apis: &Apis, app: &str, account: &str, resource: &str) -> Preview {
-    let named = |name| ObjectSelector::LoginName(LoginName::parse(name).unwrap());
+    let named = |name| ObjectSelector::LoginName(LoginName::parse(name).expect("a name"));
     let request = PreviewRequest {
         app: named(app),
         account: named(account),
@@ -46,6 +46,7 @@ async fn each_service_gets_its_own_claims_as_the_preview_shows_them() {
         ("gitea", "subject", &["login_name"]),
         ("billing", "staff_claim", &["badge=employee_number"]),
         ("billing", "subject", &["mail"]),
+        ("billing", "group_filter", &["*"]),
     ] {
         apis.replace(service, attribute, values).await.unwrap();
     }
@@ -174,5 +175,46 @@ async fn the_preview_says_why_there_are_no_tokens() {
     assert_eq!(
         preview(&apis, "cli", "ana", "").await.requirements,
         ["The login needs a second factor."]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_ends_when_its_subject_would_change() {
+    let apis = Apis::start().await;
+    let by_id = apis.log_in(&apis.gitea, &[]).await;
+    apis.set("gitea", "subject", "mail").await;
+    let by_mail = apis.log_in(&apis.gitea, &[]).await;
+    assert_eq!(apis.http().user_info(&by_id["access_token"]).await.0, 401);
+    assert_eq!(apis.http().user_info(&by_mail["access_token"]).await.0, 200);
+    apis.set("ana", "mail", "root@example.org").await;
+    assert_eq!(apis.http().user_info(&by_mail["access_token"]).await.0, 401);
+    assert_eq!(
+        apis.gitea
+            .refresh(apis.http(), &by_mail["refresh_token"])
+            .await
+            .0,
+        400
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scopes_are_no_roles_and_groups_are_only_in_tokens_of_an_api_with_a_filter() {
+    let apis = Apis::start().await;
+    apis.set("billing", "redirect_uri", CALLBACK).await;
+    apis.replace_of_group("writers", "grants", &["billing:write", "billing:auditor"])
+        .await;
+    let tokens = apis.log_in(&apis.billing, &[]).await;
+    assert_eq!(
+        apis.verify(&tokens["id_token"]).await.1["roles"],
+        json!(["auditor"])
+    );
+
+    let tokens = apis
+        .log_in(&apis.gitea, &[("scope", "groups billing:read")])
+        .await;
+    assert_eq!(apis.claims(&tokens).await.get("groups"), None);
+    assert_eq!(
+        apis.introspect(&apis.billing, &tokens).await["groups"],
+        json!(["readers", "writers"])
     );
 }

@@ -176,3 +176,22 @@ async fn a_chain_of_exchanges_names_every_actor_and_is_bounded() {
         "invalid_request"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_exchanged_token_has_no_access_and_no_group_that_its_source_lacks() {
+    let apis = Apis::start().await;
+    apis.set("orders", "group_filter", "read*").await;
+    apis.set("billing", "group_filter", "*").await;
+    let received = apis.log_in(&apis.gitea, &[("scope", "groups read")]).await;
+    let exchanged = apis.exchange(&apis.orders, &received, &[]).await;
+    assert_eq!(apis.claims(&exchanged).await["groups"], json!(["readers"]));
+    let introspect = async || apis.introspect(&apis.billing, &exchanged).await;
+
+    apis.set("gitea", "calls_api", "billing").await;
+    assert_eq!(introspect().await["active"], false);
+    apis.set("gitea", "calls_api", "orders").await;
+    assert_eq!(introspect().await["groups"], json!(["readers"]));
+    apis.replace_of_group("readers", "grants", &["billing:read", "orders:write"])
+        .await;
+    assert_eq!(introspect().await["active"], false);
+}

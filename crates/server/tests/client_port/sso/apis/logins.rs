@@ -1,8 +1,9 @@
 //! Tokens for an API that an app gets by the login of a person.
 
-use serde_json::Value;
+use quorid_api::proto::{Account, UpdateAccountRequest};
+use serde_json::{Value, json};
 
-use super::{Apis, BILLING, Client, ISSUER, ORDERS, encoded, text};
+use super::{Apis, BILLING, Client, ISSUER, ORDERS, accounts, encoded, text};
 
 async fn refresh(apis: &Apis, app: &Client, tokens: &Value, fields: &[(&str, &str)]) -> Value {
     let token = [("refresh_token", text(&tokens["refresh_token"]))];
@@ -309,5 +310,68 @@ async fn a_device_gets_a_token_for_the_api_that_the_person_has_seen() {
     assert_eq!(
         apis.introspect(&apis.billing, &tokens).await["scope"],
         "billing:write"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_outlasts_an_api_that_it_did_not_ask_for() {
+    let apis = Apis::start().await;
+    let tokens = apis.log_in(&apis.cli, &[]).await;
+    assert_eq!(apis.claims(&tokens).await["aud"], BILLING);
+    apis.set("billing", "disabled", "true").await;
+    assert_eq!(apis.http().user_info(&tokens["access_token"]).await.0, 200);
+    assert_eq!(
+        refresh(&apis, &apis.cli, &tokens, &[("resource", BILLING)]).await["error"],
+        "invalid_target"
+    );
+    let renewed = refresh(&apis, &apis.cli, &tokens, &[]).await;
+    assert_eq!(
+        apis.claims(&renewed).await["aud"],
+        format!("{ISSUER}/oauth2/userinfo")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refresh_token_shows_and_gives_only_the_granted_ones_of_its_scopes() {
+    let apis = Apis::start().await;
+    let tokens = apis
+        .log_in(&apis.gitea, &[("scope", "billing:admin billing:read")])
+        .await;
+    let as_token = json!({ "access_token": tokens["refresh_token"] });
+    assert_eq!(
+        apis.introspect(&apis.gitea, &as_token).await["scope"],
+        "billing:read"
+    );
+    assert_eq!(
+        refresh(&apis, &apis.gitea, &tokens, &[("scope", "billing:admin")]).await["error"],
+        "invalid_scope"
+    );
+    apis.leave("readers", "ana").await;
+    assert_eq!(
+        apis.introspect(&apis.gitea, &as_token).await["active"],
+        false
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_for_a_machine_gives_none_of_its_scopes() {
+    let apis = Apis::start().await;
+    let password = UpdateAccountRequest {
+        account: Some(Account {
+            name: "accounts/login:reports".to_owned(),
+            ..Account::default()
+        }),
+        new_password: "sesame".to_owned(),
+        ..UpdateAccountRequest::default()
+    };
+    accounts(&apis.operator)
+        .update_account(password)
+        .await
+        .expect("set");
+    let login = apis.cli.authorization(&[("resource", BILLING)]);
+    let (status, page) = apis.browser().log_in(&login, "reports").await.page();
+    assert!(
+        status == 403 && page.contains("only by its client secret"),
+        "{page}"
     );
 }
