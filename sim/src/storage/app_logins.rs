@@ -121,7 +121,11 @@ impl RandomSsoCommandGenerator {
         let api = chance.percent(70).then(|| {
             let count = *chance.choose(&[0, 1, ApiAccess::SCOPES_MAX]);
             let scopes = (0..count).map(|it| format!("billing:scope{it}")).collect();
-            ApiAccess { api: API, scopes }
+            ApiAccess {
+                api: API,
+                scopes,
+                is_optional: chance.percent(50),
+            }
         });
         let token = NewTokenSpec {
             api,
