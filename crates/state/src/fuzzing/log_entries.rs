@@ -7,8 +7,8 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorid_directory::{
     AttributeEdit, AttributeValue, ClientAddress, Command, CommandReply, CommonName, EditAction,
-    HashChange, LoginName, MemoryState, ObjectId, ObjectKind, ObjectSelector, Operation, Principal,
-    RealName, RequestId, Revision, Schema, StoredHash, Time,
+    FeatureLevel, HashChange, LoginName, MemoryState, ObjectId, ObjectKind, ObjectSelector,
+    Operation, Principal, RealName, RequestId, Revision, Schema, StoredHash, Time,
 };
 use quorid_storage::{
     Fault, RaftLogPosition, StateStoreOptions,
@@ -16,7 +16,10 @@ use quorid_storage::{
 };
 
 use super::{api_commands, factor_commands};
-use crate::{DirectoryStore, change, decode_command, encode_command, object, outcome};
+use crate::{
+    DirectoryStore, change, command::PartlyDecodedLogCommand, decode_command, encode_command,
+    object, outcome,
+};
 
 /// Maximum number of commands in one fuzz input. Longer inputs reach no new code.
 const COMMANDS_MAX: usize = 64;
@@ -59,6 +62,7 @@ fn commands(mut bytes: &[u8]) {
     }
     let decoded: Vec<(Bytes, Command)> = commands
         .into_iter()
+        .filter(|bytes| is_supported(bytes))
         .filter_map(|bytes| decode_command(&bytes).ok().map(|command| (bytes, command)))
         .collect();
     let mut memory = MemoryState::new();
@@ -85,6 +89,12 @@ fn commands(mut bytes: &[u8]) {
         view.difference(&memory).expect("rows that can be read"),
         None
     );
+}
+
+/// Whether an encoded command states a feature level that this version supports. The store refuses others by that level,
+/// which the model does not see.
+fn is_supported(command: &[u8]) -> bool {
+    PartlyDecodedLogCommand::read(command).is_ok_and(|it| it.level() <= FeatureLevel::SUPPORTED)
 }
 
 /// Initial inputs for the fuzzer: log entries, and the commands, objects, outcomes and changes that they contain.
