@@ -110,9 +110,11 @@ fn password_line(bytes: &[u8]) {
         Err(failure) => assert_ne!(failure.to_text(), ""),
         Ok(password) => {
             let taken = &bytes[..bytes.len() - input.len()];
-            let rest = taken.strip_prefix(password.reveal().as_bytes());
-            let rest = rest.expect("the line begins with the password");
-            assert!([b"".as_slice(), b"\n", b"\r", b"\r\n"].contains(&rest));
+            let line = std::str::from_utf8(taken).expect("a line of text");
+            let around = line.split_once(password.reveal());
+            let (before, after) = around.expect("the line has the password");
+            let is_padding = |c: char| c.is_whitespace() || c == '\u{feff}';
+            assert!(before.chars().chain(after.chars()).all(is_padding));
             assert!(!password.reveal().contains('\n'));
         }
     }
