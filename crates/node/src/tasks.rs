@@ -98,11 +98,15 @@ pub(super) async fn note_members(
     let mut metrics = raft.server_metrics();
     let mut known = None::<NamedServer>;
     loop {
-        {
+        // The registry reads these metrics under its lock, so they must not be borrowed while that lock is taken.
+        let (effective, committed) = {
             let metrics = metrics.borrow_watched();
-            let effective = &metrics.membership_config;
-            roll.note_members(effective, &metrics.committed_membership_config);
-        }
+            (
+                Arc::clone(&metrics.membership_config),
+                Arc::clone(&metrics.committed_membership_config),
+            )
+        };
+        roll.note_members(&effective, &committed);
         let (member_as_of, members) = roll.to_remember();
         let found = members.iter().find(|it| it.name == configured.name);
         let found = found.map(NamedServer::from);
