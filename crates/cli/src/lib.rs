@@ -172,7 +172,7 @@ enum CliCommand {
     /// Lists, resets and requires second factors of persons
     #[command(subcommand)]
     Factor(factor::FactorCliCommand),
-    /// Registers and manages apps for single sign-on, APIs and machines
+    /// Registers and manages apps, APIs and machines
     #[command(subcommand)]
     App(app::SsoAppSubcommand),
     /// Sets up single sign-on (OpenID Connect)

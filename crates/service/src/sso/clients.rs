@@ -2,8 +2,8 @@
 
 use quorid_directory::{
     ALLOWS_REGISTRATION, Assertion, AttributeValue, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject,
-    LoginName, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Revision,
-    SearchKey, Time, TokenId, TokenPurpose, is_app, is_oauth_client,
+    LoginName, ObjectSelector, ObjectView as _, Operation, PlantedBug, PresentedToken, Principal,
+    Revision, SearchKey, Time, TokenId, TokenPurpose, is_app, is_oauth_client, is_planted,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, RegistrationRequest,
@@ -46,8 +46,22 @@ impl Sso<'_> {
         Ok(client.filter(|it| self.service.may_log_in(&it.account)))
     }
 
-    /// Checks the secret or the assertion of a client by this server's own state.
+    /// Checks the secret or the assertion of a client behind a read barrier, so that no server accepts one that was just
+    /// revoked.
     pub async fn authenticate_client(
+        self,
+        caller: &Caller,
+        sso: &Issuer,
+        sent: &OauthClientCredentials,
+    ) -> Result<AuthenticatedClient, GrantError> {
+        if sent.secret.is_none() || !is_planted(PlantedBug::SecretSkipsBarrier) {
+            self.service.read_barrier(caller).await?;
+        }
+        self.authenticate_by_own_state(caller, sso, sent).await
+    }
+
+    /// Checks the secret or the assertion of a client by this server's own state.
+    pub async fn authenticate_by_own_state(
         self,
         caller: &Caller,
         sso: &Issuer,

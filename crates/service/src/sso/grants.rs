@@ -46,7 +46,7 @@ pub struct ActiveGrant {
 }
 
 impl Sso<'_> {
-    /// Answers a request for tokens. The caller must have passed a read barrier before it authenticated the client.
+    /// Answers a request for tokens. The client must have been authenticated behind a read barrier.
     pub async fn issue_tokens(
         self,
         caller: &Caller,

@@ -1,6 +1,5 @@
 //! Endpoints that apps, APIs and machines call: tokens, data of the person, introspection, revocation and registration.
 
-use quorid_directory::{PlantedBug, is_planted};
 use quorid_oidc::{
     OauthClientCredentials, OauthError, OauthTokenRequest, RegistrationRequest, TokenSubmission,
     bearer_token,
@@ -83,23 +82,15 @@ pub(super) async fn authenticate(
     request: &SsoHttpRequest,
     client: &OauthClientCredentials,
 ) -> Result<AuthenticatedClient, GrantError> {
-    // The read barrier ensures that a client secret which was just revoked is refused at every
-    // server.
-    if client.secret.is_none() || !is_planted(PlantedBug::SecretSkipsBarrier) {
-        request.service().read_barrier(&request.caller).await?;
-    }
-    authenticate_by_own_state(request, client).await
+    let sso = request.service().sso();
+    let authenticated = sso.authenticate_client(&request.caller, &request.sso, client);
+    authenticated
+        .await
+        .inspect_err(|error| log_wrong_secret(request, error))
 }
 
-async fn authenticate_by_own_state(
-    request: &SsoHttpRequest,
-    client: &OauthClientCredentials,
-) -> Result<AuthenticatedClient, GrantError> {
-    let sso = request.service().sso();
-    let authenticated = sso
-        .authenticate_client(&request.caller, &request.sso, client)
-        .await;
-    if let Err(GrantError::WrongSecret { app }) = &authenticated
+fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
+    if let GrantError::WrongSecret { app } = error
         && let Some(suppressed) = request.web.refused_apps.admit(Instant::now())
     {
         tracing::info!(
@@ -109,7 +100,6 @@ async fn authenticate_by_own_state(
             "wrong client secret of the app {app}; create one with: quorid app secret {app}{suppressed}",
         );
     }
-    authenticated
 }
 
 /// Userinfo endpoint: returns the data of the person that the scopes of an access token allow.
@@ -142,8 +132,14 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
     let asked = asked.map_err(|error| malformed(request, ACTION, error))?;
     let (service, client_id) = (request.service(), &asked.client.client_id);
     wait_for_state(request).await?;
-    let client = authenticate_by_own_state(request, &asked.client).await;
-    let client = client.inspect_err(|error| audit(request, ACTION, client_id, error))?;
+    let client =
+        service
+            .sso()
+            .authenticate_by_own_state(&request.caller, &request.sso, &asked.client);
+    let client = client.await.inspect_err(|error| {
+        log_wrong_secret(request, error);
+        audit(request, ACTION, client_id, error);
+    })?;
     let answer = service
         .sso()
         .introspect(&request.sso, &client, asked.token.expose())?;
