@@ -47,6 +47,7 @@ SAMPLES = {
     "expires": lambda: datetime(2099, 12, 31, 18, tzinfo=timezone.utc),
     "locked_until": lambda: datetime(2020, 1, 1, tzinfo=timezone.utc),
     "role": lambda: "reader",
+    "grants": lambda: "billing:read",
     "ssh_public_key": lambda: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBmfVkfhWcKcSlTT3RiCEPlHfcTTFaqGSGw1rNHUhAXX",
     # Who has a POSIX number has a name for POSIX, too; and what has the form of an id is no name.
     "userName": lambda: f"u{uuid.uuid4().hex[:24]}",
