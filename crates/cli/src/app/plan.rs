@@ -58,7 +58,7 @@ pub(super) struct SsoAppChangePlan {
     pub(super) redirect_hosts: Vec<String>,
 }
 
-/// What a service is to its users. An app may be an API too, and both may call APIs.
+/// The kind of a service. An app may be an API too, and both may call APIs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     App,

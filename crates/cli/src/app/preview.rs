@@ -36,7 +36,7 @@ struct Preview {
     allowed: bool,
     /// Why there are no tokens. Empty if there are some.
     refusal: String,
-    /// What a login needs besides the password.
+    /// The requirements of a login besides the password.
     requirements: Vec<String>,
     id_token: Option<Claims>,
     access_token: Option<Claims>,

@@ -24,7 +24,7 @@ use crate::{
     url::Url,
 };
 
-/// What differs between the forms of the three kinds.
+/// The parts of the form that differ between the three kinds.
 struct Form {
     title: &'static str,
     lead: &'static str,
@@ -106,7 +106,7 @@ struct Draft {
     groups: Vec<(ObjectId, Relation)>,
 }
 
-/// What a group has to do with the new service account.
+/// The relation of a group to the new service account.
 enum Relation {
     Opens,
     Grants { scope: String },
