@@ -1,0 +1,223 @@
+//! Forms on a page, and their fields.
+
+use quorid_service::PasskeyPrompt;
+
+/// HTML form that consists only of a button.
+#[derive(Debug)]
+pub(crate) struct ButtonForm {
+    pub(crate) name: &'static str,
+    /// Name of the object that the button acts on, for screen readers.
+    pub(crate) about: String,
+    pub(crate) to: String,
+    pub(crate) hidden: Vec<(&'static str, String)>,
+}
+
+/// HTML form on a page of the web console.
+#[derive(Debug, Default)]
+pub(crate) struct PageForm {
+    /// Id of the form's element, by which inputs outside of it belong to it. `None` if there are none.
+    pub(crate) id: Option<&'static str>,
+    pub(crate) to: String,
+    /// Whether the browser sends the form by GET, so that the entered values are part of the URL.
+    pub(crate) is_search: bool,
+    pub(crate) hidden: Vec<(&'static str, String)>,
+    /// Login name of the account whose password the form sets, under which password managers store the password. `None`
+    /// if the form sets none, or has a field for the login name.
+    pub(crate) username: Option<String>,
+    pub(crate) fields: Vec<HtmlFormField>,
+    pub(crate) submit: &'static str,
+    /// Whether the form has a destructive action, such as deleting an account. Its button is red then.
+    pub(crate) is_danger: bool,
+    /// Whether the form's submit button has a less prominent style.
+    pub(crate) is_quiet: bool,
+    /// Whether the page's script submits the form automatically.
+    pub(crate) is_automatic: bool,
+    /// Request for a passkey. A browser with scripts sends the passkey's response with the form.
+    pub(crate) passkey: Option<(PasskeyFormAction, PasskeyPrompt)>,
+}
+
+/// Use that a form makes of a passkey.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum PasskeyFormAction {
+    /// The browser creates a passkey.
+    Register,
+    /// A passkey replaces login name and password.
+    LogIn,
+    /// A passkey is the second factor after a password.
+    Confirm,
+}
+
+impl PasskeyFormAction {
+    /// Value of the form's attribute `data-passkey`, which `script.js` reads.
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Register => "register",
+            Self::LogIn => "log-in",
+            Self::Confirm => "confirm",
+        }
+    }
+}
+
+/// Input field of a form on a page of the web console.
+#[derive(Debug, Default)]
+pub(crate) struct HtmlFormField {
+    pub(crate) name: String,
+    pub(crate) label: String,
+    pub(crate) value: String,
+    pub(crate) help: Option<String>,
+    pub(crate) error: Option<String>,
+    pub(crate) input: FormInputType,
+    pub(crate) autocomplete: Option<&'static str>,
+    pub(crate) is_required: bool,
+    /// Minimum length of the new password that the field takes, in characters. `None` for other fields.
+    pub(crate) password_length_min: Option<usize>,
+    /// Whether the visitor can type into the field at once after the page has loaded.
+    pub(crate) has_focus: bool,
+    /// Fingerprint of the form field's original value, with which the server detects an unchanged field. `None` if the
+    /// server need not detect that.
+    pub(crate) was: Option<String>,
+    /// Heading of the group of fields that begins with this one. `None` if the field continues a group.
+    pub(crate) legend: Option<&'static str>,
+    /// Values that the page's script suggests while the visitor types.
+    pub(crate) suggestions: Option<SuggestionKind>,
+}
+
+/// The values that a form field takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SuggestionKind {
+    Accounts,
+    Groups,
+    /// Accounts and groups.
+    Members,
+    Departments,
+    /// Time zones, which the browser knows itself.
+    TimeZones,
+}
+
+impl SuggestionKind {
+    /// Value of the field's attribute `data-suggest`, and of the parameter `kind`.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Accounts => "accounts",
+            Self::Groups => "groups",
+            Self::Members => "members",
+            Self::Departments => "departments",
+            Self::TimeZones => "time-zones",
+        }
+    }
+}
+
+/// Type of the HTML input element of a form field.
+#[derive(Debug, Default)]
+pub(crate) enum FormInputType {
+    #[default]
+    Line,
+    Lines,
+    Password,
+    /// Input for a new password, with an indicator of the password's strength.
+    NewPassword,
+    /// Input for a file upload, which changes the encoding of the form.
+    File,
+    /// Box that the visitor can tick. The browser sends its value only then.
+    Checkbox {
+        is_checked: bool,
+    },
+    /// Selection from a list of choices, which are pairs of value and label.
+    Choice(Vec<(String, String)>),
+    /// Picker for a date and a time of day, without a time zone.
+    DateTime,
+    Color,
+}
+
+impl FormInputType {
+    /// Creates a selection from pairs of value and label.
+    pub(crate) fn choice<'a>(choices: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        let choices = choices.into_iter();
+        Self::Choice(
+            choices
+                .map(|(value, label)| (value.to_owned(), label.to_owned()))
+                .collect(),
+        )
+    }
+}
+
+impl PageForm {
+    /// The fields in groups, each with its heading. The first group may have none.
+    pub(super) fn groups(&self) -> Vec<(Option<&'static str>, &[HtmlFormField])> {
+        let groups = self.fields.chunk_by(|_, next| next.legend.is_none());
+        groups.map(|fields| (fields[0].legend, fields)).collect()
+    }
+
+    pub(super) fn has_file(&self) -> bool {
+        let mut fields = self.fields.iter();
+        fields.any(|field| matches!(field.input, FormInputType::File))
+    }
+}
+
+impl HtmlFormField {
+    pub(crate) fn new(name: &str, label: &str, value: impl Into<String>) -> Self {
+        Self {
+            name: name.to_owned(),
+            label: label.to_owned(),
+            value: value.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Value of the HTML attribute `type` for the form field's `input` element. `None` if the field is another element.
+    pub(super) fn kind(&self) -> Option<&'static str> {
+        match self.input {
+            FormInputType::Line => Some("text"),
+            FormInputType::Password | FormInputType::NewPassword => Some("password"),
+            FormInputType::File => Some("file"),
+            FormInputType::DateTime => Some("datetime-local"),
+            FormInputType::Color => Some("color"),
+            FormInputType::Checkbox { .. } => Some("checkbox"),
+            FormInputType::Lines | FormInputType::Choice(_) => None,
+        }
+    }
+
+    /// Whether the field is for a login name or a code, whose letters a phone must not change.
+    pub(super) fn is_verbatim(&self) -> bool {
+        self.autocomplete
+            .is_some_and(|it| it.starts_with("username") || it == "one-time-code")
+    }
+
+    pub(super) fn is_checked(&self) -> bool {
+        matches!(self.input, FormInputType::Checkbox { is_checked: true })
+    }
+
+    pub(super) fn is_new_password(&self) -> bool {
+        matches!(self.input, FormInputType::NewPassword)
+    }
+
+    pub(super) fn choices(&self) -> &[(String, String)] {
+        match &self.input {
+            FormInputType::Choice(choices) => choices,
+            FormInputType::Line
+            | FormInputType::Lines
+            | FormInputType::Password
+            | FormInputType::NewPassword
+            | FormInputType::Checkbox { .. }
+            | FormInputType::DateTime
+            | FormInputType::Color
+            | FormInputType::File => &[],
+        }
+    }
+
+    pub(super) fn is_chosen(&self, value: &str) -> bool {
+        self.value == value
+    }
+
+    /// Ids of the HTML elements that describe the form field, for the attribute `aria-describedby`.
+    pub(super) fn described_by(&self) -> String {
+        let help = self.help.as_ref().map(|_| format!("{}-help", self.name));
+        let error = self.error.as_ref().map(|_| format!("{}-error", self.name));
+        let all: Vec<_> = help.into_iter().chain(error).collect();
+        all.join(" ")
+    }
+
+    pub(super) fn rows(&self) -> usize {
+        self.value.lines().count().clamp(1, 8) + 1
+    }
+}

@@ -1,0 +1,106 @@
+//! Tables on a page.
+
+use super::{ButtonForm, PageForm, PageLink};
+
+/// Table on a page of the web console. On small screens, each cell is shown with its column heading.
+#[derive(Debug, Default)]
+pub(crate) struct HtmlTable {
+    pub(crate) head: Vec<HtmlTableHeading>,
+    pub(crate) rows: Vec<Vec<HtmlTableCell>>,
+    /// Text that is shown if the table has no rows.
+    pub(crate) empty: &'static str,
+    /// Link to the next rows of the table.
+    pub(crate) more: Option<PageLink>,
+    pub(crate) unfinished: Option<UnfinishedSearchNotice>,
+    /// Form for an action on the rows whose boxes are ticked.
+    pub(crate) selection: Option<PageForm>,
+}
+
+/// Heading of a column of a table.
+#[derive(Debug, Default)]
+pub(crate) struct HtmlTableHeading {
+    pub(crate) name: &'static str,
+    /// URL of the page with the rows sorted by this column. `None` if they cannot be.
+    pub(crate) sort_to: Option<String>,
+    /// `ascending` or `descending` if the rows are sorted by this column.
+    pub(crate) order: Option<&'static str>,
+}
+
+/// Notice that a table is the result of a search which has not examined the whole directory.
+#[derive(Debug)]
+pub(crate) struct UnfinishedSearchNotice {
+    pub(crate) text: &'static str,
+    /// Link to the complete result. The page's script follows it by itself.
+    pub(crate) link: PageLink,
+}
+
+/// Cell of a table on a page of the web console.
+#[derive(Debug, Default)]
+pub(crate) struct HtmlTableCell {
+    pub(crate) column: &'static str,
+    pub(crate) lines: Vec<String>,
+    /// URL to which the text of the table cell links. `None` if the text is no link.
+    pub(crate) to: Option<String>,
+    /// Button in the table cell, for an action on the object of its row.
+    pub(crate) button: Option<ButtonForm>,
+    /// Id and name of the row's object, if the cell has the box that selects it.
+    pub(crate) checkbox: Option<(String, String)>,
+}
+
+impl HtmlTableCell {
+    /// Creates a table cell with several lines of text.
+    pub(crate) fn lines(lines: Vec<String>) -> Self {
+        Self {
+            lines,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn text(text: impl Into<String>) -> Self {
+        Self::lines(vec![text.into()])
+    }
+
+    pub(crate) fn link(text: impl Into<String>, to: String) -> Self {
+        Self {
+            to: Some(to),
+            ..Self::text(text)
+        }
+    }
+
+    pub(crate) fn button(button: Option<ButtonForm>) -> Self {
+        Self {
+            button,
+            ..Self::default()
+        }
+    }
+}
+
+impl HtmlTable {
+    pub(crate) fn new(
+        head: &[&'static str],
+        empty: &'static str,
+        rows: impl Iterator<Item = Vec<HtmlTableCell>>,
+    ) -> Self {
+        let named = |row: Vec<HtmlTableCell>| {
+            let columns = head.iter().zip(row);
+            let named = columns.map(|(column, cell)| HtmlTableCell { column, ..cell });
+            named.collect()
+        };
+        Self {
+            head: head
+                .iter()
+                .map(|name| HtmlTableHeading {
+                    name,
+                    ..HtmlTableHeading::default()
+                })
+                .collect(),
+            rows: rows.map(named).collect(),
+            empty,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_sortable(&self) -> bool {
+        self.head.iter().any(|it| it.sort_to.is_some())
+    }
+}
