@@ -18,6 +18,7 @@ mod lists;
 mod live;
 mod members;
 mod memberships;
+mod navigation;
 mod new_password;
 mod objects;
 mod own;

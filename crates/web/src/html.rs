@@ -4,6 +4,7 @@ pub(crate) mod assets;
 pub(crate) mod chart;
 pub(crate) mod cookies;
 pub(crate) mod forms;
+pub(crate) mod icons;
 pub(crate) mod local_time;
 pub(crate) mod page;
 pub(crate) mod prefix;

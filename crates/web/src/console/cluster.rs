@@ -15,7 +15,7 @@ use super::{Reply, not_found_page, visit::Visit};
 use crate::{
     html::{
         chart,
-        page::{HtmlTable, HtmlTableCell, Page, PageSection, time},
+        page::{HtmlTable, HtmlTableCell, Page, PageSection, Tone, time},
     },
     url::Url,
 };
@@ -26,7 +26,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
     page = page.link("Elections", Url::Elections);
     if visit.has(Role::Operator) {
-        page = page.link("Invite a server", Url::Invite);
+        page = page.button("Invite a server", Url::Invite);
     }
     page = page.section(servers(&all));
     if visit.has(Role::Operator) {
@@ -98,23 +98,30 @@ fn servers(all: &ClusterStatusReport) -> PageSection {
         let status = match &it.status_report {
             Ok(said) => &said.status,
             Err(why) => {
-                let lines = vec!["does not answer".to_owned(), why.clone()];
+                let silent = HtmlTableCell {
+                    badge: Some(Tone::Bad.badge("does not answer")),
+                    ..HtmlTableCell::text(why)
+                };
                 let rest = [(); 4].map(|()| HtmlTableCell::default());
-                return [name, HtmlTableCell::lines(lines)]
-                    .into_iter()
-                    .chain(rest)
-                    .collect();
+                return [name, silent].into_iter().chain(rest).collect();
             }
         };
-        let mut role = vec![role(all, it, status).to_owned()];
-        role.extend((it.member.id == all.cluster.this).then(|| "shows this page".to_owned()));
+        let leads = all.cluster.leader == Some(it.member.id);
+        let tone = if leads { Tone::Good } else { Tone::Plain };
+        let is_this = it.member.id == all.cluster.this;
+        let role = HtmlTableCell {
+            badge: Some(tone.badge(role(all, it, status))),
+            ..HtmlTableCell::lines(Vec::from_iter(
+                is_this.then(|| "shows this page".to_owned()),
+            ))
+        };
         let behind = committed.saturating_sub(status.applied_index);
         let mut ends = vec![time(first_end(status))];
         let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
         ends.extend(is_soon.then(|| "soon".to_owned()));
         vec![
             name,
-            HtmlTableCell::lines(role),
+            role,
             HtmlTableCell::text(behind.to_string()),
             HtmlTableCell::lines(free_space_lines(status)),
             HtmlTableCell::lines(ends),

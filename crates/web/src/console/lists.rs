@@ -17,7 +17,7 @@ use super::{Reply, objects::path, visit::Visit};
 use crate::{
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
-        PageSection, SuggestionKind, UnfinishedSearchNotice,
+        PageSection, SuggestionKind, Tone, UnfinishedSearchNotice,
     },
     url::Url,
 };
@@ -46,12 +46,22 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         None => HtmlTable::new(&[], "There is no group of that name.", [].into_iter()),
     };
     let mut page = Page::new(if is_group { "Groups" } else { "Accounts" });
+    if reading.shows_all_groups() {
+        let status = visit.service().cluster().status()?;
+        let total = if is_group {
+            status.groups
+        } else {
+            status.accounts
+        };
+        page.badges
+            .push(Tone::Plain.badge(format!("{total} in all")));
+    }
     if visit.query.get("done") == "deleted" {
         page = page.with_success("Deleted. You can restore it for a while.");
     }
     if visit.has(Role::UserManager) {
         let new = if is_group { "New group" } else { "New account" };
-        page = page.link(
+        page = page.button(
             new,
             if query.is_group {
                 Url::NewGroup
@@ -145,7 +155,12 @@ fn table(
             path(object.kind, object.id).into(),
         ));
         for column in &columns[1..] {
-            row.push(HtmlTableCell::lines(column.lines(reading, object)?));
+            row.push(
+                match AccountState::of(reading, object).filter(|_| *column == ListColumn::State) {
+                    Some(state) => HtmlTableCell::badge(state.badge(object)),
+                    None => HtmlTableCell::lines(column.lines(reading, object)?),
+                },
+            );
         }
         rows.push(row);
     }

@@ -203,7 +203,7 @@ fn facts(
         }
     }
     if let Some(state) = AccountState::of(reading, object) {
-        section = section.fact("State", state.label());
+        section = section.state("State", state.badge(object));
     }
     if let Some(login) = reading.last_login(&object.id)? {
         section = section.fact("Last login", day(login));

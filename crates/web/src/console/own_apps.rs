@@ -44,6 +44,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let tiles = may_open.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
         to: app.address,
+        icon: None,
     });
     apps.tiles = tiles.collect();
     let lead = "These apps may read data about you, because you have logged in to them. If you end the access of an app, \

@@ -11,18 +11,17 @@ use quorid_service::{
 };
 use subtle::ConstantTimeEq as _;
 
-use super::routes::Route;
+use super::{navigation, routes::Route};
 use crate::{
     Web,
     html::{
         cookies,
         forms::{self, FormValues},
         local_time::VisitorTimeZone,
-        page::{NavigationBar, PageLink},
+        page::NavigationBar,
         prefix::ProxyPathPrefix,
     },
     login::session,
-    url::{CONSOLE, Url},
 };
 
 /// Name of the cookie in which `script.js` names the browser's time zone.
@@ -139,29 +138,9 @@ impl Visit {
     }
 
     pub(super) fn frame(&self) -> NavigationBar {
-        let manages = self.has(Role::UserManager);
-        let operates = self.has(Role::Operator);
-        let links = [
-            ("My account", Url::Console, true),
-            ("Apps", Url::OwnApps, self.has_apps()),
-            ("Accounts", Url::Accounts, true),
-            ("Groups", Url::Groups, true),
-            ("Deleted", Url::Deleted, manages),
-            ("Changes", Url::Changes, manages),
-            ("Cluster", Url::Cluster, operates),
-            ("Appearance", Url::Appearance, operates),
-        ];
-        let links = links
-            .into_iter()
-            .filter(|(.., shown)| *shown && !self.visitor.must_add_factor);
-        let here = format!("{CONSOLE}/{}", self.path);
-        let links = links.map(|(name, url, _)| PageLink {
-            is_here: url.to_string() == here.trim_end_matches('/'),
-            ..PageLink::new(name, url)
-        });
         NavigationBar {
             name: self.visitor.account.login_name().to_owned(),
-            links: links.collect(),
+            groups: navigation::groups(self),
             seal: self.seal.clone(),
         }
     }

@@ -3,6 +3,7 @@
 
 mod form;
 mod table;
+mod widgets;
 
 use std::fmt::Display;
 
@@ -15,9 +16,11 @@ use quorid_service::{Fault, ServiceError, SsoAvailability};
 pub(crate) use self::{
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
+    widgets::{Badge, Tone},
 };
 use super::{
     chart::{self, LastHourMetricChart},
+    icons::Icon,
     local_time::VisitorTimeZone,
     prefix::ProxyPathPrefix,
 };
@@ -27,12 +30,14 @@ use crate::{Web, url::Url};
 #[derive(Debug, Default)]
 pub(crate) struct Page {
     pub(crate) title: String,
+    /// States that are shown beside the title.
+    pub(crate) badges: Vec<Badge>,
     /// Sentence below the title of a web console page.
     pub(crate) lead: Option<String>,
     /// Message on a web console page about the result of an action, or about an error.
     pub(crate) notice: Option<WebPageNotice>,
     pub(crate) sections: Vec<PageSection>,
-    /// Links that are shown below the title of a web console page.
+    /// Links below the title. On a page with a navigation, they look like buttons.
     pub(crate) links: Vec<PageLink>,
     /// Whether browsers that have the page open update it when its content changes.
     pub(crate) is_live: bool,
@@ -96,13 +101,17 @@ pub(crate) struct LabeledWebPageValue {
     pub(crate) value: String,
     /// Whether the page shows a button that copies the value to the clipboard.
     pub(crate) is_copied: bool,
+    /// Colour of the value if it is shown as a badge.
+    pub(crate) tone: Option<Tone>,
 }
 
-/// Link to an app, as a tile with the first letter of its name.
+/// Link to an app, as a tile with its icon or the first letter of its name.
 #[derive(Debug)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,
     pub(crate) to: String,
+    /// URL of the app's icon at this server.
+    pub(crate) icon: Option<String>,
 }
 
 impl AppLinkTile {
@@ -124,6 +133,8 @@ pub(crate) struct PageLink {
     pub(crate) name: String,
     pub(crate) to: String,
     pub(crate) is_here: bool,
+    /// Whether the link is the main action of its page.
+    pub(crate) is_primary: bool,
 }
 
 impl PageSection {
@@ -139,6 +150,7 @@ impl PageSection {
             name: name.to_owned(),
             value: value.to_string(),
             is_copied: false,
+            tone: None,
         });
         self
     }
@@ -149,6 +161,18 @@ impl PageSection {
             name: name.to_owned(),
             value: value.to_string(),
             is_copied: true,
+            tone: None,
+        });
+        self
+    }
+
+    /// Adds a labelled value that is shown as a badge.
+    pub(crate) fn state(mut self, name: &str, badge: Badge) -> Self {
+        self.facts.push(LabeledWebPageValue {
+            name: name.to_owned(),
+            value: badge.text,
+            is_copied: false,
+            tone: Some(badge.tone),
         });
         self
     }
@@ -185,6 +209,7 @@ impl PageLink {
             name: name.to_owned(),
             to: to.into(),
             is_here: false,
+            is_primary: false,
         }
     }
 }
@@ -224,6 +249,15 @@ impl Page {
 
     pub(crate) fn link(mut self, name: &str, to: impl Into<String>) -> Self {
         self.links.push(PageLink::new(name, to));
+        self
+    }
+
+    /// Adds the link to the main action of the page.
+    pub(crate) fn button(mut self, name: &str, to: impl Into<String>) -> Self {
+        self.links.push(PageLink {
+            is_primary: true,
+            ..PageLink::new(name, to)
+        });
         self
     }
 
@@ -313,9 +347,15 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
 #[derive(Debug)]
 pub(crate) struct NavigationBar {
     pub(crate) name: String,
-    pub(crate) links: Vec<PageLink>,
+    pub(crate) groups: Vec<NavigationGroup>,
     /// CSRF token of the session. Every form of the web console contains it.
     pub(crate) seal: String,
+}
+
+/// Links of the navigation that belong together.
+#[derive(Debug)]
+pub(crate) struct NavigationGroup {
+    pub(crate) links: Vec<(Icon, PageLink)>,
 }
 
 #[derive(Template)]

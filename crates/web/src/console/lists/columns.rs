@@ -2,14 +2,14 @@
 
 use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
-    REAL_NAME, ROLE, Role,
+    ObjectKind, REAL_NAME, ROLE, Role,
 };
 use quorid_service::{Reader, ServiceError};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use crate::{
     console::visit::Visit,
-    html::page::{day, shortened},
+    html::page::{Badge, Tone, day, shortened},
 };
 
 /// Maximum length of a text in a list, and of a sort key, in characters.
@@ -180,6 +180,17 @@ impl AccountState {
             None => Self::WithoutPassword,
             Some(_) => Self::Active,
         })
+    }
+
+    pub(in crate::console) fn badge(self, account: &DirectoryObject) -> Badge {
+        let tone = match self {
+            Self::Active => Tone::Good,
+            // Services log in by tokens.
+            Self::WithoutPassword if account.kind == ObjectKind::Service => Tone::Plain,
+            Self::WithoutPassword | Self::Locked => Tone::Warning,
+            Self::Disabled | Self::OutsideValidity => Tone::Bad,
+        };
+        tone.badge(self.label())
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {

@@ -1,6 +1,6 @@
 //! Tables on a page.
 
-use super::{ButtonForm, PageForm, PageLink};
+use super::{Badge, ButtonForm, PageForm, PageLink};
 
 /// Table on a page of the web console. On small screens, each cell is shown with its column heading.
 #[derive(Debug, Default)]
@@ -39,6 +39,8 @@ pub(crate) struct UnfinishedSearchNotice {
 pub(crate) struct HtmlTableCell {
     pub(crate) column: &'static str,
     pub(crate) lines: Vec<String>,
+    /// State that is shown before the lines.
+    pub(crate) badge: Option<Badge>,
     /// URL to which the text of the table cell links. `None` if the text is no link.
     pub(crate) to: Option<String>,
     /// Button in the table cell, for an action on the object of its row.
@@ -64,6 +66,13 @@ impl HtmlTableCell {
         Self {
             to: Some(to),
             ..Self::text(text)
+        }
+    }
+
+    pub(crate) fn badge(badge: Badge) -> Self {
+        Self {
+            badge: Some(badge),
+            ..Self::default()
         }
     }
 

@@ -1,0 +1,34 @@
+//! Line icons of the navigation. Pages contain them, so they need no request.
+
+/// Icon on a square of 24 units.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Icon {
+    Apps,
+    Person,
+    List,
+    Group,
+    Bin,
+    Clock,
+    Servers,
+    Drop,
+}
+
+impl Icon {
+    /// SVG path data.
+    pub(crate) fn path(self) -> &'static str {
+        match self {
+            Self::Apps => "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
+            Self::Person => "M8 8a4 4 0 1 0 8 0a4 4 0 1 0-8 0M4.5 20.5c1-7 14-7 15 0",
+            Self::List => {
+                "M3 5h18v14H3zM7 10.5a2 2 0 1 0 4 0a2 2 0 1 0-4 0M6 16c1-2 5-2 6 0M15 10h3M15 14h3"
+            }
+            Self::Group => {
+                "M6 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M3 19.5c.5-6.5 11.5-6.5 12 0M15.5 5.2a3 3 0 0 1 0 5.6M17.5 15q3.2 1 3.5 4.5"
+            }
+            Self::Bin => "M4 7h16M9.5 7V4h5v3M6 7l1 13h10l1-13M10 11v5M14 11v5",
+            Self::Clock => "M3.5 12a8.5 8.5 0 1 0 17 0a8.5 8.5 0 1 0-17 0M12 7.5V12l3 2",
+            Self::Servers => "M4 4h16v6.5H4zM4 13.5h16V20H4zM7.5 7.2h1M7.5 16.8h1",
+            Self::Drop => "M12 3.5c4 4.5 6.5 7.5 6.5 10.5a6.5 6.5 0 0 1-13 0c0-3 2.5-6 6.5-10.5z",
+        }
+    }
+}

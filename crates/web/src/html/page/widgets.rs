@@ -1,0 +1,36 @@
+//! Parts of a page that show a state at a glance: badges, figures and checklists.
+
+/// Short state of something, such as `disabled`, on a coloured ground.
+#[derive(Debug, Clone)]
+pub(crate) struct Badge {
+    pub(crate) text: String,
+    pub(crate) tone: Tone,
+}
+
+/// Colour of a badge. The text says the same, for people who cannot tell colours apart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tone {
+    Plain,
+    Good,
+    Warning,
+    Bad,
+}
+
+impl Tone {
+    pub(crate) fn badge(self, text: impl Into<String>) -> Badge {
+        Badge {
+            text: text.into(),
+            tone: self,
+        }
+    }
+
+    /// Class in the style sheet.
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Plain => "plain",
+            Self::Good => "good",
+            Self::Warning => "warning",
+            Self::Bad => "bad",
+        }
+    }
+}
