@@ -23,7 +23,10 @@ use lettre::{
     },
 };
 use quorid_api::pem::{self, PemError};
+use quorid_directory::Time;
+use quorid_languages::Language;
 use quorid_runtime::seams::{Clock, RandomByteSource};
+use quorid_service::{DirectoryService, SsoAvailability};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
@@ -83,6 +86,8 @@ pub struct MailSettings {
     /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
     /// to trust those of the system.
     pub authorities: Option<PathBuf>,
+    /// Language of mails to accounts that have none with a catalogue.
+    pub language: Language,
 }
 
 /// Reason why a mail could not be sent.
@@ -132,6 +137,7 @@ fn whole(error: &(dyn std::error::Error + 'static)) -> String {
 pub struct MailClient {
     server: AsyncSmtpTransport<Tokio1Executor>,
     from: Mailbox,
+    language: Language,
     places: Semaphore,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
@@ -173,10 +179,27 @@ impl MailClient {
         Ok(Self {
             server: server.build(),
             from,
+            language: settings.language,
             places: Semaphore::new(PLACES),
             clock,
             entropy,
         })
+    }
+
+    /// Returns the language of mails to an account with this `locale`.
+    #[must_use]
+    pub fn language(&self, locale: &str) -> Language {
+        Language::find(locale).unwrap_or(self.language)
+    }
+
+    /// Returns the name by which mails call the site: that of the login page, or else that of the sender.
+    #[must_use]
+    pub fn site(&self, service: &DirectoryService) -> String {
+        if let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() {
+            return sso.organisation().to_owned();
+        }
+        let name = self.from.name.as_deref();
+        name.unwrap_or(self.from.email.domain()).to_owned()
     }
 
     /// Reserves a slot for sending one mail. Returns none if too many mails are being sent. The
@@ -205,6 +228,15 @@ impl MailClient {
         self.server.send(message).await?;
         Ok(())
     }
+}
+
+/// Formats a time for a mail, in UTC and without seconds.
+#[must_use]
+pub fn time(language: Language, time: Time) -> String {
+    let time = jiff::Timestamp::from_millisecond(time.0.cast_signed()).unwrap_or_default();
+    let time = jiff::tz::Offset::UTC.to_datetime(time);
+    let date = language.date(time.year(), time.month(), time.day());
+    format!("{date} {} UTC", time.strftime("%H:%M"))
 }
 
 /// Converts an international domain to its form with `xn--`, for which a mail server needs no SMTPUTF8 (RFC 6531, 3.2).

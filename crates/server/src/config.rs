@@ -12,6 +12,7 @@ use std::path::PathBuf;
 
 use quorid_directory::FeatureLevel;
 use quorid_frontend::ClusterWideSettings;
+use quorid_languages::Language;
 use quorid_ldap::LdapListenerSettings;
 use quorid_net::{
     named_server::{NamedServer, check_address, check_name},
@@ -29,8 +30,8 @@ use serde::Deserialize;
 
 use self::{
     checks::{
-        advertised, backup, check_initial_servers, check_timing, console_address, http, ldap, mail,
-        missing, of, parse_all, password, server_threads, tls, traces, within,
+        advertised, backup, check_initial_servers, check_timing, console_address, http, language,
+        ldap, mail, missing, of, parse_all, password, server_threads, tls, traces, within,
     },
     settings::MergeableSettingsLayer as _,
 };
@@ -104,6 +105,8 @@ pub struct ValidatedServerConfig {
     pub console: bool,
     /// Address at which browsers reach the web console, as `host:port`.
     pub console_address: String,
+    /// Language for people who ask for none that has a catalogue.
+    pub language: Language,
     pub timing: Timing,
     pub checkpoint_interval_ms: u64,
     pub checkpoint_bytes: u64,
@@ -206,6 +209,7 @@ impl ValidatedServerConfig {
         };
         check_timing(timing)?;
 
+        let language = language(settings.language)?;
         let memory_bytes = memory::available_bytes();
         let (state_cache, log_cache) = default_cache_bytes(memory_bytes);
 
@@ -227,6 +231,7 @@ impl ValidatedServerConfig {
             access: settings.access.unwrap_or_default(),
             self_rename: settings.self_rename.unwrap_or_default(),
             console: settings.console.unwrap_or(true),
+            language,
             console_address: console_address(settings.console_address, &client_address)?,
             timing,
             checkpoint_interval_ms: bounded!(checkpoint_interval_ms, 1000, 10..=60_000),
@@ -246,7 +251,7 @@ impl ValidatedServerConfig {
             sso: SsoSettings {
                 stale_reads: settings.sso.stale_reads.unwrap_or_default(),
             },
-            mail: mail(settings.mail)?,
+            mail: mail(settings.mail, language)?,
             traces: traces(settings.trace_collector, settings.trace_one_in)?,
             audit_log: settings.audit_log,
             log_format: settings.log_format.unwrap_or_default(),

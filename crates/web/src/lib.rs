@@ -4,6 +4,7 @@
 
 mod console;
 mod html;
+mod language;
 mod login;
 mod sso;
 mod url;
@@ -12,6 +13,7 @@ use std::{ops::Deref, sync::Arc};
 
 use axum::Router;
 use quorid_frontend::Frontend;
+use quorid_languages::Language;
 use quorid_net::ports::LineLimit;
 
 #[cfg(any(test, feature = "fuzzing"))]
@@ -33,6 +35,8 @@ pub struct Web {
     console: bool,
     /// Settings of the endpoints for single sign-on.
     sso: SsoSettings,
+    /// Language for people who ask for none that has a catalogue.
+    default_language: Language,
     /// Limit for log messages about apps with a wrong client secret.
     refused_apps: LineLimit,
     /// Import files that were uploaded to this server's web console.
@@ -44,11 +48,17 @@ pub struct Web {
 impl Web {
     /// Creates the web interface. Without `console`, it serves single sign-on only.
     #[must_use]
-    pub fn new(frontend: Arc<Frontend>, console: bool, sso: SsoSettings) -> Self {
+    pub fn new(
+        frontend: Arc<Frontend>,
+        console: bool,
+        sso: SsoSettings,
+        default_language: Language,
+    ) -> Self {
         Self {
             frontend,
             console,
             sso,
+            default_language,
             refused_apps: LineLimit::default(),
             imports: console::Imports::default(),
             live_pages: console::LivePages::default(),

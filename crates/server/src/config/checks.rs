@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr};
 
+use quorid_languages::Language;
 use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
 use quorid_net::{
     named_server::{NamedServer, check_address, check_reachable},
@@ -285,7 +286,10 @@ pub(super) fn ldap(
     }))
 }
 
-pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, ServerConfigError> {
+pub(super) fn mail(
+    flags: MailConfigSection,
+    language: Language,
+) -> Result<Option<MailSettings>, ServerConfigError> {
     if flags == MailConfigSection::default() {
         return Ok(None);
     }
@@ -312,7 +316,19 @@ pub(super) fn mail(flags: MailConfigSection) -> Result<Option<MailSettings>, Ser
         user: flags.user,
         password_file: flags.password_file,
         authorities: flags.authorities,
+        language,
     }))
+}
+
+pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigError> {
+    let Some(tag) = tag else {
+        return Ok(Language::default());
+    };
+    Language::all().find(|it| it.tag() == tag).ok_or_else(|| {
+        let tags: Vec<_> = Language::all().map(Language::tag).collect();
+        let why = format!("`{tag}` is not one of {}", tags.join(", "));
+        invalid("language", why)
+    })
 }
 
 /// Validates the settings for passwords of a server that may use `memory_bytes` of memory in all.

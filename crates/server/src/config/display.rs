@@ -29,6 +29,7 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => join, form_alone, certificate_warning_days);
         writeln!(f, "access = \"{}\"", self.access)?;
         lines!(f, self => self_rename, console);
+        writeln!(f, "language = {}", quoted(self.language.tag()))?;
         writeln!(f, "console_address = {}", quoted(&self.console_address))?;
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);

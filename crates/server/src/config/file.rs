@@ -139,6 +139,7 @@ mod tests {
             certificate_warning_days = 12
             access = "open"
             self_rename = true
+            language = "de"
             console = false
             console_address = "id.example.org:443"
             timing = "wan"

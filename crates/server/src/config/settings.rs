@@ -169,6 +169,9 @@ settings! {
         /// path of a reverse proxy if it has one. Links that are sent to people start with it [default: the address for clients]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
+        /// Language of pages and mails for people who ask for none that Quorid has: en, de, es, fr or pt [default: en]
+        #[arg(long, with_env(), value_name = "TAG")]
+        pub language: Option<String>,
         /// Preset of time-outs: `lan` for servers in one location, `wan` for servers in several
         /// regions, `busy` for overloaded machines [default: lan]
         #[arg(long, with_env(), value_enum)]

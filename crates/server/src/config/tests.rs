@@ -131,7 +131,11 @@ fn a_joining_server_needs_its_addresses_and_no_initial_servers() {
 fn errors_name_the_key_and_the_reason() {
     let eight: String = (1..=8).map(|n| format!("n{n}=h{n}:2,h{n}:1;")).collect();
     let eight = format!("--initial-servers={}", eight.trim_end_matches(';'));
-    let table: [(&[&str], &str); 26] = [
+    let table: [(&[&str], &str); 27] = [
+        (
+            &["--language=en-XA"],
+            "`language`: `en-XA` is not one of en, de, es, fr, pt",
+        ),
         (&["--heartbeat-ms=5"], "`heartbeat_ms`: 5 is out of range"),
         (
             &["--heartbeat-ms=100"],

@@ -240,7 +240,12 @@ impl RunningServer {
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
-        let web = Arc::new(Web::new(Arc::clone(&frontend), config.console, config.sso));
+        let web = Arc::new(Web::new(
+            Arc::clone(&frontend),
+            config.console,
+            config.sso,
+            config.language,
+        ));
         let router = || routes::router(&frontend, &web);
         door.open(router());
         // The LDAP and reverse proxy ports open last, when the server can answer requests. Their

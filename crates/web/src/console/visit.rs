@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http::HeaderMap;
 use quorid_directory::{ClearTextPassword, LoginName, Role, Time, ZONE};
+use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     Caller, DirectoryService, LoginCredentials, ReadConsistency, Reader, ServiceError, SessionUser,
@@ -42,6 +43,9 @@ pub(super) struct Visit {
     pub(super) form: FormValues,
     /// Time zone of the visitor's account, or else that of the browser.
     pub(super) zone: VisitorTimeZone,
+    /// Language of the pages that are translated.
+    #[allow(dead_code, reason = "no page is translated yet")]
+    pub(super) language: Language,
     /// Proof that the browser has used a password link; empty if it has none.
     pub(super) receipt: String,
     pub(super) prefix: Option<ProxyPathPrefix>,
@@ -65,6 +69,7 @@ impl Visit {
             zone: VisitorTimeZone::first_of(
                 [visitor.account.text(ZONE)].into_iter().chain(of_browser),
             ),
+            language: web.language_of(&visitor.account, headers),
             web: Arc::clone(web),
             caller,
             visitor,

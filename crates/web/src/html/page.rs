@@ -11,6 +11,7 @@ use askama::Template;
 use http::StatusCode;
 use quorid_directory::{Revision, Time};
 use quorid_factors::QrCodeImage;
+use quorid_languages::Language;
 use quorid_service::{Fault, ServiceError, SsoAvailability};
 
 pub(crate) use self::{
@@ -48,6 +49,7 @@ pub(crate) struct Page {
     /// Organisation whose name, logo and colour the page shows.
     pub(crate) brand: WebPageBranding,
     pub(crate) status: StatusCode,
+    pub(crate) language: Language,
 }
 
 /// Branding of the login pages: the organisation's name, logo and colour.
@@ -225,6 +227,11 @@ impl Page {
     pub(crate) fn lead(mut self, lead: impl Into<String>) -> Self {
         self.lead = non_empty(lead);
         self
+    }
+
+    #[allow(dead_code, reason = "no page is translated yet")]
+    pub(crate) fn language(self, language: Language) -> Self {
+        Self { language, ..self }
     }
 
     /// Adds the organisation's name, logo and colour to the page, if they are configured for single
