@@ -58,14 +58,14 @@ impl Frontend {
         if reset.mail_address.is_empty() {
             return Err("the account has no mail address".to_owned());
         }
-        let text = format!(
-            "Hello {},\n\n\
-             an administrator has removed the passkeys, the authenticator app and the recovery codes of\n\
-             your account, and ended its sessions. Log in with your password, and add a second factor again.\n\n\
-             If you have not asked for this, tell your administrator at once.\n",
-            reset.login_name
+        let (language, site) = (mail.language(&reset.locale), mail.site(&self.service));
+        let values = [("name", reset.login_name.as_str()), ("site", &site)];
+        let text = language.format("notice-factors-reset-mail", &values) + "\n";
+        let sent = mail.send(
+            &reset.mail_address,
+            language.text("notice-factors-reset"),
+            text,
         );
-        let sent = mail.send(&reset.mail_address, "Your second factors were reset", text);
         sent.await.map_err(|why| why.to_string())
     }
 }

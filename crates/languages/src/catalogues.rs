@@ -11,6 +11,19 @@ use crate::pseudo;
 macro_rules! files {
     ($folder:literal) => {
         files!($folder:
+            "consent",
+            "device",
+            "factors",
+            "home",
+            "login",
+            "logout",
+            "notice",
+            "password",
+            "problem",
+            "refusal",
+            "reset",
+            "script",
+            "sessions",
             "time",
         )
     };

@@ -9,7 +9,7 @@ mod login;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, Action, DirectorySetting, LoginMethod, LoginRequirement, MAIL, ObjectId,
+    AccountToken, Action, DirectorySetting, LOCALE, LoginMethod, LoginRequirement, MAIL, ObjectId,
     ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
     StateView as _, Time, TokenId, TokenPurpose,
 };
@@ -97,6 +97,8 @@ pub struct SecondFactorReset {
     pub login_name: String,
     /// First mail address of the account; empty if it has none.
     pub mail_address: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
     /// Whether the account had a second factor before the reset.
     pub had_factors: bool,
 }
@@ -224,6 +226,7 @@ impl Factors<'_> {
             account: account.id,
             login_name,
             mail_address: account.text(MAIL).to_owned(),
+            locale: account.text(LOCALE).to_owned(),
             had_factors,
         };
         Ok(AtRevision { value, revision })

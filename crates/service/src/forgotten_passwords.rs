@@ -7,7 +7,9 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use quorid_directory::{DirectoryObject, MAIL, ObjectSelector, ObjectView as _, Principal, Time};
+use quorid_directory::{
+    DirectoryObject, LOCALE, MAIL, ObjectSelector, ObjectView as _, Principal, Time,
+};
 use quorid_runtime::source::SourceAddress;
 use tokio::time::Instant;
 use tracing::info;
@@ -33,6 +35,8 @@ pub struct PasswordResetLinkMail {
     pub address: String,
     /// Login name of the account whose password the link can set.
     pub login_name: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
     /// Secret token in the password link.
     pub code: Zeroizing<String>,
     /// Time at which the password link expires.
@@ -119,6 +123,7 @@ impl DirectoryService {
         Ok(Some(PasswordResetLinkMail {
             address,
             login_name: account.login_name().to_owned(),
+            locale: account.text(LOCALE).to_owned(),
             code: secret.text(id),
             expires: now.after(LIFETIME_MS),
         }))

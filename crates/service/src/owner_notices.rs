@@ -1,7 +1,7 @@
 //! Finds the changes in the history about which the owner of an account is told.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeRecord, MAIL, ObjectChangeKind, ObjectKind, ObjectView as _,
+    ChangeAuthor, ChangeRecord, LOCALE, MAIL, ObjectChangeKind, ObjectKind, ObjectView as _,
     PasswordEffect, Revision, SecondFactorKind, Time, TokenPurpose, object_at_version,
 };
 use quorid_state::ReadView;
@@ -33,6 +33,8 @@ pub struct OwnerNotice {
     pub login_name: String,
     /// Mail address that gets the notice.
     pub address: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
     /// The change to report.
     pub change: CredentialChange,
     /// Time of the change.
@@ -100,10 +102,12 @@ fn notices_of(
     let changes = change
         .into_iter()
         .chain(mail.map(|_| CredentialChange::Address));
+    let locale = account.text(LOCALE);
     let notices = changes.flat_map(|change| {
         addresses.iter().map(move |address| OwnerNotice {
             login_name: record.name.clone(),
             address: address.clone(),
+            locale: locale.to_owned(),
             change,
             time: record.stamp.time,
         })

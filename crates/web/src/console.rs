@@ -33,6 +33,7 @@ mod visit;
 use std::{sync::Arc, time::Duration};
 
 use quorid_frontend::http_status;
+use quorid_languages::Language;
 
 use crate::{
     html::{assets, cookies, forms, page::moving, problem},
@@ -135,7 +136,7 @@ impl Reply {
 
 impl LoginFormOutcome {
     /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
-    fn console_response(self, next: &str) -> Reply {
+    fn console_response(self, language: Language, next: &str) -> Reply {
         match self {
             Self::Page(page) => Reply::LoginPage(*page),
             Self::LoggedIn(session) => {
@@ -144,7 +145,7 @@ impl LoginFormOutcome {
                 let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)
                 } else {
-                    Reply::LoginPage(moving(next))
+                    Reply::LoginPage(moving(language, next))
                 };
                 response.with_cookies(session::login_cookies(&session))
             }
@@ -200,14 +201,14 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         remote: remote.as_ref(),
         deadline: ANSWERED_WITHIN,
     };
+    let language = web.language(request.headers());
     let unanswered = |why| match why {
         EnvelopeError::Refused => {
-            let text = "Too many requests from your address are still being processed. Try again in a moment.";
+            let text = language.text("problem-too-many-requests");
             plain(StatusCode::TOO_MANY_REQUESTS, text)
         }
         EnvelopeError::TimedOut => {
-            let text =
-                "The request timed out. Check whether your change was made before you repeat it.";
+            let text = language.text("problem-timed-out");
             plain(StatusCode::GATEWAY_TIMEOUT, text)
         }
     };
@@ -249,7 +250,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         return assets::style();
     }
     if route == Some(Route::Script) {
-        return assets::script();
+        return assets::script(parts.uri.query());
     }
     if route == Some(Route::Import) && file_forms::has_file(&parts) {
         return importing::upload(web, &parts, body).await;
@@ -257,7 +258,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     if route == Some(Route::Appearance) && file_forms::has_file(&parts) {
         return appearance::change(web, &parts, body).await;
     }
-    let form = match form(&parts, body).await {
+    let form = match form(web, &parts, body).await {
         Ok(form) => form,
         Err((status, text)) => return plain(status, text),
     };
@@ -268,8 +269,12 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         && (form.is_some() || query.find(login::AGAIN).is_some())
         || route == Some(Route::PasswordLink)
         || route == Some(Route::Forgotten) && web.mail.is_some();
+    let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
+    let language = web.choose_language(&ui_locales, None, &parts.headers);
     let answered = match authenticate(web, &parts, path, found).await {
         Ok((_, Some(mut visit))) if !logs_in => {
+            let account = Some(&visit.visitor.account);
+            visit.language = web.choose_language(&ui_locales, account, &parts.headers);
             visit.query = query;
             visit.form = form.unwrap_or_default();
             return match live::is_asked(&parts) {
@@ -278,17 +283,22 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
             };
         }
         Ok((caller, _)) => {
-            respond_unauthenticated(web, caller, &parts, (route, path), &query, form).await
+            respond_unauthenticated(web, caller, language, &parts, (route, path), &query, form)
+                .await
         }
         Err(error) => Err(error),
     };
-    let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page(&error)));
+    let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page_in(language, &error)));
     anonymous_response(answered.with_branding(web), &parts.headers)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
 /// sent.
-async fn form(parts: &Parts, body: Body) -> Result<Option<FormValues>, (StatusCode, &'static str)> {
+async fn form(
+    web: &Web,
+    parts: &Parts,
+    body: Body,
+) -> Result<Option<FormValues>, (StatusCode, &'static str)> {
     match parts.method {
         Method::GET | Method::HEAD => return Ok(None),
         Method::POST => {}
@@ -298,7 +308,7 @@ async fn form(parts: &Parts, body: Body) -> Result<Option<FormValues>, (StatusCo
         }
     }
     if !forms::is_same_origin(&parts.headers, &parts.uri) {
-        let text = "Nothing was changed: the form came from another site. Open /console and send the form from there.";
+        let text = web.language(&parts.headers).text("problem-other-site");
         return Err((StatusCode::FORBIDDEN, text));
     }
     let Ok(bytes) = to_bytes(body, FORM_BYTES_MAX).await else {
@@ -334,6 +344,7 @@ async fn authenticate(
 async fn respond_unauthenticated(
     web: &Arc<Web>,
     caller: Caller,
+    language: Language,
     parts: &Parts,
     (route, path): (Option<Route>, &str),
     query: &FormValues,
@@ -343,16 +354,20 @@ async fn respond_unauthenticated(
         (Some(Route::PasswordLink), form) => {
             links::follow(web, caller, &parts.headers, path, form).await
         }
-        (Some(Route::Forgotten), form) if web.mail.is_some() => {
-            Ok(password_reset::answer(web, caller, query, form.as_ref()))
-        }
+        (Some(Route::Forgotten), form) if web.mail.is_some() => Ok(password_reset::answer(
+            web,
+            caller,
+            language,
+            query,
+            form.as_ref(),
+        )),
         (Some(Route::LogIn), Some(form)) => {
-            let forms = LoginForms::of_parameters(web, &form);
+            let forms = LoginForms::of_parameters(web, language, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;
-            Ok(outcome.console_response(form.get("next")))
+            Ok(outcome.console_response(language, form.get("next")))
         }
         (Some(Route::LogIn), None) => {
-            let forms = LoginForms::of_parameters(web, query);
+            let forms = LoginForms::of_parameters(web, language, query);
             Ok(Reply::LoginPage(forms.first_page("")))
         }
         // The apps of a session that has timed out may still be open.
@@ -370,8 +385,8 @@ async fn respond_unauthenticated(
             Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {
-            let text = "Nothing was changed: your session has ended. Log in and repeat the change.";
-            let page = LoginForms::of_console(web, CONSOLE).first_page("");
+            let text = language.text("problem-session-ended");
+            let page = LoginForms::of_console(web, language, CONSOLE).first_page("");
             Ok(Reply::Page(page.error(StatusCode::FORBIDDEN, text)))
         }
     }
@@ -381,9 +396,9 @@ async fn respond_unauthenticated(
 async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
     let is_form = parts.method == Method::POST;
     if is_form && !visit.has_csrf_token() {
-        let text = "Nothing was changed: the form belongs to another session. Open the page again and send the form \
-                    from there.";
-        let page = Page::new("The request failed").error(StatusCode::FORBIDDEN, text);
+        let text = visit.language.text("problem-other-session");
+        let page = Page::translated(visit.language, "problem-title-failed")
+            .error(StatusCode::FORBIDDEN, text);
         return response(Reply::Page(page), visit);
     }
     respond_to(visit, page(visit, &parts.headers).await)
@@ -393,7 +408,7 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
 fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
     let answered = match outcome {
         Err(error) if problem::is_session_ended(&error) => Reply::LoggedOut,
-        Err(error) => Reply::Page(problem::page(&error)),
+        Err(error) => Reply::Page(problem::page_in(visit.language, &error)),
         Ok(answer) => answer,
     };
     response(answered, visit)
@@ -402,7 +417,7 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
 /// Executes the form of a web console request, and creates the page or redirect that answers it.
 async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let Some((route, name)) = &visit.route else {
-        return Ok(Reply::Page(not_found_page()));
+        return Ok(Reply::Page(not_found_page(visit)));
     };
     if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
         return Ok(Reply::To(enrolment::path(CONSOLE)));
@@ -442,12 +457,12 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::Cluster(page) => members::route(visit, page, name).await,
         Route::Object(route) => match objects::selector(&format!("{kind}/{name}")) {
             Some(named) => of_object(visit, &named, route).await,
-            None => Ok(Reply::Page(not_found_page())),
+            None => Ok(Reply::Page(not_found_page(visit))),
         },
         // These routes need no login, and are handled earlier or only for visitors who are not
         // logged in.
         Route::Style | Route::Script | Route::Forgotten | Route::PasswordLink => {
-            Ok(Reply::Page(not_found_page()))
+            Ok(Reply::Page(not_found_page(visit)))
         }
     }
 }
@@ -484,10 +499,11 @@ fn for_operators_only(page: Page) -> Page {
     page.error(StatusCode::FORBIDDEN, text)
 }
 
-fn not_found_page() -> Page {
-    Page::new("Page not found")
-        .error(StatusCode::NOT_FOUND, "There is no page at this address.")
-        .link("Back to my account", Url::Console)
+fn not_found_page(visit: &Visit) -> Page {
+    let language = visit.language;
+    Page::translated(language, "problem-title-no-page")
+        .error(StatusCode::NOT_FOUND, language.text("problem-no-page"))
+        .link(language.text("problem-back"), Url::Console)
 }
 
 fn response(answer: Reply, visit: &Visit) -> Response {

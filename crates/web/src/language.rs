@@ -3,28 +3,68 @@
 use http::{HeaderMap, header};
 use quorid_directory::{DirectoryObject, LOCALE};
 use quorid_languages::{Language, Preferences};
+use quorid_service::SsoAvailability;
 
-use crate::Web;
+use crate::{Web, html::forms::FormValues, login::session};
+
+/// Maximum number of nested parameters `next` on the way back to an app: a login, an enrolment, and the app's request.
+const NESTING_MAX: usize = 3;
 
 impl Web {
     /// Returns the language for a request without a session.
-    #[allow(dead_code, reason = "no page is translated yet")]
     pub(crate) fn language(&self, headers: &HeaderMap) -> Language {
-        self.choose_language("", headers)
+        self.choose_language(&self.ui_locales_of_link(headers), None, headers)
     }
 
     /// Returns the language for a request by the owner of an account.
     pub(crate) fn language_of(&self, account: &DirectoryObject, headers: &HeaderMap) -> Language {
-        self.choose_language(account.text(LOCALE), headers)
+        self.choose_language(&self.ui_locales_of_link(headers), Some(account), headers)
     }
 
-    fn choose_language(&self, account: &str, headers: &HeaderMap) -> Language {
+    pub(crate) fn choose_language(
+        &self,
+        ui_locales: &str,
+        account: Option<&DirectoryObject>,
+        headers: &HeaderMap,
+    ) -> Language {
         let browser = headers.get(header::ACCEPT_LANGUAGE);
         let preferences = Preferences {
-            ui_locales: "",
-            account,
+            ui_locales,
+            account: account.map_or("", |it| it.text(LOCALE)),
             browser: browser.and_then(|it| it.to_str().ok()).unwrap_or_default(),
         };
         preferences.choose().unwrap_or(self.default_language)
+    }
+
+    /// Like [`ui_locales`](Self::ui_locales), for a mailed password link, whose way back to the app is in a cookie.
+    fn ui_locales_of_link(&self, headers: &HeaderMap) -> String {
+        let back = session::return_path(headers).and_then(|it| it.split_once('?'));
+        back.map_or_else(String::new, |(_, query)| {
+            self.ui_locales(&FormValues::parse(query.as_bytes()))
+        })
+    }
+
+    /// Returns `ui_locales` of the app's request that a query or a form continues, or an empty text.
+    ///
+    /// Every page of a login carries that request, as `request` or within `next`. A cookie would instead give the app's
+    /// language to other tabs too.
+    pub(crate) fn ui_locales(&self, parameters: &FormValues) -> String {
+        let mut nested;
+        let mut parameters = parameters;
+        for _ in 0..NESTING_MAX {
+            let Some((_, query)) = parameters.get("next").split_once('?') else {
+                break;
+            };
+            nested = FormValues::parse(query.as_bytes());
+            parameters = &nested;
+        }
+        let sso = self.service.sso();
+        if let Some(sealed) = parameters.find("request")
+            && let Ok(SsoAvailability::Ready(issuer)) = sso.availability()
+            && let Some(pending) = sso.open_authorization(&issuer, sealed)
+        {
+            return pending.request.ui_locales.join(" ");
+        }
+        String::new()
     }
 }

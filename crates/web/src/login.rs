@@ -1,11 +1,13 @@
 //! Login pages of the web console and of single sign-on: password or passkey first, then the second factor.
 
+pub(crate) mod browsers;
 pub(crate) mod enrolment;
 pub(crate) mod session;
 
-use http::{HeaderMap, StatusCode, header};
-use quorid_directory::{ClearTextPassword, Rejection, TokenLabel};
-use quorid_factors::is_totp_code;
+use http::{HeaderMap, StatusCode};
+use quorid_directory::{ClearTextPassword, Rejection};
+use quorid_factors::{PasskeyError, is_totp_code};
+use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     BrowserStateAtLogin, Caller, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
@@ -16,10 +18,8 @@ use crate::{
     Web,
     html::{
         forms::FormValues,
-        page::{
-            FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction, duration,
-            time,
-        },
+        local_time::VisitorTimeZone,
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
         problem,
     },
     url::{CONSOLE, Url},
@@ -33,6 +33,7 @@ const STAY: &str = "stay";
 /// The forms of one login in a browser.
 pub(crate) struct LoginForms<'a> {
     pub(crate) web: &'a Web,
+    pub(crate) language: Language,
     /// URL path to which the browser sends the forms.
     pub(crate) to: Url<'static>,
     /// Hidden fields of each form, which say where the browser continues after the login.
@@ -54,9 +55,10 @@ pub(crate) enum LoginFormOutcome {
 
 impl<'a> LoginForms<'a> {
     /// Creates the login of the web console, after which the browser continues at `next`.
-    pub(crate) fn of_console(web: &'a Web, next: &str) -> Self {
+    pub(crate) fn of_console(web: &'a Web, language: Language, next: &str) -> Self {
         Self {
             web,
+            language,
             to: Url::ConsoleLogin,
             hidden: vec![("next", within(next).to_owned())],
             next: within(next).to_owned(),
@@ -66,11 +68,11 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Creates the login of the web console that a query or a form describes.
-    pub(crate) fn of_parameters(web: &'a Web, parameters: &FormValues) -> Self {
-        let mut forms = Self::of_console(web, parameters.get("next"));
+    pub(crate) fn of_parameters(web: &'a Web, language: Language, parameters: &FormValues) -> Self {
+        let mut forms = Self::of_console(web, language, parameters.get("next"));
         if parameters.find(AGAIN).is_some() {
             forms.hidden.push((AGAIN, String::new()));
-            forms.lead = "again, to confirm that it is you".to_owned();
+            forms.lead = language.text("login-again").to_owned();
             forms.ignores_devices = true;
         }
         forms
@@ -82,6 +84,7 @@ impl<'a> LoginForms<'a> {
     }
 
     fn password_page(&self, name: &str, stays: bool) -> Page {
+        let language = self.language;
         let passkey = self.web.service.factors().passkey_login_prompt();
         let mut form = PageForm {
             fields: vec![
@@ -92,30 +95,30 @@ impl<'a> LoginForms<'a> {
                     }),
                     is_required: true,
                     has_focus: name.is_empty(),
-                    ..HtmlFormField::new("name", "Login name or mail address", name)
+                    ..HtmlFormField::new("name", language.text("login-name"), name)
                 },
                 HtmlFormField {
                     input: FormInputType::Password,
                     autocomplete: Some("current-password"),
                     is_required: true,
                     has_focus: !name.is_empty(),
-                    ..HtmlFormField::new("password", "Password", "")
+                    ..HtmlFormField::new("password", language.text("login-password"), "")
                 },
             ],
-            submit: "Log in",
+            submit: language.text("login-submit"),
             passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
             ..self.form()
         };
         if self.web.service.factors().stay_ms().is_some() {
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: stays },
-                ..HtmlFormField::new(STAY, "Stay logged in", "yes")
+                ..HtmlFormField::new(STAY, language.text("login-stay"), "yes")
             });
         }
-        let page = Page::new("Log in").lead(&self.lead);
+        let page = Page::translated(language, "login-title").lead(&self.lead);
         let page = page.section(PageSection::default().form(form));
         if self.web.mail.is_some() && self.web.console {
-            return page.link("Forgot your password?", forgotten_path(&self.next));
+            return page.link(language.text("reset-title"), forgotten_path(&self.next));
         }
         page
     }
@@ -126,15 +129,16 @@ impl<'a> LoginForms<'a> {
         verified: &str,
         browser: &BrowserStateAtLogin,
     ) -> Result<Page, SecondFactorError> {
+        let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
         let (label, help) = match prompt.has_totp {
             true => (
-                "Code",
-                "Six digits from your authenticator app, or a recovery code.",
+                language.text("login-code"),
+                language.text("login-code-help"),
             ),
             false => (
-                "Recovery code",
-                "If you cannot use your passkey, enter one of the codes that you saved.",
+                language.text("login-recovery-code"),
+                language.text("login-recovery-code-help"),
             ),
         };
         let mut form = PageForm {
@@ -145,7 +149,7 @@ impl<'a> LoginForms<'a> {
                 has_focus: prompt.has_totp,
                 ..HtmlFormField::new("code", label, "")
             }],
-            submit: "Continue",
+            submit: language.text("login-continue"),
             passkey: prompt.passkey.map(|it| (PasskeyFormAction::Confirm, it)),
             ..self.form()
         };
@@ -153,10 +157,8 @@ impl<'a> LoginForms<'a> {
         form.hidden
             .extend(browser.stays.then(|| (STAY, "yes".to_owned())));
         if prompt.remembered_ms > 0 && !self.ignores_devices {
-            let label = format!(
-                "Remember this device for {}",
-                duration(prompt.remembered_ms)
-            );
+            let duration = language.duration(prompt.remembered_ms);
+            let label = language.format("login-remember", &[("duration", &duration)]);
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox {
                     is_checked: browser.remembers_device,
@@ -164,12 +166,12 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new("remember", &label, "yes")
             });
         }
-        let page = Page::new("Confirm that it is you").lead(&self.lead);
+        let page = Page::translated(language, "login-confirm").lead(&self.lead);
         let mut query = form_urlencoded::Serializer::new(String::new());
         let first_page = self
             .to
             .with_query(query.extend_pairs(&self.hidden).finish());
-        let page = page.link("Log in with another account", first_page);
+        let page = page.link(language.text("login-other-account"), first_page);
         Ok(page.section(PageSection::default().form(form)))
     }
 
@@ -205,11 +207,12 @@ impl<'a> LoginForms<'a> {
             let second = self.second_page(verified, &browser);
             let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
             // The usual advice about the app's clock does not help a person who has entered a recovery code.
-            let is_wrong_recovery_code = matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
+            let is_wrong_recovery_code =
+                matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
             LoginFormOutcome::Page(Box::new(match is_wrong_recovery_code {
                 true => page.error(
                     StatusCode::FORBIDDEN,
-                    "The code is wrong. Check it for typing errors. A recovery code works only once.",
+                    self.language.text("login-wrong-recovery-code"),
                 ),
                 false => with_error(page, &error),
             }))
@@ -218,7 +221,7 @@ impl<'a> LoginForms<'a> {
 
     fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
         BrowserStateAtLogin {
-            label: browser_name(headers),
+            label: browsers::name(headers),
             session: session::token(headers).map(|(token, _)| token),
             devices: if self.ignores_devices {
                 Vec::new()
@@ -331,34 +334,44 @@ impl<'a> LoginForms<'a> {
 /// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does not tell whether the
 /// account exists.
 pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
-    let SecondFactorError::Failed(error) = error else {
-        let status = match matches!(error, SecondFactorError::SecretMissing) {
-            true => StatusCode::SERVICE_UNAVAILABLE,
-            false => StatusCode::FORBIDDEN,
-        };
-        return page.error(status, problem::sentence(&error.to_string()));
+    let language = page.language;
+    let refused = |id| (StatusCode::FORBIDDEN, language.text(id).to_owned());
+    let (status, text) = match error {
+        SecondFactorError::WrongCode => refused("login-wrong-code"),
+        SecondFactorError::SeedLost => refused("login-seed-lost"),
+        SecondFactorError::Expired => refused("login-page-expired"),
+        SecondFactorError::UnknownPasskey => refused("login-unknown-passkey"),
+        SecondFactorError::Passkey(PasskeyError::UserNotVerified) => {
+            refused("login-unverified-passkey")
+        }
+        SecondFactorError::Passkey(_) | SecondFactorError::NotSetUp => (
+            StatusCode::FORBIDDEN,
+            problem::untranslated(language, error),
+        ),
+        SecondFactorError::SecretMissing => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            problem::untranslated(language, error),
+        ),
+        SecondFactorError::Failed(error) => (problem::status(error), failure(language, error)),
     };
-    let text = if let ServiceError::Denied(AccessDenied::WrongPassword) = error {
-        "Wrong login name or password. Check both, and whether Caps Lock is on. If they are right, your account may be \
-         disabled: ask your administrator."
-            .to_owned()
+    page.error(status, text)
+}
+
+fn failure(language: Language, error: &ServiceError) -> String {
+    if let ServiceError::Denied(AccessDenied::WrongPassword) = error {
+        language.text("login-wrong-password").to_owned()
     } else if let ServiceError::TooManyFailures { wait } = error {
-        let wait = duration(wait.as_secs().div_ceil(60) * 60_000);
-        format!("Too many wrong passwords. Try again in {wait}.")
+        problem::throttled(language, *wait)
     } else if let ServiceError::Rejected {
         rejection: Rejection::CodesLocked { until },
         ..
     } = error
     {
-        format!(
-            "Too many wrong codes: your app's codes are refused until {}. Use a passkey or a recovery code. If you did \
-             not enter these codes, somebody else knows your password: change it.",
-            time(*until)
-        )
+        let until = VisitorTimeZone::UTC.format_in(language, *until);
+        language.format("login-codes-locked", &[("time", &until)])
     } else {
-        problem::text(error)
-    };
-    page.error(problem::status(error), text)
+        problem::text_in(language, error)
+    }
 }
 
 /// Returns the URL path of the console's login page, with the parameters of [`query`].
@@ -396,37 +409,6 @@ pub(crate) fn within(next: &str) -> &str {
         Some(_) if is_plain => next,
         Some(_) | None => CONSOLE,
     }
-}
-
-/// Returns the name of the browser and operating system, for the list of web console sessions.
-fn browser_name(headers: &HeaderMap) -> TokenLabel {
-    let agent = headers.get(header::USER_AGENT);
-    let agent = agent.and_then(|it| it.to_str().ok()).unwrap_or_default();
-    let first = |names: &[(&str, &'static str)], other| {
-        let found = names.iter().find(|(sign, _)| agent.contains(sign));
-        found.map_or(other, |(_, name)| *name)
-    };
-    let program = first(
-        &[
-            ("Firefox/", "Firefox"),
-            ("Edg/", "Edge"),
-            ("Chrome/", "Chrome"),
-            ("Safari/", "Safari"),
-        ],
-        "a browser",
-    );
-    let system = first(
-        &[
-            ("Android", "Android"),
-            ("iPhone", "an iPhone"),
-            ("iPad", "an iPad"),
-            ("Windows", "Windows"),
-            ("Mac OS", "macOS"),
-            ("Linux", "Linux"),
-        ],
-        "an unknown system",
-    );
-    TokenLabel::parse(&format!("{program} on {system}")).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -24,11 +24,13 @@ use axum::{
     routing::any,
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use quorid_directory::DirectoryObject;
 use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
     http_status, metrics,
     route_table::{HttpRouteError, HttpRouteTable},
 };
+use quorid_languages::Language;
 use quorid_net::ports::{Remote, until_taken};
 use quorid_oidc::{PendingAuthorization, discovery, key_set};
 use quorid_runtime::traces;
@@ -36,7 +38,7 @@ use quorid_service::{Caller, DirectoryService, Fault, ForwardAuth, Issuer, SsoAv
 use serde_json::Value as Json;
 
 use self::errors::for_app;
-use crate::{Web, url::CONSOLE};
+use crate::{Web, html::forms::FormValues, url::CONSOLE};
 
 /// Time-out for a request to a single sign-on endpoint.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
@@ -209,6 +211,17 @@ impl SsoHttpRequest {
             .unwrap_or_default()
     }
 
+    /// Returns the language of a page. `account` is that of the person who is logged in.
+    fn language(&self, account: Option<&DirectoryObject>) -> Language {
+        let parameters = FormValues::parse(&self.parameters);
+        let ui_locales = match parameters.find("ui_locales") {
+            Some(given) => given.to_owned(),
+            None => self.web.ui_locales(&parameters),
+        };
+        self.web
+            .choose_language(&ui_locales, account, &self.headers)
+    }
+
     fn authorization(&self) -> Option<&str> {
         self.headers.get(header::AUTHORIZATION)?.to_str().ok()
     }
@@ -340,7 +353,7 @@ async fn respond(
             let again = [(header::RETRY_AFTER, "1")];
             return (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response();
         }
-        Err(error) => return pages::failed(&error, web),
+        Err(error) => return pages::failed(&error, web, web.language(&parts.headers)),
     };
     let request = SsoHttpRequest {
         web: Arc::clone(web),
@@ -354,7 +367,9 @@ async fn respond(
     // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy and wipe their memory.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
-            return cacheable_response(discovery(&request.sso.issuer, &request.sso.public_keys));
+            let mut document = discovery(&request.sso.issuer, &request.sso.public_keys);
+            document["ui_locales_supported"] = Language::all().map(Language::tag).collect();
+            return cacheable_response(document);
         }
         SsoEndpoint::Keys => return cacheable_response(key_set(&request.sso.public_keys)),
         SsoEndpoint::Logo => return pages::logo(&request.sso.appearance.logo),
@@ -380,7 +395,7 @@ async fn respond(
     };
     match page {
         Ok(page) => page.into_response(&request),
-        Err(error) => pages::failed(&error, web),
+        Err(error) => pages::failed(&error, web, request.language(None)),
     }
 }
 

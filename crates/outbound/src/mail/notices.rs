@@ -10,6 +10,7 @@ use std::{
 };
 
 use quorid_directory::Revision;
+use quorid_languages::Language;
 use quorid_service::{CredentialChange, DirectoryService, OwnerNotice};
 use tokio::{
     task::JoinSet,
@@ -17,7 +18,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{MailClient, PAUSES};
+use super::{MailClient, PAUSES, time};
 
 /// Time between two looks at the history.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -53,18 +54,26 @@ pub async fn run(service: Weak<DirectoryService>, mail: Arc<MailClient>, mut see
             if sending.len() == SENDING_MAX {
                 sending.join_next().await;
             }
-            sending.spawn(send(Arc::clone(&mail), notice));
+            let Some(site) = service.upgrade().map(|it| mail.site(&it)) else {
+                return;
+            };
+            sending.spawn(send(Arc::clone(&mail), notice, site));
             sleep(PACE).await;
         }
         sleep(INTERVAL).await;
     }
 }
 
-async fn send(mail: Arc<MailClient>, notice: OwnerNotice) {
+async fn send(mail: Arc<MailClient>, notice: OwnerNotice, site: String) {
     let account = &notice.login_name;
-    let (subject, text) = compose(&notice);
+    let language = mail.language(&notice.locale);
+    let (id, text) = (subject_id(notice.change), text(&notice, language, &site));
+    let subject = Language::ENGLISH.text(id);
     let mut pauses = PAUSES.into_iter();
-    while let Err(why) = mail.send(&notice.address, subject, text.clone()).await {
+    while let Err(why) = mail
+        .send(&notice.address, language.text(id), text.clone())
+        .await
+    {
         warn!(event = "mail_failed", account, %why, "the notice {subject:?} was not mailed for {account:?}: {why}");
         let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
             return;
@@ -77,24 +86,24 @@ async fn send(mail: Arc<MailClient>, notice: OwnerNotice) {
     );
 }
 
-/// Returns subject and text. They name no new address, because the former mailbox may be somebody else's.
-fn compose(notice: &OwnerNotice) -> (&'static str, String) {
-    let subject = match notice.change {
-        CredentialChange::PasswordSet => "Your password was changed",
-        CredentialChange::PasswordRemoved => "Your password was removed",
-        CredentialChange::FactorAdded => "A second factor was added to your account",
-        CredentialChange::FactorRemoved => "A second factor was removed from your account",
-        CredentialChange::RecoveryCodes => "Your recovery codes were replaced",
-        CredentialChange::Address => "Your mail address was changed",
-    };
-    let time = jiff::Timestamp::from_millisecond(notice.time.0.cast_signed()).unwrap_or_default();
-    let text = format!(
-        "Hello {},\n\n\
-         {} at {}.\n\n\
-         If you did not expect this, tell your administrator at once.\n",
-        notice.login_name,
-        subject.to_lowercase(),
-        time.strftime("%Y-%m-%d %H:%M UTC"),
-    );
-    (subject, text)
+fn subject_id(change: CredentialChange) -> &'static str {
+    match change {
+        CredentialChange::PasswordSet => "notice-password-set",
+        CredentialChange::PasswordRemoved => "notice-password-removed",
+        CredentialChange::FactorAdded => "notice-factor-added",
+        CredentialChange::FactorRemoved => "notice-factor-removed",
+        CredentialChange::RecoveryCodes => "notice-recovery-codes",
+        CredentialChange::Address => "notice-address",
+    }
+}
+
+/// Returns the text of a notice. It names no new address, because the former mailbox may be somebody else's.
+fn text(notice: &OwnerNotice, language: Language, site: &str) -> String {
+    let values = [
+        ("name", notice.login_name.as_str()),
+        ("site", site),
+        ("change", language.text(subject_id(notice.change))),
+        ("time", &time(language, notice.time)),
+    ];
+    language.format("notice-mail", &values) + "\n"
 }

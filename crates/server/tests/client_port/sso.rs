@@ -14,6 +14,8 @@ mod devices;
 mod discovery;
 mod factors;
 mod forward_auth;
+mod home;
+mod languages;
 mod login_page;
 mod logout;
 mod one_grant;

@@ -267,7 +267,7 @@ fn backups(all: &ClusterStatusReport) -> PageSection {
 pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
     let all = visit.web.all_servers().await?;
     let Some(it) = all.named(name) else {
-        return Ok(Reply::Page(not_found_page()));
+        return Ok(Reply::Page(not_found_page(visit)));
     };
     let server = &it.member.server;
     let mut page = Page::new(name).link("All servers", Url::Cluster);

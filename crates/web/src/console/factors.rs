@@ -15,19 +15,16 @@ use crate::{
     html::{
         page::{
             ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
-            PageSection, PasskeyFormAction, time,
+            PageSection, PasskeyFormAction,
         },
         problem,
     },
     login::{
-        self,
+        self, browsers,
         enrolment::{how_to_confirm, path, with_next},
     },
     url::Url,
 };
-
-/// Text of the link that cancels the enrolment of a second factor.
-const BACK: &str = "Back to the second factors";
 
 /// Page or form of the web console for the visitor's own second factors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +77,7 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
                 .renew_recovery_codes(caller, &visit.visitor)
                 .await;
             codes.map(|codes| {
-                added_response(visit, &codes, "Your earlier recovery codes no longer work.")
+                added_response(visit, &codes, visit.language.text("factors-codes-renewed"))
             })
         }
         (SecondFactorRoute::Remove, Ok(factor)) => {
@@ -104,6 +101,7 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
 }
 
 async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
+    let language = visit.language;
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
     let listed = visit
         .service()
@@ -113,64 +111,67 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let next = next(visit);
     let has_factor = has_second_factor(&visit.visitor.account);
     let lead = match (has_factor, listed.is_required) {
-        (false, true) => {
-            "Your account needs a second factor. Add a passkey or an authenticator app to continue. Programs such as \
-             mail clients do not accept your password alone: afterwards, create a token for each on My account."
-        }
-        (false, false) if !next.is_empty() => {
-            "The application needs a second factor. Add a passkey or an authenticator app to continue."
-        }
-        (false, false) => {
-            "With a second factor, your password alone no longer logs anybody in to web applications or this console."
-        }
-        (true, true) => {
-            "Your account needs a second factor. Programs that cannot ask for one need a token instead of your password."
-        }
-        (true, false) => {
-            "Every login in a browser asks for one of these, unless the device is remembered."
-        }
+        (false, true) => language.text("factors-lead-required"),
+        (false, false) if !next.is_empty() => language.text("factors-lead-for-app"),
+        (false, false) => language.text("factors-lead-none"),
+        (true, true) => language.text("factors-lead-tokens"),
+        (true, false) => language.text("factors-lead-some"),
     };
-    let mut page =
-        Page::new("Second factors")
-            .lead(lead)
-            .with_success(match visit.query.get("done") {
-                "added" => "The second factor was added.",
-                "removed" => {
-                    "The second factor was removed, and your other sessions and devices have ended."
-                }
-                "forgotten" => "The device is no longer remembered.",
-                "confirmed" => "You have confirmed that it is you. Now make your change.",
-                _ => "",
-            });
+    let mut page = Page::translated(language, "factors-title")
+        .lead(lead)
+        .with_success(match visit.query.get("done") {
+            "added" => language.text("factors-done-added"),
+            "removed" => language.text("factors-done-removed"),
+            "forgotten" => language.text("factors-done-forgotten"),
+            "confirmed" => language.text("factors-done-confirmed"),
+            _ => "",
+        });
     if has_factor && !next.is_empty() {
-        let ready = PageSection::default().lead("Your account has a second factor now.");
+        let ready = PageSection::default().lead(language.text("factors-ready"));
         page = page.section(ready.action(PageAction {
-            name: "Continue",
+            name: language.text("login-continue"),
             to: next.to_owned(),
             is_quiet: false,
         }));
     }
     let table = |kind, empty| {
-        let rows = of_kind(&listed, kind).map(|factor| row(factor, "Remove", Url::RemoveFactor));
-        HtmlTable::new(&["Name", "Added", "Last use", "Action"], empty, rows)
+        let rows = of_kind(&listed, kind).map(|factor| {
+            row(
+                visit,
+                factor,
+                language.text("factors-remove"),
+                Url::RemoveFactor,
+            )
+        });
+        let head = [
+            "factors-name",
+            "factors-added",
+            "sessions-last-use",
+            "sessions-action",
+        ];
+        HtmlTable::new(&head.map(|id| language.text(id)), empty, rows)
     };
-    let passkeys = PageSection::new("Passkeys")
-        .lead("Log in with your fingerprint, face, device PIN or a security key. A fake web site cannot use a passkey.")
-        .table(table(SecondFactorKind::Passkey, "You have no passkey yet."))
+    let passkeys = PageSection::new(language.text("factors-passkeys"))
+        .lead(language.text("factors-passkeys-lead"))
+        .table(table(
+            SecondFactorKind::Passkey,
+            language.text("factors-no-passkey"),
+        ))
         .action(PageAction {
-            name: "Add a passkey",
+            name: language.text("factors-add-passkey"),
             to: with_next(Url::AddPasskey, next),
             is_quiet: has_factor,
         });
-    let totp = PageSection::new("Authenticator app")
-        .lead(
-            "An app on your phone shows a code of six digits, which you enter after your password.",
-        )
-        .table(table(SecondFactorKind::Totp, "You have none yet."))
+    let totp = PageSection::new(language.text("factors-app"))
+        .lead(language.text("factors-app-lead"))
+        .table(table(
+            SecondFactorKind::Totp,
+            language.text("factors-no-app"),
+        ))
         .action(PageAction {
             name: match of_kind(&listed, SecondFactorKind::Totp).next() {
-                Some(_) => "Replace the authenticator app",
-                None => "Add an authenticator app",
+                Some(_) => language.text("factors-replace-app"),
+                None => language.text("factors-add-app"),
             },
             to: with_next(Url::AddTotp, next),
             is_quiet: true,
@@ -182,26 +183,44 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     if !has_confirmed_factor(&listed.factors) {
         page = page.section(how_to_confirm(
             &visit.web,
+            language,
             &visit.visitor,
             &Url::Factors.to_string(),
         ));
     }
     let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
-    let codes = PageSection::new("Recovery codes")
-        .lead("Each one replaces your second factor for one login, for example after you have lost your phone.")
-        .fact("Unused", left)
+    let codes = PageSection::new(language.text("factors-codes"))
+        .lead(language.text("factors-codes-lead"))
+        .fact(language.text("factors-unused"), left)
         .form(PageForm {
             to: Url::RecoveryCodes.into(),
-            submit: "Make new recovery codes",
+            submit: language.text("factors-renew-codes"),
             is_quiet: left > 0,
             ..PageForm::default()
         });
-    let head = &["Browser", "Since", "Last use", "Action"];
+    let head = [
+        "sessions-browser",
+        "sessions-since",
+        "sessions-last-use",
+        "sessions-action",
+    ];
+    let head = &head.map(|id| language.text(id));
     let rows = listed.devices.iter();
-    let rows = rows.map(|device| row(device, "Forget", Url::ForgetDevice));
-    let devices = PageSection::new("Remembered devices")
-        .lead("In these browsers, your password is enough.")
-        .table(HtmlTable::new(head, "There are none.", rows));
+    let rows = rows.map(|device| {
+        row(
+            visit,
+            device,
+            language.text("factors-forget"),
+            Url::ForgetDevice,
+        )
+    });
+    let devices = PageSection::new(language.text("factors-devices"))
+        .lead(language.text("factors-devices-lead"))
+        .table(HtmlTable::new(
+            head,
+            language.text("factors-no-devices"),
+            rows,
+        ));
     Ok(page.section(codes).section(devices))
 }
 
@@ -214,21 +233,29 @@ fn of_kind(
 }
 
 /// Creates the table row of a second factor or a remembered device. Its button sends a form to `to`.
-fn row(token: &AccountToken, button: &'static str, to: Url<'_>) -> Vec<HtmlTableCell> {
+fn row(
+    visit: &Visit,
+    token: &AccountToken,
+    button: &'static str,
+    to: Url<'_>,
+) -> Vec<HtmlTableCell> {
+    let language = visit.language;
     let name = match (token.label.as_str(), token.second_factor()) {
-        ("", Some(SecondFactorKind::Totp)) => "Authenticator app",
-        ("", _) => "Passkey",
-        (label, _) => label,
+        (browser, None) => browsers::translate(language, browser),
+        ("", Some(SecondFactorKind::Totp)) => language.text("factors-app").to_owned(),
+        ("", Some(_)) => language.text("factors-passkey").to_owned(),
+        (label, Some(_)) => label.to_owned(),
     };
+    let time = |time| visit.translated_time(time);
     let created = token.created.time;
     let used = token.used.map(|used| time(used.max(created)));
     vec![
-        HtmlTableCell::text(name),
+        HtmlTableCell::text(&name),
         HtmlTableCell::text(time(created)),
-        HtmlTableCell::text(used.unwrap_or_else(|| "never".to_owned())),
+        HtmlTableCell::text(used.unwrap_or_else(|| language.text("factors-never").to_owned())),
         HtmlTableCell::button(Some(ButtonForm {
             name: button,
-            about: format!("{name}, since {}", time(created)),
+            about: language.format("sessions-row", &[("name", &name), ("time", &time(created))]),
             to: to.into(),
             hidden: vec![("id", token.id.to_string())],
         })),
@@ -237,8 +264,9 @@ fn row(token: &AccountToken, button: &'static str, to: Url<'_>) -> Vec<HtmlTable
 
 /// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of its codes.
 async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
+    let language = visit.language;
     let (service, user) = (visit.service(), &visit.visitor);
-    let (sealed, mut refused) = (visit.form.find("seed"), None);
+    let (sealed, mut is_refused) = (visit.form.find("seed"), false);
     if let Some(sealed) = sealed {
         let code = visit.form.get("code");
         match service
@@ -250,42 +278,46 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
                 return Ok(added_response(
                     visit,
                     &codes,
-                    "The authenticator app was added.",
+                    language.text("factors-app-added"),
                 ));
             }
-            Err(error @ SecondFactorError::WrongCode) => refused = Some(error),
+            Err(SecondFactorError::WrongCode) => is_refused = true,
             Err(error) => return Err(error),
         }
     }
     let enrolment = service.factors().begin_totp_enrolment(user, sealed)?;
-    let mut scan = PageSection::new("1. Scan this QR code")
+    let mut scan = PageSection::new(language.text("factors-scan"))
         .lead(
-            "Use any authenticator app, such as Aegis, Google Authenticator or your password manager. If it cannot scan \
-             the QR code, enter the key.",
+            language.text("factors-scan-lead"),
         )
-        .setting("Key", enrolment.text.as_str());
+        .setting(language.text("factors-key"), enrolment.text.as_str())
+        // A phone cannot scan its own screen.
+        .action(PageAction {
+            name: language.text("factors-open-app"),
+            to: enrolment.uri.to_string(),
+            is_quiet: true,
+        });
+    scan.class = Some("app-key");
     scan.qr_code = QrCodeImage::of(&enrolment.uri);
-    let confirm = PageSection::new("2. Enter the code that the app shows").form(PageForm {
+    let confirm = PageSection::new(language.text("factors-enter-code")).form(PageForm {
         to: Url::AddTotp.into(),
         hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
-            help: Some("Six digits".to_owned()),
+            help: Some(language.text("factors-six-digits").to_owned()),
             autocomplete: Some("one-time-code"),
             is_required: true,
-            has_focus: refused.is_some(),
+            has_focus: is_refused,
             // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
-            error: refused
-                .as_ref()
-                .map(|it| problem::sentence(&it.to_string())),
-            ..HtmlFormField::new("code", "Code", "")
+            error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
+            ..HtmlFormField::new("code", language.text("login-code"), "")
         }],
-        submit: "Add the app",
+        submit: language.text("factors-submit-app"),
         ..PageForm::default()
     });
-    let page = Page::new("Add an authenticator app");
-    let page = page.link(BACK, path(next(visit)));
+    let page = Page::translated(language, "factors-add-app");
+    let page = page.link(language.text("factors-back"), path(next(visit)));
     let mut page = page.section(scan).section(confirm);
-    if refused.is_some() {
+    if is_refused {
         page.status = StatusCode::FORBIDDEN;
     }
     Ok(Reply::Page(page))
@@ -293,6 +325,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
 
 /// Shows the form on which the browser makes a passkey, or adds that passkey.
 async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
+    let language = visit.language;
     let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
     let response = (form.get("challenge"), form.get("passkey"));
     if !response.1.is_empty() {
@@ -307,7 +340,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         return Ok(added_response(
             visit,
             &codes.await?,
-            "The passkey was added.",
+            language.text("factors-passkey-added"),
         ));
     }
     let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
@@ -315,31 +348,25 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         to: Url::AddPasskey.into(),
         hidden: vec![("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
-            help: Some("Optional. It tells your passkeys apart, for example: Laptop".to_owned()),
+            help: Some(language.text("factors-name-help").to_owned()),
             autocomplete: Some("off"),
             has_focus: true,
-            ..HtmlFormField::new("label", "Name", form.get("label"))
+            ..HtmlFormField::new("label", language.text("factors-name"), form.get("label"))
         }],
-        submit: "Add the passkey",
+        submit: language.text("factors-submit-passkey"),
         passkey: Some((PasskeyFormAction::Register, prompt)),
         ..PageForm::default()
     });
-    let page = Page::new("Add a passkey")
-        .lead(
-            "A passkey is stored on your device, in your password manager or on a security key. If it asks for a PIN, \
-             fingerprint or face, it also replaces your password.",
-        )
-        .link(BACK, path(next(visit)))
+    let page = Page::translated(language, "factors-add-passkey")
+        .lead(language.text("factors-add-passkey-lead"))
+        .link(language.text("factors-back"), path(next(visit)))
         .section(section);
     Ok(Reply::Page(match visit.is_form() {
         true => {
-            let text = format!(
-                "Passkeys need JavaScript, a browser that supports them, and the address {issuer}. Without these, add \
-                 an authenticator app instead."
-            );
+            let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
             let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
             let totp = with_next(Url::AddTotp, next(visit));
-            page.link("Add an authenticator app", totp)
+            page.link(language.text("factors-add-app"), totp)
         }
         false => page,
     }))
@@ -353,20 +380,19 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
             next => path(next),
         });
     }
+    let language = visit.language;
     let lines: Vec<_> = codes.iter().map(|code| code.as_str()).collect();
-    let section = PageSection::default()
-        .lead(
-            "Print these codes or save them in a password manager now: they are not shown again. Each one replaces your \
-             second factor for one login.",
-        )
-        .setting("Recovery codes", lines.join("\n"));
+    let mut section = PageSection::default()
+        .lead(language.text("factors-save-codes-lead"))
+        .setting(language.text("factors-codes"), lines.join("\n"));
+    section.class = Some("recovery-codes");
     let next = match next(visit) {
         "" => Url::Factors.into(),
         next => next.to_owned(),
     };
-    let page = Page::new("Save your recovery codes").with_success(done);
+    let page = Page::translated(language, "factors-save-codes").with_success(done);
     Reply::Page(page.section(section.action(PageAction {
-        name: "I have saved them",
+        name: language.text("factors-codes-saved"),
         to: next,
         is_quiet: false,
     })))

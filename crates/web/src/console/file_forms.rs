@@ -72,7 +72,7 @@ impl FileForm {
             Ok((_, None)) => return Err(anonymous_response(Reply::LoggedOut, &head.headers)),
             Err(error) => {
                 return Err(anonymous_response(
-                    Reply::Page(problem::page(&error)),
+                    Reply::Page(problem::page_in(web.language(&head.headers), &error)),
                     &head.headers,
                 ));
             }

@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
 use quorid_directory::{
-    AttributeEdit, ClearTextPassword, DirectoryObject, LoginName, MAIL, ObjectSelector,
+    AttributeEdit, ClearTextPassword, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector,
     PresentedToken, REAL_NAME, RealName, TokenPurpose,
 };
 use quorid_frontend::links::WELCOME;
+use quorid_languages::Language;
 use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
     Caller, ChangeRequest, DirectoryService, LoginCredentials, NewTokenWithSecret, PasswordChange,
@@ -104,9 +105,15 @@ async fn send(
 ) -> Result<Result<Page, MailError>, ServiceError> {
     let token = &created.shown.token;
     let account = visit.reading().await?.find(named)?;
-    let address = account.map_or_else(String::new, |account| account.text(MAIL).to_owned());
+    let text = |attribute| {
+        account
+            .as_ref()
+            .map_or("", |it| it.text(attribute))
+            .to_owned()
+    };
     let link = PasswordResetLinkMail {
-        address,
+        address: text(MAIL),
+        locale: text(LOCALE),
         login_name: created.shown.login_name.clone(),
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
@@ -158,7 +165,8 @@ pub(super) async fn follow(
         let page = form_page(&web.service, &holder, code, with_names, form)?;
         Ok(Reply::Page(page.error(status, text)))
     };
-    let password = new_password::parse(&web.service, Some(&holder.account), form)?;
+    let password =
+        new_password::parse(&web.service, Language::ENGLISH, Some(&holder.account), form)?;
     let (password, edits) = match filled_in(&holder, with_names, form, password) {
         Ok(filled_in) => filled_in,
         Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
@@ -230,11 +238,15 @@ async fn log_in_after_link(
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
     let back = session::return_path(headers);
-    let forms = LoginForms::of_console(web, back.unwrap_or(&own::password_changed()));
+    let forms = LoginForms::of_console(
+        web,
+        Language::ENGLISH,
+        back.unwrap_or(&own::password_changed()),
+    );
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
         Ok(outcome) => outcome
-            .console_response(&forms.next)
+            .console_response(forms.language, &forms.next)
             .with_cookies(back.map(|_| session::return_cookie(None))),
         Err(_) if is_set => {
             let page = forms.first_page(name);
@@ -274,7 +286,11 @@ fn form_page(
     if with_names {
         fields.push(named("real_name", "Real name", "", "name"));
     }
-    fields.push(new_password::field(service, Some(&account.id))?);
+    fields.push(new_password::field(
+        service,
+        Language::ENGLISH,
+        Some(&account.id),
+    )?);
     fields.push(HtmlFormField {
         input: FormInputType::Password,
         autocomplete: Some("new-password"),

@@ -104,7 +104,10 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
         Ok(Reply::Page(page)) if page.is_live => page,
         Ok(answer) => return response(answer, &visit),
         Err(error) => {
-            return response(Reply::Page(problem::page(&error)), &visit);
+            return response(
+                Reply::Page(problem::page_in(visit.language, &error)),
+                &visit,
+            );
         }
     };
     let Some(remote) = parts.extensions.get::<Remote>() else {

@@ -81,7 +81,7 @@ async fn change(
 ) -> Result<Reply, ServiceError> {
     let cluster = visit.service().cluster().watch().borrow().clone();
     let Some(member) = cluster.named(name) else {
-        return Ok(Reply::Page(not_found_page()));
+        return Ok(Reply::Page(not_found_page(visit)));
     };
     let page = question(visit, &cluster, member, change);
     if !visit.is_form() {

@@ -1,13 +1,14 @@
 //! The form field for a new password, and its rules.
 
 use quorid_directory::{ClearTextPassword, DirectoryObject, ObjectId};
+use quorid_languages::Language;
 use quorid_passwords::NIST_LENGTH_MIN;
 use quorid_service::{DirectoryService, ServiceError};
 
 use crate::html::{
     forms::FormValues,
     page::{FormInputType, HtmlFormField},
-    problem::sentence,
+    problem::{sentence, weak_password},
 };
 
 const NAME: &str = "new-password";
@@ -27,18 +28,17 @@ pub(super) fn length_min(
 /// Creates the form field in which the visitor enters a new password for this account.
 pub(super) fn field(
     service: &DirectoryService,
+    language: Language,
     account: Option<&ObjectId>,
 ) -> Result<HtmlFormField, ServiceError> {
     let length_min = length_min(service, account)?;
     Ok(HtmlFormField {
-        help: Some(format!(
-            "At least {length_min} characters of any kind, for example four words, without the login name."
-        )),
+        help: Some(language.plural("password-advice", length_min as u64, &[])),
         password_length_min: Some(length_min),
         input: FormInputType::NewPassword,
         autocomplete: Some(NAME),
         is_required: true,
-        ..HtmlFormField::new(NAME, "New password", "")
+        ..HtmlFormField::new(NAME, language.text("password-new"), "")
     })
 }
 
@@ -46,6 +46,7 @@ pub(super) fn field(
 /// all accounts.
 pub(super) fn parse(
     service: &DirectoryService,
+    language: Language,
     account: Option<&DirectoryObject>,
     form: &FormValues,
 ) -> Result<Result<ClearTextPassword, String>, ServiceError> {
@@ -53,27 +54,31 @@ pub(super) fn parse(
         Some(account) if service.is_operator(&account.id)? => Some(account.login_name()),
         Some(_) | None => None,
     };
-    Ok(parse_for(service, operator, form))
+    Ok(parse_for(service, language, operator, form))
 }
 
 /// Like [`parse`], also for an account that does not exist yet. `operator` is its login name if it is to be an operator.
 pub(super) fn parse_for(
     service: &DirectoryService,
+    language: Language,
     operator: Option<&str>,
     form: &FormValues,
 ) -> Result<ClearTextPassword, String> {
-    let password =
-        ClearTextPassword::parse(form.get(NAME)).map_err(|why| sentence(&why.to_string()))?;
+    let password = ClearTextPassword::parse(form.get(NAME)).map_err(|why| {
+        if language == Language::ENGLISH {
+            sentence(&why.to_string())
+        } else {
+            language.text("password-malformed").to_owned()
+        }
+    })?;
     if let Some(login_name) = operator {
         password
             .check_without_login_name(login_name)
             .and_then(|()| password.strength(service.password_length_min().max(NIST_LENGTH_MIN)))
             .and_then(|()| password.check_not_predictable(login_name))
             .map_err(|why| {
-                format!(
-                    "{} Stricter rules apply to operators.",
-                    sentence(&why.to_string())
-                )
+                let reason = weak_password(language, why);
+                language.format("password-of-operator", &[("reason", &reason)])
             })?;
     }
     Ok(password)

@@ -5,6 +5,7 @@ use quorid_directory::{
     AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection,
     Revision, Role, has_second_factor, is_oauth_client,
 };
+use quorid_languages::Language;
 use quorid_service::{
     AllowedObjectActions, ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, Reader,
     ServiceError,
@@ -158,7 +159,11 @@ pub(super) async fn page(
         page = page.section(PageSection::new("New password").form(PageForm {
             to: Url::SetPassword(object.id).into(),
             username: Some(object.login_name().to_owned()),
-            fields: vec![new_password::field(visit.service(), Some(&object.id))?],
+            fields: vec![new_password::field(
+                visit.service(),
+                Language::ENGLISH,
+                Some(&object.id),
+            )?],
             submit: "Set password",
             ..PageForm::default()
         }));
@@ -297,7 +302,12 @@ pub(super) async fn set_password(
         .await?
         .find(named)?
         .filter(|_| visit.has(Role::Operator));
-    let refused = match new_password::parse(visit.service(), account.as_ref(), &visit.form)? {
+    let refused = match new_password::parse(
+        visit.service(),
+        Language::ENGLISH,
+        account.as_ref(),
+        &visit.form,
+    )? {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
             let change = ChangeRequest {
@@ -392,7 +402,7 @@ async fn new_page(
                 "Optional. Without a password, nobody can log in to this account.".to_owned(),
             ),
             is_required: false,
-            ..new_password::field(visit.service(), None)?
+            ..new_password::field(visit.service(), Language::ENGLISH, None)?
         });
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
@@ -468,7 +478,8 @@ pub(super) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
     }
     let password = match visit.form.get("new-password") {
         "" => Ok(None),
-        _ => new_password::parse_for(visit.service(), operator, &visit.form).map(Some),
+        _ => new_password::parse_for(visit.service(), Language::ENGLISH, operator, &visit.form)
+            .map(Some),
     };
     let refused = match password {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),

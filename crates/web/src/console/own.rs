@@ -10,11 +10,11 @@ use crate::{
     html::{
         page::{
             ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection, duration,
+            PageSection,
         },
         problem,
     },
-    login::{LoginForms, session},
+    login::{LoginForms, browsers, session},
     url::Url,
 };
 
@@ -31,6 +31,7 @@ pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
+    let language = visit.language;
     let form = PageForm {
         to: Url::OwnPassword.into(),
         username: Some(visit.visitor.account.login_name().to_owned()),
@@ -39,15 +40,16 @@ pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
                 input: FormInputType::Password,
                 autocomplete: Some("current-password"),
                 is_required: true,
-                ..HtmlFormField::new("password", "Current password", "")
+                ..HtmlFormField::new("password", language.text("password-current"), "")
             },
-            new_password::field(visit.service(), Some(&visit.visitor.account.id))?,
+            new_password::field(visit.service(), language, Some(&visit.visitor.account.id))?,
         ],
-        submit: "Change password",
+        submit: language.text("password-change"),
         ..PageForm::default()
     };
-    let lead = "This ends all your other sessions.";
-    Ok(Page::new("Change password").section(PageSection::default().lead(lead).form(form)))
+    let lead = language.text("password-lead");
+    Ok(Page::translated(language, "password-change")
+        .section(PageSection::default().lead(lead).form(form)))
 }
 
 /// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
@@ -56,8 +58,13 @@ pub(super) async fn change_password(
     visit: &Visit,
     headers: &HeaderMap,
 ) -> Result<Reply, ServiceError> {
-    let form = &visit.form;
-    let new = match new_password::parse(visit.service(), Some(&visit.visitor.account), form)? {
+    let (form, language) = (&visit.form, visit.language);
+    let new = match new_password::parse(
+        visit.service(),
+        language,
+        Some(&visit.visitor.account),
+        form,
+    )? {
         Ok(new) => new,
         Err(text) => {
             let page = password_page(visit)?;
@@ -80,62 +87,71 @@ pub(super) async fn change_password(
     };
     if let Err(error) = changed {
         let page = password_page(visit)?;
-        return Ok(Reply::Page(
-            page.error(problem::status(&error), problem::text(&error)),
-        ));
+        return Ok(Reply::Page(page.error(
+            problem::status(&error),
+            problem::text_in(language, &error),
+        )));
     }
-    let forms = LoginForms::of_console(&visit.web, &password_changed());
+    let forms = LoginForms::of_console(&visit.web, language, &password_changed());
     let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
     Ok(match begun.await {
-        Ok(outcome) => outcome.console_response(&password_changed()),
+        Ok(outcome) => outcome.console_response(language, &password_changed()),
         // The password was changed, but no new session could be started, so the visitor has to log in.
         Err(_) => Reply::LoggedOut,
     })
 }
 
 pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
+    let language = visit.language;
     let sessions = visit.service().sessions(&visit.caller).await?;
     let own = session::token(headers).map(|(token, _)| token.id);
     let rows = sessions.into_iter().map(|session| {
-        let label = match session.label.as_str() {
-            "" => "a browser",
-            label => label,
-        };
-        let mut lines = vec![label.to_owned()];
-        lines.extend((Some(session.id) == own).then(|| "this one".to_owned()));
+        let label = browsers::translate(language, session.label.as_str());
+        let mut lines = vec![label.clone()];
+        lines.extend(
+            (Some(session.id) == own).then(|| language.text("sessions-this-one").to_owned()),
+        );
         let began = session.created.time;
         let end = ButtonForm {
-            name: "End",
-            about: format!("{label}, since {}", visit.time(began)),
+            name: language.text("sessions-end"),
+            about: language.format(
+                "sessions-row",
+                &[("name", &label), ("time", &visit.translated_time(began))],
+            ),
             to: Url::Sessions.into(),
             hidden: vec![("session", session.id.to_string())],
         };
         vec![
             HtmlTableCell::lines(lines),
             HtmlTableCell::text(session.created.client.to_string()),
-            HtmlTableCell::text(visit.time(began)),
-            HtmlTableCell::text(visit.time(session.used.unwrap_or(began).max(began))),
+            HtmlTableCell::text(visit.translated_time(began)),
+            HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
             HtmlTableCell::button(Some(end)),
         ]
     });
-    let head = &["Browser", "Address", "Since", "Last use", "Action"];
-    let table = HtmlTable::new(head, "There are no sessions.", rows);
+    let head = [
+        "sessions-browser",
+        "sessions-address",
+        "sessions-since",
+        "sessions-last-use",
+        "sessions-action",
+    ];
+    let head = &head.map(|id| language.text(id));
+    let table = HtmlTable::new(head, language.text("sessions-none"), rows);
     let limits = visit.service().session_time_limits()?;
-    let lead = format!(
-        "A session ends after {} without use, and after {} at the latest.",
-        duration(limits.idle_ms),
-        duration(limits.lifetime_ms)
-    );
+    let [idle, lifetime] = [limits.idle_ms, limits.lifetime_ms].map(|ms| language.duration(ms));
+    let lead = language.format("sessions-lead", &[("idle", &idle), ("lifetime", &lifetime)]);
     let all = PageForm {
         to: Url::Sessions.into(),
-        submit: "End all sessions, including this one",
+        submit: language.text("sessions-end-all-submit"),
         is_danger: true,
         ..PageForm::default()
     };
-    let page = Page::new("Sessions").section(PageSection::default().lead(lead).table(table));
-    Ok(Reply::Page(
-        page.section(PageSection::new("End all sessions").form(all)),
-    ))
+    let page = Page::translated(language, "sessions-title")
+        .section(PageSection::default().lead(lead).table(table));
+    Ok(Reply::Page(page.section(
+        PageSection::new(language.text("sessions-end-all")).form(all),
+    )))
 }
 
 /// Ends one web console session of the visitor, or all of them.

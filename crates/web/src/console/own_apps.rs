@@ -1,62 +1,139 @@
-//! Web console page with the apps that the visitor may open, and those that have access to the visitor's data.
+//! Home of people without a role: the apps that the visitor may open, and those that have access to their data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use quorid_directory::{ObjectId, Role, TokenSelector};
+use quorid_directory::{
+    AccountToken, DirectoryObject, GIVEN_NAME, ObjectId, ObjectSelector, REAL_NAME, Role,
+    SecondFactorKind, TokenSelector,
+};
 use quorid_oidc::OauthScopeSet;
-use quorid_service::{ActiveGrant, ServiceError, SsoApp};
+use quorid_service::{ActiveGrant, ReadConsistency, ServiceError, SsoApp};
 
 use super::{Reply, visit::Visit};
 use crate::{
     html::{
         page::{
-            AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, non_empty, time,
+            AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageAction, PageSection,
+            non_empty,
         },
         scopes,
     },
-    url::Url,
+    url::{Object, Url},
 };
 
 /// Maximum number of apps on pages of the web console.
 pub(super) const APPS_MAX: usize = 500;
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
-    let (service, caller) = (visit.service(), &visit.caller);
-    let own = visit.visitor.account.id;
-    let may_open = service.sso().apps_to_open(caller, &own, APPS_MAX).await?;
+    let (service, caller, language) = (visit.service(), &visit.caller, visit.language);
+    let account = &visit.visitor.account;
+    let may_open = service
+        .sso()
+        .apps_to_open(caller, &account.id, APPS_MAX)
+        .await?;
     let connected = service.sso().connected_apps(caller).await?;
-    let mut page = Page::new("Apps");
-    if visit.query.get("done") == "ended" {
-        page = page.with_success("The app has no access any more.");
+    let has_apps = !may_open.is_empty() || !connected.is_empty();
+    let (mut apps, done) = (tiles(visit, may_open), visit.query.get("done"));
+    let mut page = Page::translated(language, "home-title");
+    match done {
+        "welcome" => {
+            let greeting = language.format("home-welcome", &[("name", first_name(account))]);
+            apps.title = Some(std::mem::replace(&mut page.title, greeting));
+            page =
+                page.lead(language.format("home-welcome-lead", &[("name", account.login_name())]));
+        }
+        "password" => page = page.with_success(language.text("password-changed")),
+        "ended" => page = page.with_success(language.text("home-access-ended")),
+        _ => {}
     }
     if visit.has(Role::Operator) {
         page = page
-            .link("All apps", Url::AllApps)
-            .link("New app", Url::NewApp);
+            .link(language.text("home-all-apps"), Url::AllApps)
+            .link(language.text("home-new-app"), Url::NewApp);
     }
-    let mut apps = PageSection::new("Your apps");
-    if may_open.is_empty() {
-        apps = apps.lead("There are none yet.");
+    page = page.section(apps);
+    page.sections.extend(passkey_offer(visit).await?);
+    if has_apps || done == "ended" {
+        let head = [
+            "home-app",
+            "home-access",
+            "sessions-since",
+            "sessions-action",
+        ];
+        let rows = connected
+            .iter()
+            .map(|(app, grants)| row(visit, app, grants));
+        let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
+        let empty = language.text("home-none-connected");
+        let table = HtmlTable::new(&head.map(|id| language.text(id)), empty, rows.into_iter());
+        let section = PageSection::new(language.text("home-connected"));
+        page = page.section(
+            section
+                .lead(language.text("home-connected-lead"))
+                .table(table),
+        );
     }
-    let tiles = may_open.into_iter().map(|app| AppLinkTile {
+    Ok(Reply::Page(page))
+}
+
+fn first_name(account: &DirectoryObject) -> &str {
+    let mut names = [GIVEN_NAME, REAL_NAME]
+        .into_iter()
+        .map(|it| account.text(it));
+    names
+        .find(|it| !it.is_empty())
+        .unwrap_or(account.login_name())
+}
+
+/// Creates the section with a tile for each app, or with what the visitor can do without apps.
+fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
+    let (language, mut section) = (visit.language, PageSection::default());
+    if apps.is_empty() && visit.has(Role::Operator) {
+        return section.lead(language.text("home-no-apps-for-operator"));
+    }
+    if apps.is_empty() {
+        return section
+            .lead(language.text("home-no-apps"))
+            .action(PageAction {
+                name: language.text("home-check-account"),
+                to: Url::Object(Object::Account(visit.visitor.account.id)).into(),
+                is_quiet: true,
+            });
+    }
+    let tiles = apps.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
         to: app.address,
         icon: None,
     });
-    apps.tiles = tiles.collect();
-    let lead = "These apps may read data about you, because you have logged in to them. If you end the access of an app, \
-                it asks you to log in again. It can take some minutes until it notices.";
-    let head = &["App", "Access", "Since", "Action"];
-    let rows = connected
-        .iter()
-        .map(|(app, grants)| row(visit, app, grants));
-    let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
-    let table = HtmlTable::new(head, "No app has access to your data.", rows.into_iter());
-    let connected = PageSection::new("Connected apps").lead(lead).table(table);
-    Ok(Reply::Page(page.section(apps).section(connected)))
+    section.tiles = tiles.collect();
+    section
+}
+
+/// Offers a passkey to a visitor who has none, if passkeys work at this site.
+async fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
+    let (factors, language) = (visit.service().factors(), visit.language);
+    if factors.passkey_login_prompt().is_none() {
+        return Ok(None);
+    }
+    let own = ObjectSelector::AccountId(visit.visitor.account.id);
+    let listed = factors
+        .list(&visit.caller, &own, ReadConsistency::Stale)
+        .await?;
+    let mut kinds = listed.value.factors.iter().map(AccountToken::second_factor);
+    if kinds.any(|kind| kind == Some(SecondFactorKind::Passkey)) {
+        return Ok(None);
+    }
+    let section = PageSection::new(language.text("home-passkey"))
+        .lead(language.text("factors-passkeys-lead"))
+        .action(PageAction {
+            name: language.text("factors-add-passkey"),
+            to: Url::AddPasskey.into(),
+            is_quiet: false,
+        });
+    Ok(Some(section))
 }
 
 fn row(
@@ -64,14 +141,14 @@ fn row(
     app: &SsoApp,
     grants: &[Arc<ActiveGrant>],
 ) -> Result<Vec<HtmlTableCell>, ServiceError> {
-    let name = &app.registration.name;
+    let (name, language) = (&app.registration.name, visit.language);
     let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
-    let may_read = may_read.map(|scope| scopes::describe(scope).to_owned());
+    let may_read = may_read.map(|scope| scopes::describe(language, scope).to_owned());
     let since = grants.iter().map(|it| it.grant.logged_in).min();
     let end = ButtonForm {
-        name: "End access",
-        about: format!("of {name}"),
+        name: language.text("home-end-access"),
+        about: language.format("home-end-access-of", &[("app", name)]),
         to: Url::OwnApps.into(),
         hidden: vec![("app", app.id.to_string())],
     };
@@ -83,7 +160,7 @@ fn row(
             ..HtmlTableCell::lines(lines)
         },
         HtmlTableCell::lines(may_read.chain(apis(visit, grants)?).collect()),
-        HtmlTableCell::text(since.map_or_else(String::new, time)),
+        HtmlTableCell::text(since.map_or_else(String::new, |it| visit.translated_time(it))),
         HtmlTableCell::button(Some(end)),
     ])
 }
@@ -101,7 +178,11 @@ fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, Servi
         let Some(name) = visit.service().sso().api_name(&api)? else {
             continue;
         };
-        lines.push(scopes::describe_api(&name, &Vec::from_iter(allowed)));
+        lines.push(scopes::describe_api(
+            visit.language,
+            &name,
+            &Vec::from_iter(allowed),
+        ));
     }
     Ok(lines)
 }

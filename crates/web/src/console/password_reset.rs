@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use quorid_outbound::mail::{MailClient, MailError, PAUSES};
+use quorid_languages::Language;
+use quorid_outbound::mail::{self, MailClient, MailError, PAUSES};
 use quorid_service::{Caller, PasswordResetLinkMail};
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -13,7 +14,7 @@ use crate::{
     Web,
     html::{
         forms::FormValues,
-        page::{HtmlFormField, Page, PageForm, PageSection, time},
+        page::{HtmlFormField, Page, PageForm, PageSection},
     },
     login::{self, LoginForms, session},
     url::{CONSOLE, Url},
@@ -23,40 +24,39 @@ use crate::{
 pub(super) fn answer(
     web: &Arc<Web>,
     caller: Caller,
+    language: Language,
     query: &FormValues,
     form: Option<&FormValues>,
 ) -> Reply {
     let next = login::within(form.unwrap_or(query).get("next"));
     let Some(form) = form else {
-        let lead = "You will get a mail with a link to set a new password.";
+        let lead = language.text("reset-lead");
         let section = PageSection::default().lead(lead).form(PageForm {
             to: Url::Forgotten.into(),
             hidden: vec![("next", next.to_owned())],
             fields: vec![HtmlFormField {
                 autocomplete: Some("username"),
                 is_required: true,
-                ..HtmlFormField::new("name", "Login name or mail address", "")
+                ..HtmlFormField::new("name", language.text("login-name"), "")
             }],
-            submit: "Send the link",
+            submit: language.text("reset-submit"),
             ..PageForm::default()
         });
-        return Reply::Page(Page::new("Forgot your password?").section(section));
+        return Reply::Page(Page::translated(language, "reset-title").section(section));
     };
     let named = form.get("name").trim().to_owned();
-    let login = LoginForms::of_console(web, next).first_page("");
+    let login = LoginForms::of_console(web, language, next).first_page("");
     let web = Arc::clone(web);
-    tokio::spawn(async move { send(&web, &caller, &named).await });
-    let page = login.with_success(
-        "If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get \
-         none, ask your administrator.",
-    );
+    tokio::spawn(async move { send(&web, &caller, language, &named).await });
+    let page = login.with_success(language.text("reset-sent"));
     // The way back is not in the link: an app accepts a login only in the browser that began it.
     Reply::Page(page).with_cookies([session::return_cookie(
         Some(next).filter(|it| *it != CONSOLE),
     )])
 }
 
-async fn send(web: &Web, caller: &Caller, named: &str) {
+/// Mails a link in the language of the account, or else in that of the page.
+async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     let Some(mail) = &web.mail else {
         return;
     };
@@ -68,7 +68,7 @@ async fn send(web: &Web, caller: &Caller, named: &str) {
         );
         return;
     };
-    let link = match web.service.create_reset_mail(caller, named).await {
+    let mut link = match web.service.create_reset_mail(caller, named).await {
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {
@@ -76,6 +76,9 @@ async fn send(web: &Web, caller: &Caller, named: &str) {
             return;
         }
     };
+    if Language::find(&link.locale).is_none() {
+        link.locale = language.tag().to_owned();
+    }
     let mut pauses = PAUSES.into_iter();
     while let Err(why) = post(web, mail, &link).await {
         let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
@@ -92,8 +95,16 @@ pub(super) async fn post(
     mail: &MailClient,
     link: &PasswordResetLinkMail,
 ) -> Result<(), MailError> {
-    let text = text(web, link);
-    let sent = mail.send(&link.address, "A new password", text).await;
+    let language = mail.language(&link.locale);
+    let values = [
+        ("name", link.login_name.as_str()),
+        ("site", &mail.site(&web.service)),
+        ("link", &web.mailed_link(&link.code)),
+        ("time", &mail::time(language, link.expires)),
+    ];
+    let subject = language.format("reset-subject", &values);
+    let text = language.format("reset-mail", &values) + "\n";
+    let sent = mail.send(&link.address, &subject, text).await;
     match &sent {
         Ok(()) => {
             info!(
@@ -108,17 +119,4 @@ pub(super) async fn post(
         }
     }
     sent
-}
-
-fn text(web: &Web, link: &PasswordResetLinkMail) -> String {
-    format!(
-        "Hello {},\n\n\
-         open this link to set a new password for your account:\n\n\
-         {}\n\n\
-         The link works once, until {}. If you have not asked for it, do nothing:\n\
-         your password stays as it is.\n",
-        link.login_name,
-        web.mailed_link(&link.code),
-        time(link.expires),
-    )
 }

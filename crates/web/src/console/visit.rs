@@ -44,7 +44,6 @@ pub(super) struct Visit {
     /// Time zone of the visitor's account, or else that of the browser.
     pub(super) zone: VisitorTimeZone,
     /// Language of the pages that are translated.
-    #[allow(dead_code, reason = "no page is translated yet")]
     pub(super) language: Language,
     /// Proof that the browser has used a password link; empty if it has none.
     pub(super) receipt: String,
@@ -98,6 +97,11 @@ impl Visit {
     /// Formats a time in the visitor's time zone.
     pub(super) fn time(&self, time: Time) -> String {
         self.zone.format(time)
+    }
+
+    /// Like [`time`](Self::time), for a translated page.
+    pub(super) fn translated_time(&self, time: Time) -> String {
+        self.zone.format_in(self.language, time)
     }
 
     pub(super) fn service(&self) -> &DirectoryService {

@@ -2,6 +2,7 @@
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorid_directory::Time;
+use quorid_languages::Language;
 
 /// The time zone in which a visitor of the web console reads and enters times.
 #[derive(Debug, Clone)]
@@ -24,24 +25,32 @@ impl VisitorTimeZone {
 
     /// Formats a time with a precision of seconds, such as `2026-12-31 19:00:00 CET`.
     pub(crate) fn format(&self, time: Time) -> String {
+        self.format_in(Language::ENGLISH, time)
+    }
+
+    /// Like [`format`](Self::format), with the date as a language writes it.
+    pub(crate) fn format_in(&self, language: Language, time: Time) -> String {
         let timestamp = i64::try_from(time.0)
             .ok()
             .and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        timestamp.map_or_else(|| time.to_string(), |it| self.format_timestamp(it))
+        timestamp.map_or_else(
+            || time.to_string(),
+            |it| self.format_timestamp(language, it),
+        )
     }
 
     /// Like [`format`](Self::format), for the value of an attribute.
     pub(crate) fn format_value(&self, value: &str) -> String {
-        value
-            .parse()
-            .map_or_else(|_| value.to_owned(), |it| self.format_timestamp(it))
+        value.parse().map_or_else(
+            |_| value.to_owned(),
+            |it| self.format_timestamp(Language::ENGLISH, it),
+        )
     }
 
-    fn format_timestamp(&self, timestamp: Timestamp) -> String {
-        timestamp
-            .to_zoned_datetime(self.0.clone())
-            .strftime("%Y-%m-%d %H:%M:%S %Z")
-            .to_string()
+    fn format_timestamp(&self, language: Language, timestamp: Timestamp) -> String {
+        let local = timestamp.to_zoned_datetime(self.0.clone());
+        let date = language.date(local.year(), local.month(), local.day());
+        format!("{date} {}", local.strftime("%H:%M:%S %Z"))
     }
 
     /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they are 0.
@@ -103,6 +112,11 @@ mod tests {
         assert_eq!(
             VisitorTimeZone::first_of(["Asia/Tokyo"]).format(time),
             "2027-01-01 03:00:00 JST"
+        );
+        let german = Language::find("de").unwrap();
+        assert_eq!(
+            VisitorTimeZone::UTC.format_in(german, time),
+            "31.12.2026 18:00:00 UTC"
         );
     }
 }

@@ -73,6 +73,8 @@ pub(crate) struct WebPageNotice {
 /// Section of a web console page, with an optional heading.
 #[derive(Debug, Default)]
 pub(crate) struct PageSection {
+    /// Class of the element, for the style sheet and the script.
+    pub(crate) class: Option<&'static str>,
     pub(crate) title: Option<String>,
     pub(crate) lead: Option<String>,
     /// Short texts that the page section shows as a list.
@@ -229,7 +231,11 @@ impl Page {
         self
     }
 
-    #[allow(dead_code, reason = "no page is translated yet")]
+    /// Creates a page in a language, with the message `title` as its title.
+    pub(crate) fn translated(language: Language, title: &'static str) -> Self {
+        Self::new(language.text(title)).language(language)
+    }
+
     pub(crate) fn language(self, language: Language) -> Self {
         Self { language, ..self }
     }
@@ -304,28 +310,16 @@ impl Page {
 }
 
 /// Creates a page that forwards the browser to `address` automatically.
-pub(crate) fn moving(address: String) -> Page {
+pub(crate) fn moving(language: Language, address: String) -> Page {
     Page {
         next: Some(address.clone()),
-        ..Page::new("One moment").link("Continue", address)
+        ..Page::translated(language, "login-moment").link(language.text("login-continue"), address)
     }
 }
 
 /// Returns a text unless it is empty.
 pub(crate) fn non_empty(text: impl Into<String>) -> Option<String> {
     Some(text.into()).filter(|text| !text.is_empty())
-}
-
-/// Formats a duration for web console pages in the largest unit that fits, such as `90 minutes` or `12 hours`.
-pub(crate) fn duration(ms: u64) -> String {
-    let minutes = (ms / 60_000).max(1);
-    let (number, unit) = match minutes {
-        _ if minutes.is_multiple_of(24 * 60) => (minutes / (24 * 60), "day"),
-        _ if minutes.is_multiple_of(60) => (minutes / 60, "hour"),
-        _ => (minutes, "minute"),
-    };
-    let plural = if number == 1 { "" } else { "s" };
-    format!("{number} {unit}{plural}")
 }
 
 /// Formats a time in UTC, for pages without a visitor and for comparisons with the servers' logs.
@@ -402,21 +396,6 @@ impl WebConsolePageTemplate<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_have_the_largest_unit_that_fits() {
-        for (minutes, expected) in [
-            (0, "1 minute"),
-            (10, "10 minutes"),
-            (60, "1 hour"),
-            (90, "90 minutes"),
-            (12 * 60, "12 hours"),
-            (24 * 60, "1 day"),
-            (30 * 24 * 60, "30 days"),
-        ] {
-            assert_eq!(duration(minutes * 60_000), expected);
-        }
-    }
 
     #[test]
     fn every_url_in_the_templates_gets_the_prefix() {

@@ -1,7 +1,10 @@
 //! Error messages of the web console, with advice on what the visitor can do next.
 
+use std::{fmt::Display, time::Duration};
+
 use http::StatusCode;
-use quorid_directory::Rejection;
+use quorid_directory::{Rejection, WeakPasswordReason};
+use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
@@ -23,27 +26,96 @@ pub(crate) fn is_conflict(error: &ServiceError) -> bool {
 }
 
 /// Creates the web console page for an error.
-pub(crate) fn page(error: &ServiceError) -> Page {
+pub(crate) fn page_in(language: Language, error: &ServiceError) -> Page {
     let status = status(error);
     let title = match status {
-        StatusCode::FORBIDDEN => "Not allowed",
-        StatusCode::NOT_FOUND => "Not found",
+        StatusCode::FORBIDDEN => "problem-title-forbidden",
+        StatusCode::NOT_FOUND => "problem-title-not-found",
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
-            "Temporarily unavailable"
+            "problem-title-unavailable"
         }
-        _ => "The request failed",
+        _ => "problem-title-failed",
     };
-    Page::new(title)
-        .error(status, text(error))
-        .link("Back to my account", Url::Console)
+    Page::translated(language, title)
+        .error(status, text_in(language, error))
+        .link(language.text("problem-back"), Url::Console)
 }
 
-/// Formats an error message for a web console page, with advice on what the visitor can do next.
+/// Formats an error message in a language. The server's own messages are English, so other languages get a message for
+/// the kind of error.
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other errors get the message for their status"
+)]
+pub(crate) fn text_in(language: Language, error: &ServiceError) -> String {
+    let id = match error {
+        _ if language == Language::ENGLISH => return text(error),
+        ServiceError::TooManyFailures { wait } => return throttled(language, *wait),
+        ServiceError::Password(PasswordHashingError::Weak(why)) => {
+            return weak_password(language, *why);
+        }
+        ServiceError::Denied(AccessDenied::WrongPassword) => "problem-wrong-password",
+        ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => "problem-timed-out",
+        ServiceError::Rejected { rejection, .. } if let Some(id) = rejection_id(rejection) => id,
+        _ => match status(error) {
+            StatusCode::FORBIDDEN => "problem-forbidden",
+            StatusCode::NOT_FOUND => "problem-gone",
+            StatusCode::SERVICE_UNAVAILABLE => "problem-unavailable",
+            _ => return untranslated(language, error),
+        },
+    };
+    language.text(id).to_owned()
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other rejections get the message for their status"
+)]
+fn rejection_id(rejection: &Rejection) -> Option<&'static str> {
+    Some(match rejection {
+        Rejection::VersionMismatch { .. } => "problem-conflict",
+        Rejection::ValueTaken { .. } => "problem-taken",
+        Rejection::FactorRefused { .. } => "problem-factor-used",
+        Rejection::SecondFactorNeeded { .. }
+        | Rejection::FreshLoginNeeded { .. }
+        | Rejection::PasswordChanged { .. }
+        | Rejection::TokenEnded { .. } => "problem-log-in-again",
+        _ => return None,
+    })
+}
+
+/// Formats a rare error that has no translation. Other languages quote the English message.
+pub(crate) fn untranslated(language: Language, error: &impl Display) -> String {
+    let message = sentence(&error.to_string());
+    if language == Language::ENGLISH {
+        return message;
+    }
+    language.format("problem-other", &[("message", &message)])
+}
+
+/// Tells a person how long to wait after too many wrong passwords, in whole minutes.
+pub(crate) fn throttled(language: Language, wait: Duration) -> String {
+    let wait = language.duration(wait.as_secs().div_ceil(60) * 60_000);
+    language.format("problem-throttled", &[("duration", &wait)])
+}
+
+pub(crate) fn weak_password(language: Language, why: WeakPasswordReason) -> String {
+    let id = match why {
+        WeakPasswordReason::Short { chars_min } => {
+            return language.plural("password-short", chars_min as u64, &[]);
+        }
+        WeakPasswordReason::Common => "password-common",
+        WeakPasswordReason::LoginName => "password-login-name",
+        WeakPasswordReason::RealName => "password-real-name",
+        WeakPasswordReason::Predictable => "password-predictable",
+    };
+    language.text(id).to_owned()
+}
+
+/// Formats an error message for an English page, with advice on what the visitor can do next.
 pub(crate) fn text(error: &ServiceError) -> String {
     if is_conflict(error) {
-        return "Nothing was changed: somebody else has saved changes since you opened this page. Open it again to see \
-                them."
-            .to_owned();
+        return Language::ENGLISH.text("problem-conflict").to_owned();
     }
     let what = sentence(&error.to_string());
     let next = match error {
@@ -72,9 +144,23 @@ pub(crate) fn text(error: &ServiceError) -> String {
     format!("{what} {next}").trim_end().to_owned()
 }
 
+/// Formats an error message as a sentence for a page, with quotation marks in place of pairs of backticks.
+pub(crate) fn sentence(message: &str) -> String {
+    let message = plain_sentence(message);
+    let mut rest = message.as_str();
+    let mut quoted = String::new();
+    while let Some((before, after)) = rest.split_once('`')
+        && let Some((inside, after)) = after.split_once('`')
+    {
+        quoted.extend([before, "“", inside, "”"]);
+        rest = after;
+    }
+    quoted + rest
+}
+
 /// Formats an error message as a sentence. Error messages of the server begin in lower case and have no full stop,
 /// because other interfaces show them after a colon.
-pub(crate) fn sentence(message: &str) -> String {
+pub(crate) fn plain_sentence(message: &str) -> String {
     let mut chars = message.chars();
     let first = chars.next().map(|first| first.to_uppercase().to_string());
     format!("{}{}.", first.unwrap_or_default(), chars.as_str())
@@ -136,5 +222,35 @@ fn rejected(rejection: &Rejection) -> StatusCode {
         | Rejection::TimedRequestFromFuture { .. }
         | Rejection::RequestReused { .. }
         | Rejection::RequestFromFuture { .. } => StatusCode::UNPROCESSABLE_ENTITY,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentences_have_quotation_marks_in_place_of_backticks() {
+        assert_eq!(sentence("no `a` and no `b`"), "No “a” and no “b”.");
+        assert_eq!(sentence("a single ` stays"), "A single ` stays.");
+    }
+
+    #[test]
+    fn errors_that_people_meet_have_no_english_in_other_languages() {
+        let pseudo = Language::find("en-XA").unwrap();
+        for error in [
+            ServerUnavailable::NoQuorum.into(),
+            ServerUnavailable::OutcomeUnknown.into(),
+            AccessDenied::WrongPassword.into(),
+            AccessDenied::BarePassword.into(),
+            PasswordHashingError::Busy { queue: 1 }.into(),
+            PasswordHashingError::Weak(WeakPasswordReason::RealName).into(),
+            ServiceError::TooManyFailures {
+                wait: Duration::from_secs(61),
+            },
+        ] {
+            let text = text_in(pseudo, &error);
+            assert!(!text.contains(|c: char| c.is_ascii_alphabetic()), "{text}");
+        }
     }
 }

@@ -1,26 +1,26 @@
 //! OAuth scopes, as pages explain them to people.
 
+use quorid_languages::Language;
 use quorid_oidc::OauthScope;
 
 /// Describes the data that an app gets by a scope.
-pub(crate) fn describe(scope: OauthScope) -> &'static str {
-    match scope {
-        OauthScope::Openid => "Who you are at this organisation",
-        OauthScope::Profile => "Your name, login name, language and time zone",
-        OauthScope::Email => "Your mail address",
-        OauthScope::Phone => "Your phone number",
-        OauthScope::Groups => "The groups that you are in",
-        OauthScope::OfflineAccess => {
-            "Access to this data until you end it, also when you are logged out"
-        }
-    }
+pub(crate) fn describe(language: Language, scope: OauthScope) -> &'static str {
+    language.text(match scope {
+        OauthScope::Openid => "consent-openid",
+        OauthScope::Profile => "consent-profile",
+        OauthScope::Email => "consent-email",
+        OauthScope::Phone => "consent-phone",
+        OauthScope::Groups => "consent-groups",
+        OauthScope::OfflineAccess => "consent-offline",
+    })
 }
 
 /// Describes what an app may do at an API.
-pub(crate) fn describe_api(name: &str, scopes: &[String]) -> String {
-    if scopes.is_empty() {
-        format!("Access to {name} in your name")
+pub(crate) fn describe_api(language: Language, name: &str, scopes: &[String]) -> String {
+    let id = if scopes.is_empty() {
+        "consent-api"
     } else {
-        format!("Access to {name} in your name: {}", scopes.join(", "))
-    }
+        "consent-api-scopes"
+    };
+    language.format(id, &[("api", name), ("scopes", &scopes.join(", "))])
 }

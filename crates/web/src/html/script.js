@@ -1,6 +1,10 @@
 // Browser script that makes the web console more convenient. All pages also work without the script.
 "use strict";
 
+// The server fills in the texts in the page's language. Those of pages for administrators are English, and stand below.
+const TEXTS = {};
+const say = (id, value) => TEXTS[id].replace("{}", () => value);
+
 // Forms that only carry the answer to an app are sent at once.
 for (const form of document.querySelectorAll("form[data-submit]")) form.submit();
 
@@ -183,27 +187,27 @@ for (const field of document.querySelectorAll("[data-meter]")) {
   const meter = Object.assign(document.createElement("meter"), { min: 0, max: 24, low: 10, high: 15, optimum: 24 });
   const label = Object.assign(document.createElement("small"), { id: field.id + "-meter" });
   label.setAttribute("role", "status");
-  meter.setAttribute("aria-labelledby", label.id);
-  label.textContent = "Not filled in yet";
+  meter.setAttribute("aria-label", say("script-strength"));
+  meter.setAttribute("aria-describedby", label.id);
   field.after(meter, label);
   field.addEventListener("input", () => {
     const letters = [...field.value];
     const strength = Math.min(letters.length, 2 * new Set(letters).size);
     meter.value = strength;
-    const guessing = strength < 10 ? "Easy to guess" : strength < 15 ? "Good" : "Hard to guess";
-    label.textContent = strength ? guessing : "Not filled in yet";
+    const guessing = strength < 10 ? "script-easy" : strength < 15 ? "script-good" : "script-hard";
+    label.textContent = strength ? say(guessing) : "";
   });
 }
 
 // Values to paste elsewhere have a button that copies them.
 for (const value of document.querySelectorAll("[data-copy]")) {
   const button = Object.assign(document.createElement("button"), { type: "button", className: "quiet copy" });
-  button.setAttribute("aria-label", "Copy " + value.dataset.copy);
-  button.textContent = "Copy";
+  button.setAttribute("aria-label", say("script-copy-value", value.dataset.copy));
+  button.textContent = say("script-copy");
   button.addEventListener("click", async () => {
     await navigator.clipboard.writeText(value.textContent);
-    button.textContent = "Copied";
-    setTimeout(() => (button.textContent = "Copy"), 2000);
+    button.textContent = say("script-copied");
+    setTimeout(() => (button.textContent = say("script-copy")), 2000);
   });
   value.after(button);
 }
@@ -212,11 +216,11 @@ for (const value of document.querySelectorAll("[data-copy]")) {
 document.querySelector("form[action$='/factors/totp'] [name=code]")?.setAttribute("inputmode", "numeric");
 
 // Recovery codes can be saved as a text file.
-for (const codes of document.querySelectorAll("[data-copy='Recovery codes']")) {
+for (const codes of document.querySelectorAll(".recovery-codes [data-copy]")) {
   const button = Object.assign(document.createElement("button"), { type: "button", className: "quiet copy" });
   const href = URL.createObjectURL(new Blob([codes.textContent + "\n"], { type: "text/plain" }));
   const link = Object.assign(document.createElement("a"), { href, download: location.hostname + "-recovery-codes.txt" });
-  button.textContent = "Download";
+  button.textContent = say("script-download");
   button.addEventListener("click", () => link.click());
   codes.parentElement.append(button);
 }
@@ -228,7 +232,7 @@ for (const field of document.querySelectorAll("input[type=password]")) {
   const button = Object.assign(document.createElement("button"), { type: "button", className: "quiet reveal" });
   const show = (isShown) => {
     field.type = isShown ? "text" : "password";
-    button.textContent = isShown ? "Hide" : "Show";
+    button.textContent = isShown ? say("script-hide") : say("script-show");
   };
   show(false);
   button.addEventListener("click", () => show(field.type === "password"));
@@ -264,9 +268,9 @@ function showPasskeyError(form, error) {
   notice.setAttribute("role", "alert");
   notice.textContent =
     {
-      InvalidStateError: "This device or security key already has a passkey for your account.",
-      NotAllowedError: "No passkey was used: you cancelled, it took too long, or this device has none. Try again.",
-    }[error.name] ?? "The browser could not use a passkey: " + error.message;
+      InvalidStateError: say("script-passkey-exists"),
+      NotAllowedError: say("script-passkey-unused"),
+    }[error.name] ?? say("script-passkey-failed", error.message);
   form.closest("section").before(notice);
 }
 
@@ -277,7 +281,7 @@ for (const form of document.querySelectorAll("form[data-passkey]")) {
   if (host !== location.hostname || !window.PublicKeyCredential) {
     const note = Object.assign(document.createElement("p"), { className: "no-passkeys" });
     note.textContent =
-      host === location.hostname ? "This browser does not support passkeys." : "Passkeys work only at " + host + ".";
+      host === location.hostname ? say("script-passkey-unsupported") : say("script-passkey-host", host);
     form.after(note);
     continue;
   }
@@ -304,7 +308,7 @@ for (const form of document.querySelectorAll("form[data-passkey]")) {
     );
   };
   const button = Object.assign(document.createElement("button"), { type: "button", className: "passkey" });
-  button.textContent = isFirstStep ? "Log in with a passkey" : "Use a passkey";
+  button.textContent = isFirstStep ? say("script-passkey-log-in") : say("script-passkey-confirm");
   button.addEventListener("click", () => {
     suggestions?.abort();
     navigator.credentials.get({ publicKey }).then(
@@ -320,7 +324,7 @@ for (const form of document.querySelectorAll("form[data-passkey]")) {
     form.append(button);
   } else {
     form.querySelector("button").classList.add("quiet");
-    const separator = Object.assign(document.createElement("p"), { className: "separator", textContent: "or" });
+    const separator = Object.assign(document.createElement("p"), { className: "separator", textContent: say("script-or") });
     form.prepend(button, separator);
     // The button sends the form at once, so the choice to remember the device must come before it.
     if (form.elements.remember) form.prepend(form.elements.remember.closest(".field"));

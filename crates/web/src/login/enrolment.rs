@@ -1,6 +1,7 @@
 //! Leads a person whose login lacks a second factor to the pages that add or confirm one.
 
 use quorid_directory::{MAIL, has_second_factor};
+use quorid_languages::Language;
 use quorid_service::SessionUser;
 
 use crate::{
@@ -24,29 +25,33 @@ pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
 }
 
 /// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
-pub(crate) fn how_to_confirm(web: &Web, user: &SessionUser, next: &str) -> PageSection {
+pub(crate) fn how_to_confirm(
+    web: &Web,
+    language: Language,
+    user: &SessionUser,
+    next: &str,
+) -> PageSection {
     let gets_mail =
         web.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
-    let lead = "Some applications do not accept a second factor that was added with the password alone, because a \
-                thief of the password could have added it. To confirm that it is you:";
-    let section = PageSection::new("Confirm your second factor")
+    let lead = language.text("factors-confirm-lead");
+    let section = PageSection::new(language.text("factors-confirm"))
         .lead(lead)
         .item(if gets_mail {
-            "Get a link for a new password, by mail or from your administrator."
+            language.text("factors-confirm-by-mail")
         } else {
-            "Ask your administrator for a link for a new password."
+            language.text("factors-confirm-by-administrator")
         })
-        .item("Open the link in this browser, and set a password.")
+        .item(language.text("factors-confirm-open"))
         .item(if has_second_factor(&user.account) {
-            "Log in with your second factor."
+            language.text("factors-confirm-log-in")
         } else {
-            "Add a passkey or an authenticator app within an hour."
+            language.text("factors-confirm-add")
         });
     if !gets_mail {
         return section;
     }
     section.action(PageAction {
-        name: "Get a link by mail",
+        name: language.text("factors-confirm-get-link"),
         to: login::forgotten_path(next),
         is_quiet: true,
     })

@@ -44,15 +44,20 @@ impl Refusal {
     /// Writes the refusal to the audit log, and returns the page for the person.
     pub(super) fn report(self, request: &SsoHttpRequest, app: &SsoApp, user: &SessionUser) -> Page {
         let (name, account) = (&app.registration.name, &user.account);
-        let denied = match self {
-            Self::Api(why) => format!("the API that {name} asks for: {why}"),
-            Self::App if account.is_vouched == Some(false) => {
-                format!("{name}, because it was created or got its password without a login")
-            }
-            Self::App if app.subject(account).is_none() => {
-                format!("{name}, because it has no mail address")
-            }
-            Self::App => name.clone(),
+        let (id, denied) = match self {
+            Self::Api(why) => (
+                "refusal-api",
+                format!("the API that {name} asks for: {why}"),
+            ),
+            Self::App if account.is_vouched == Some(false) => (
+                "refusal-stranger",
+                format!("{name}, because it was created or got its password without a login"),
+            ),
+            Self::App if app.subject(account).is_none() => (
+                "refusal-no-mail",
+                format!("{name}, because it has no mail address"),
+            ),
+            Self::App => ("refusal-app", name.clone()),
         };
         let reason = format!("{} has no access to {denied}", account.login_name());
         request.service().client_refused(
@@ -61,7 +66,17 @@ impl Refusal {
             &app.registration.client_id,
             &reason,
         );
-        let text = format!("Your account {reason}. If you need it, ask your administrator.");
-        Page::new("No access").error(StatusCode::FORBIDDEN, text)
+        let why = match self {
+            Self::Api(why) => why.to_string(),
+            Self::App => String::new(),
+        };
+        let language = request.language(Some(account));
+        let values = [
+            ("name", account.login_name()),
+            ("app", name),
+            ("reason", &why),
+        ];
+        let text = language.format(id, &values);
+        Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text)
     }
 }

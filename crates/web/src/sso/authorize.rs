@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
+use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
@@ -30,13 +31,16 @@ use crate::{
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let parsed = match OauthAuthorizationRequest::parse(request.parameters()) {
         Ok(parsed) => parsed,
-        Err(fault) => return Ok(refused(&fault)),
+        Err(fault) => return Ok(refused(request, &fault)),
     };
     // The read barrier makes an app visible that was just registered at another server.
     request.service().read_barrier(&request.caller).await?;
     let Some(app) = request.service().sso().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
-        return Ok(refused(&NonRedirectableError::UnknownClient { client_id }));
+        return Ok(refused(
+            request,
+            &NonRedirectableError::UnknownClient { client_id },
+        ));
     };
     let mut valid = match parsed.check(&app.registration) {
         Ok(valid) => valid,
@@ -129,18 +133,22 @@ pub(super) fn pending(
     let sealed = request.parameter("request");
     let sso = request.service().sso();
     let Some(pending) = sso.open_authorization(&request.sso, &sealed) else {
-        let text = "This login can no longer be continued. Open the application again.";
-        let mut page = Page::new("The login has expired").error(StatusCode::BAD_REQUEST, text);
+        let language = request.language(None);
+        let text = language.text("refusal-expired-text");
+        let mut page =
+            Page::translated(language, "refusal-expired").error(StatusCode::BAD_REQUEST, text);
         if request.web.console {
-            page = page.link("Show my applications", Url::OwnApps);
+            page = page.link(language.text("refusal-show-apps"), Url::OwnApps);
         }
         return Ok(Err(BrowserReply::Page(page)));
     };
     let app = sso.app(&pending.request.client_id)?;
     let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
-        let text = "The application was removed, disabled or changed.";
-        let page = Page::new("Unknown application").error(StatusCode::BAD_REQUEST, text);
+        let language = request.language(None);
+        let text = language.text("refusal-unknown-app-text");
+        let page =
+            Page::translated(language, "refusal-unknown-app").error(StatusCode::BAD_REQUEST, text);
         BrowserReply::Page(page)
     }))
 }
@@ -235,6 +243,7 @@ fn second_factor_needed(
 ) -> Result<BrowserReply, ServiceError> {
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
+    let language = visitor.language(request);
     let may_enrol = visitor.user.must_add_factor
         || service.factors().count_as_mfa(demanding, &account.id)?
         || !has_second_factor(account)
@@ -242,16 +251,17 @@ fn second_factor_needed(
                 .factors()
                 .is_receipt_of(session::receipt(&request.headers), &account.id)?;
     if may_enrol || !request.web.console {
-        return Ok(login::add_second_factor(request, &next));
+        return Ok(login::add_second_factor(request, language, &next));
     }
-    let text = format!(
-        "{} needs a confirmed second factor, and your account has none.",
-        app.registration.name
+    let text = language.format(
+        "refusal-unconfirmed-factor",
+        &[("app", &app.registration.name)],
     );
-    let page = Page::new("Second factor needed")
+    let page = Page::translated(language, "refusal-factor")
         .error(StatusCode::FORBIDDEN, text)
         .section(enrolment::how_to_confirm(
             &request.web,
+            language,
             &visitor.user,
             &next,
         ));
@@ -348,21 +358,23 @@ fn with_exits(
     app: &SsoApp,
     error: &OauthError,
 ) -> BrowserReply {
+    let language = page.language;
     let mut page = page.link(
-        "Log in with another account",
+        language.text("login-other-account"),
         login::path(request, pending, true),
     );
     let back = pending.request.target.failure(&request.sso.issuer, error);
     if let AuthorizationResponse::Redirect { location } = back {
-        page = page.link(&format!("Back to {}", app.registration.name), location);
+        let name = language.format("login-back-to-app", &[("app", &app.registration.name)]);
+        page = page.link(&name, location);
     }
     BrowserReply::Page(page)
 }
 
 /// Error page for an authorization request whose redirect URI cannot be trusted.
-fn refused(fault: &NonRedirectableError) -> BrowserReply {
-    let advice = "Go back to the application and try again. If that does not help, tell its administrator what this page \
-                  says.";
+fn refused(request: &SsoHttpRequest, fault: &NonRedirectableError) -> BrowserReply {
+    let language = request.language(None);
+    let advice = language.text("refusal-invalid-request-advice");
     let mut section = PageSection::default().lead(advice);
     if matches!(fault, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
     {
@@ -371,11 +383,11 @@ fn refused(fault: &NonRedirectableError) -> BrowserReply {
             "quorid app add NAME --document URL --calls API",
         );
     }
-    BrowserReply::Page(refusal(fault).section(section))
+    BrowserReply::Page(refusal(language, fault).section(section))
 }
 
-fn refusal(fault: &NonRedirectableError) -> Page {
-    Page::new("The application sent an invalid request").error(
+fn refusal(language: Language, fault: &NonRedirectableError) -> Page {
+    Page::translated(language, "refusal-invalid-request").error(
         StatusCode::BAD_REQUEST,
         problem::sentence(&fault.to_string()),
     )
@@ -388,11 +400,16 @@ async fn refused_with_advice(
     app: &SsoApp,
     fault: &NonRedirectableError,
 ) -> Result<BrowserReply, ServiceError> {
-    let mut page = refusal(fault);
     let visitor = login::visitor(request).await?;
     let is_operator = visitor
         .as_ref()
         .is_some_and(LoggedInBrowserUser::is_operator);
+    let language = if is_operator {
+        Language::ENGLISH
+    } else {
+        request.language(visitor.as_ref().map(|it| &it.user.account))
+    };
+    let mut page = refusal(language, fault);
     if is_operator {
         let client_id = &app.login_name;
         let mut section = PageSection::new("For operators");
@@ -418,8 +435,7 @@ async fn refused_with_advice(
         }
         page = page.section(section);
     } else {
-        let text = "If you look after this application: an operator who is logged in here sees which addresses are \
-                    registered for it.";
+        let text = language.text("refusal-invalid-address-advice");
         page = page.section(PageSection::default().lead(text));
     }
     Ok(BrowserReply::Page(page))

@@ -1,5 +1,6 @@
 //! The page that asks a person to allow an app's access.
 
+use quorid_languages::Language;
 use quorid_oidc::PendingAuthorization;
 use quorid_service::{LoginApi, SsoApp};
 
@@ -19,22 +20,24 @@ pub(super) fn page(
     api: Option<&LoginApi>,
     visitor: &LoggedInBrowserUser,
 ) -> BrowserReply {
-    let name = &app.registration.name;
+    let language = visitor.language(request);
+    let values = [("app", app.registration.name.as_str())];
     let login_name = visitor.user.account.login_name();
-    let mut section = PageSection::default().lead(format!("{name} will get:"));
+    let mut section = PageSection::default().lead(language.format("consent-lead", &values));
     for scope in pending.request.scopes.iter() {
-        section = section.item(scopes::describe(scope));
+        section = section.item(scopes::describe(language, scope));
     }
     if let Some(api) = api {
         section = section.item(scopes::describe_api(
+            language,
             &api.api.registration.name,
             &api.scopes,
         ));
     }
     if app.is_agent {
         section = section.fact(
-            "The access goes to",
-            destination(&pending.request.target.redirect_uri),
+            language.text("consent-destination"),
+            destination(language, &pending.request.target.redirect_uri),
         );
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
@@ -48,25 +51,24 @@ pub(super) fn page(
         is_quiet,
         ..PageForm::default()
     };
-    let page = Page::new(format!("Allow {name}?"))
-        .lead(format!("You are logged in as {login_name}."))
-        .section(section.form(form("allow", "Allow", false)))
-        .section(PageSection::default().form(form("deny", "Cancel", true)));
+    let page = Page::new(language.format("consent-title", &values))
+        .language(language)
+        .lead(language.format("login-as", &[("name", login_name)]))
+        .section(section.form(form("allow", language.text("consent-allow"), false)))
+        .section(PageSection::default().form(form("deny", language.text("consent-cancel"), true)));
     BrowserReply::Page(page)
 }
 
 /// Describes who receives the code. Any program can use the client id of an agent, so only this identifies it.
-fn destination(redirect_uri: &str) -> String {
-    const CAUTION: &str = "Allow this only if you have just started the login there.";
+fn destination(language: Language, redirect_uri: &str) -> String {
+    let program = |address: &str| language.format("consent-local-program", &[("address", address)]);
     let (scheme, _) = redirect_uri.split_once(':').unwrap_or_default();
     let is_web = ["http", "https"]
         .iter()
         .any(|it| it.eq_ignore_ascii_case(scheme));
     match host(redirect_uri) {
-        _ if !is_web => format!("A program on this device ({scheme}:). {CAUTION}"),
-        host @ ("localhost" | "127.0.0.1" | "[::1]") => {
-            format!("A program on this device ({host}). {CAUTION}")
-        }
+        _ if !is_web => program(&format!("{scheme}:")),
+        host @ ("localhost" | "127.0.0.1" | "[::1]") => program(host),
         host => host.to_owned(),
     }
 }

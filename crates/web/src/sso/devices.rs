@@ -1,7 +1,8 @@
 //! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the person.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, OauthAppGrant};
+use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE};
+use quorid_languages::Language;
 use quorid_oidc::{
     DeviceAuthorizationRequest, DeviceLoginUserCode, OauthScope, OauthScopeSet,
     device_authorization_response,
@@ -12,7 +13,8 @@ use serde_json::Value as Json;
 use super::{SsoHttpRequest, admission::admit, apps, login, pages::BrowserReply};
 use crate::{
     html::{
-        page::{HtmlFormField, Page, PageForm, PageSection, time},
+        local_time::VisitorTimeZone,
+        page::{HtmlFormField, Page, PageForm, PageSection},
         scopes,
     },
     url::Url,
@@ -55,13 +57,14 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     let Some(visitor) = login::visitor(request).await? else {
         return Ok(BrowserReply::To(login::path_for_device(&here, false)));
     };
+    let language = visitor.language(request);
     if typed.is_empty() {
-        return Ok(BrowserReply::Page(question("")));
+        return Ok(BrowserReply::Page(question(language, "")));
     }
     let Ok(code) = DeviceLoginUserCode::parse(&typed) else {
-        let text = "A code has eight letters and no vowels, such as BCDF-GHJK.";
+        let text = language.text("device-malformed-code");
         return Ok(BrowserReply::Page(
-            question(&typed).error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            question(language, &typed).error(StatusCode::UNPROCESSABLE_ENTITY, text),
         ));
     };
     let service = request.service();
@@ -70,9 +73,9 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         .waiting_device(&visitor.caller, &request.sso, &visitor.user, &code)
         .await?
     else {
-        let text = "No device is waiting for this code. It may have expired: ask the device for another one.";
+        let text = language.text("device-unknown-code");
         return Ok(BrowserReply::Page(
-            question(&typed).error(StatusCode::NOT_FOUND, text),
+            question(language, &typed).error(StatusCode::NOT_FOUND, text),
         ));
     };
     let api = match admit(request, &device.app, device.api().as_ref(), &visitor.user)? {
@@ -99,11 +102,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             return Ok(BrowserReply::To(login::path_for_device(&here, true)));
         }
         Some(LoginRequirement::SecondFactor) => {
-            return Ok(login::add_second_factor(request, &here));
+            return Ok(login::add_second_factor(request, language, &here));
         }
         None => {}
     }
-    let name = &device.app.registration.name;
+    let values = [("app", device.app.registration.name.as_str())];
     let answer = request.parameter("answer");
     if request.is_post && !answer.is_empty() && login::has_sent_form(request, &visitor.form_token) {
         let allow = answer == "allow";
@@ -120,9 +123,10 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             )
             .await?;
         return Ok(BrowserReply::Page(match allow {
-            true => Page::new("The device is logged in")
-                .lead(format!("Continue on {name}. You can close this page.")),
-            false => Page::new("Refused").lead("The device was not logged in."),
+            true => Page::translated(language, "device-allowed")
+                .lead(language.format("device-allowed-lead", &values)),
+            false => Page::translated(language, "device-refused")
+                .lead(language.text("device-refused-lead")),
         }));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
@@ -136,40 +140,49 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         is_quiet,
         ..PageForm::default()
     };
+    let zone = VisitorTimeZone::first_of([visitor.user.account.text(ZONE)]);
     let mut section = PageSection::default()
-        .lead("Allow this only if you have just started the login yourself, and the device shows this code.")
-        .fact("Code", &code)
-        .fact("Address of the device", &device.token.created.client)
-        .fact("Asked", time(device.token.created.time));
+        .lead(language.text("device-caution"))
+        .fact(language.text("login-code"), &code)
+        .fact(
+            language.text("device-address"),
+            &device.token.created.client,
+        )
+        .fact(
+            language.text("device-asked"),
+            zone.format_in(language, device.token.created.time),
+        );
     for scope in OauthScopeSet::parse(device.token.label.as_str())
         .iter()
         .filter(|it| *it != OauthScope::Openid)
     {
-        section = section.item(scopes::describe(scope));
+        section = section.item(scopes::describe(language, scope));
     }
     if let Some(api) = &api {
         section = section.item(scopes::describe_api(
+            language,
             &api.api.registration.name,
             &api.scopes,
         ));
     }
-    let page = Page::new(format!("Log in to {name} on another device?"))
-        .section(section.form(form("allow", "Log in", false)))
-        .section(PageSection::default().form(form("refuse", "Refuse", true)));
+    let page = Page::new(language.format("device-question", &values))
+        .language(language)
+        .section(section.form(form("allow", language.text("login-submit"), false)))
+        .section(PageSection::default().form(form("refuse", language.text("device-refuse"), true)));
     Ok(BrowserReply::Page(page))
 }
 
-fn question(typed: &str) -> Page {
+fn question(language: Language, typed: &str) -> Page {
     let form = PageForm {
         to: Url::Device.into(),
         fields: vec![HtmlFormField {
             is_required: true,
             autocomplete: Some("off"),
-            ..HtmlFormField::new("user_code", "Code", typed)
+            ..HtmlFormField::new("user_code", language.text("login-code"), typed)
         }],
-        submit: "Continue",
+        submit: language.text("login-continue"),
         ..PageForm::default()
     };
-    let lead = "Enter the code that your device shows.";
-    Page::new("Log in on another device").section(PageSection::default().lead(lead).form(form))
+    let lead = language.text("device-lead");
+    Page::translated(language, "device-title").section(PageSection::default().lead(lead).form(form))
 }

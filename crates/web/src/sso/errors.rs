@@ -13,7 +13,7 @@ use crate::html::problem;
 
 /// Converts a refusal to the error that the client gets. `Err` means that the server could not execute the request.
 pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceError> {
-    let own_text = problem::sentence(&error.to_string());
+    let own_text = problem::plain_sentence(&error.to_string());
     let (code, text) = match error {
         GrantError::Failed(error) => return Err(error),
         GrantError::Protocol(error) => return Ok(error.clone()),

@@ -30,7 +30,10 @@ const SECRET_BYTES: usize = 16;
 pub(super) async fn answer(request: &SsoHttpRequest) -> Response {
     match decide(request).await {
         Ok(response) => response,
-        Err(error) => (problem::status(&error), format!("{error}\n")).into_response(),
+        Err(error) => {
+            let text = problem::text_in(request.language(None), &error);
+            (problem::status(&error), text + "\n").into_response()
+        }
     }
 }
 
@@ -173,13 +176,12 @@ async fn finish(
     callback: &str,
     target: &Target,
 ) -> Result<Response, ServiceError> {
+    let language = request.language(None);
     if !target.parameter("error").is_empty() {
-        return Ok(refused("You have no access to this application."));
+        return Ok(refused(language.text("refusal-by-proxy")));
     }
     let Some(browser) = browser_secret(&request.headers) else {
-        return Ok(refused(
-            "This login was started in another browser, or cookies are blocked. Open the application again.",
-        ));
+        return Ok(refused(language.text("refusal-other-browser")));
     };
     let (sso, forward_auth) = (request.service().sso(), request.forward_auth());
     let state = target.parameter("state");

@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use quorid_directory::Role;
+use quorid_languages::Language;
 use quorid_oidc::{DEVICE_PAGE_PATH, PendingAuthorization};
 use quorid_service::{Caller, ServiceError, SessionUser};
 use subtle::ConstantTimeEq as _;
@@ -29,6 +30,10 @@ pub(super) struct LoggedInBrowserUser {
 impl LoggedInBrowserUser {
     pub(super) fn logged_in_ms(&self) -> u64 {
         self.user.logged_in.0
+    }
+
+    pub(super) fn language(&self, request: &SsoHttpRequest) -> Language {
+        request.language(Some(&self.user.account))
     }
 
     pub(super) fn is_operator(&self) -> bool {
@@ -78,13 +83,14 @@ pub(super) fn path(
 /// Shows the login page, or logs a person in.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let has_console = request.web.console;
+    let language = request.language(None);
     let parameters = FormValues::parse(&request.parameters);
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
     if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
         let forms = LoginForms {
             to: Url::Login,
-            ..LoginForms::of_parameters(&request.web, &parameters)
+            ..LoginForms::of_parameters(&request.web, language, &parameters)
         };
         if may_skip && visitor(request).await?.is_some() {
             return Ok(BrowserReply::To(forms.next));
@@ -92,11 +98,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(page_or_login(request, forms, &parameters, "").await);
     }
     if request.parameter("request").is_empty() {
-        let text =
-            "Open the application that you want to use. It leads you here, and you can log in.";
+        let text = language.text("login-no-app");
         return Ok(match has_console {
             true => BrowserReply::To(Url::ConsoleLogin.into()),
-            false => BrowserReply::Page(Page::new("Log in").lead(text)),
+            false => BrowserReply::Page(Page::translated(language, "login-title").lead(text)),
         });
     }
     let (pending, app) = match authorize::pending(request)? {
@@ -116,10 +121,11 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let asked = &pending.request;
     let forms = LoginForms {
         web: &request.web,
+        language,
         to: Url::Login,
         hidden,
         next,
-        lead: format!("to continue to {}", app.registration.name),
+        lead: language.format("login-for-app", &[("app", &app.registration.name)]),
         ignores_devices: app.needs_fresh_login || asked.wants_fresh_second_factor(),
     };
     let hint = asked.login_hint.as_deref().unwrap_or_default();
@@ -137,7 +143,7 @@ async fn page_or_login(
         return BrowserReply::Page(forms.first_page(login_name));
     }
     if !forms::is_same_origin(&request.headers, &request.uri) {
-        let text = "The form came from another site. Log in here.";
+        let text = forms.language.text("login-other-site");
         let page = forms.first_page("");
         return BrowserReply::Page(page.error(StatusCode::FORBIDDEN, text));
     }
@@ -157,11 +163,16 @@ pub(super) fn path_for_device(next: &str, again: bool) -> String {
 }
 
 /// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
-pub(super) fn add_second_factor(request: &SsoHttpRequest, next: &str) -> BrowserReply {
+pub(super) fn add_second_factor(
+    request: &SsoHttpRequest,
+    language: Language,
+    next: &str,
+) -> BrowserReply {
     if request.web.console {
         return BrowserReply::To(enrolment::path(next));
     }
-    let text = "This login needs a second factor, and your account has none. They are added in the web console, which is \
-                switched off at this server. Ask your administrator.";
-    BrowserReply::Page(Page::new("Second factor needed").error(StatusCode::FORBIDDEN, text))
+    let text = language.text("refusal-no-console");
+    BrowserReply::Page(
+        Page::translated(language, "refusal-factor").error(StatusCode::FORBIDDEN, text),
+    )
 }

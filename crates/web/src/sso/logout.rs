@@ -1,6 +1,7 @@
 //! Logout that an app begins (OpenID Connect RP-Initiated Logout).
 
 use quorid_directory::TokenId;
+use quorid_languages::Language;
 use quorid_oidc::OidcLogoutRequest;
 use quorid_service::{ServiceError, SsoApp};
 
@@ -18,7 +19,7 @@ use crate::{
 /// by another session than that must confirm, because any web site can link to this endpoint.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let refused = |text: &str| {
-        let page = Page::new("The application sent an invalid request");
+        let page = Page::translated(request.language(None), "refusal-invalid-request");
         BrowserReply::Page(page.error(http::StatusCode::BAD_REQUEST, text))
     };
     let asked = match OidcLogoutRequest::parse(request.parameters()) {
@@ -56,28 +57,33 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted.is_none() {
         return Ok(logged_out_response(
-            "This browser is not logged in",
+            Page::translated(request.language(None), "logout-no-session"),
             next,
             app.as_ref(),
         ));
     }
     let (service, caller) = (request.service(), &request.caller);
     service.read_barrier(caller).await?;
+    let user = cookie.map(|(cookie, _)| service.visitor_by_own_state(&cookie));
+    let user = user.transpose()?.flatten();
+    let language = request.language(user.as_ref().map(|it| &it.account));
     if let Some((cookie, text)) = cookie
         && let Some(session) = service.cookie_session(&cookie)?
     {
         let form_token = forms::form_token(text);
         if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
-            let lead = match (&app, service.visitor_by_own_state(&cookie)?) {
+            let lead = match (&app, &user) {
                 (Some(app), _) => {
-                    format!("{} asks to log you out everywhere.", app.registration.name)
+                    language.format("logout-by-app", &[("app", &app.registration.name)])
                 }
                 (None, Some(user)) => {
-                    format!("You are logged in as {}.", user.account.login_name())
+                    language.format("login-as", &[("name", user.account.login_name())])
                 }
-                (None, None) => "You may still be logged in to apps.".to_owned(),
+                (None, None) => language.text("logout-apps-remain").to_owned(),
             };
-            return Ok(BrowserReply::Page(question(request, lead, form_token)));
+            return Ok(BrowserReply::Page(question(
+                request, language, lead, form_token,
+            )));
         }
         service.sso().end_login(caller, &session).await?;
     }
@@ -87,37 +93,47 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         service.sso().end_login(caller, &session).await?;
     }
     Ok(logged_out_response(
-        "You are logged out",
+        Page::translated(language, "logout-done"),
         next,
         app.as_ref(),
     ))
 }
 
-fn question(request: &SsoHttpRequest, lead: String, form_token: String) -> Page {
+fn question(
+    request: &SsoHttpRequest,
+    language: Language,
+    lead: String,
+    form_token: String,
+) -> Page {
     let kept = [
         "id_token_hint",
         "client_id",
         "post_logout_redirect_uri",
         "state",
+        "ui_locales",
     ];
     let kept = kept.map(|name| (name, request.parameter(name)));
     let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
     let form = PageForm {
         to: Url::Logout.into(),
         hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
-        submit: "Log out",
+        submit: language.text("logout-submit"),
         ..PageForm::default()
     };
-    Page::new("Log out?").section(PageSection::default().lead(lead).form(form))
+    Page::translated(language, "logout-question")
+        .section(PageSection::default().lead(lead).form(form))
 }
 
 /// Creates the response after a logout. It deletes the session cookie, and returns the browser to
 /// the app if `next` has a registered URL.
-fn logged_out_response(title: &str, next: Option<String>, app: Option<&SsoApp>) -> BrowserReply {
-    let page = Page::new(title);
+fn logged_out_response(page: Page, next: Option<String>, app: Option<&SsoApp>) -> BrowserReply {
+    let language = page.language;
     let page = match app.filter(|app| !app.address.is_empty()) {
-        Some(app) => page.link(&format!("Back to {}", app.registration.name), &app.address),
-        None => page.link("Log in again", Url::Login),
+        Some(app) => {
+            let name = language.format("login-back-to-app", &[("app", &app.registration.name)]);
+            page.link(&name, &app.address)
+        }
+        None => page.link(language.text("logout-log-in-again"), Url::Login),
     };
     BrowserReply::LoggedOut { next, page }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
+use quorid_languages::Language;
 use quorid_oidc::AuthorizationResponse;
 use quorid_service::{NewBrowserSession, ServiceError};
 
@@ -67,21 +68,27 @@ impl BrowserReply {
 
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
         let web = &request.web;
+        let moving = |address| moving(request.language(None), address);
         match self {
             Self::Page(page) => shown(page, web, OWN_FORMS),
             Self::To(address) => redirect(&address),
             Self::Next(address) => shown(moving(address), web, OWN_FORMS),
             Self::AppForm { action, fields } => {
+                let language = request.language(None);
                 let form = PageForm {
                     to: action,
                     hidden: fields,
-                    submit: "Continue",
+                    submit: language.text("login-continue"),
                     is_automatic: true,
                     ..PageForm::default()
                 };
                 let section = PageSection::default().form(form);
                 // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
-                shown(Page::new("One moment").section(section), web, "")
+                shown(
+                    Page::translated(language, "login-moment").section(section),
+                    web,
+                    "",
+                )
             }
             Self::LoggedIn { session, next } => {
                 let response = shown(moving(next), web, OWN_FORMS);
@@ -139,8 +146,9 @@ pub(super) fn redirect(address: &str) -> Response {
 }
 
 /// Creates the page for a request that the server could not execute.
-pub(super) fn failed(error: &ServiceError, web: &Arc<Web>) -> Response {
-    let page = Page::new("This did not work").error(problem::status(error), problem::text(error));
+pub(super) fn failed(error: &ServiceError, web: &Arc<Web>, language: Language) -> Response {
+    let page = Page::translated(language, "problem-title-login")
+        .error(problem::status(error), problem::text_in(language, error));
     shown(page, web, OWN_FORMS)
 }
 

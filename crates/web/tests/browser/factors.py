@@ -352,7 +352,7 @@ def check_app_that_needs_a_factor(site):
         console.open_app(browser, wiki, "to continue to wiki")
         browser.enter_password(name)
         browser.shows("The application needs a second factor")
-        browser.has_title("Second factors")
+        browser.has_title("Passkeys and second factors")
         if scripts:
             site.check_page(browser, "factors-needed")
             VirtualAuthenticator(browser.page, LAPTOP)

@@ -55,9 +55,9 @@ async fn a_wrong_app_or_address_gets_a_page_that_tells_operators_what_to_change(
     for (changes, text) in [
         (
             &[("client_id", "unknown")][..],
-            "app has the client id `unknown`",
+            "app has the client id “unknown”",
         ),
-        (&[("client_id", "ana")], "app has the client id `ana`"),
+        (&[("client_id", "ana")], "app has the client id “ana”"),
         (&[("client_id", "")], "request has no client_id"),
         (
             &[("client_id", "gitea"), ("client_id", "gitea")],

@@ -21,6 +21,8 @@ pub(super) struct SsoTestBrowser {
     pub(super) receipt: Option<String>,
     /// Cookie with the way back from a password link, as `name=value`.
     back: Option<String>,
+    /// Header `Accept-Language`; empty for none.
+    pub(super) languages: &'static str,
 }
 
 /// Place at which the simulated browser arrives after it has followed all redirects.
@@ -86,6 +88,7 @@ impl SsoTestBrowser {
             device: None,
             receipt: None,
             back: None,
+            languages: "",
         }
     }
 
@@ -101,7 +104,12 @@ impl SsoTestBrowser {
         let cookie = self.cookies();
         let response = self
             .http
-            .send("GET", path, &[("cookie", &cookie)], "")
+            .send(
+                "GET",
+                path,
+                &[("cookie", &cookie), ("accept-language", self.languages)],
+                "",
+            )
             .await;
         self.follow(response).await
     }
@@ -154,6 +162,7 @@ impl SsoTestBrowser {
         let cookie = self.cookies();
         let headers = [
             ("cookie", cookie.as_str()),
+            ("accept-language", self.languages),
             ("sec-fetch-site", "same-origin"),
         ];
         let action = between(form, "action=\"", "\"").expect("an action");
@@ -215,7 +224,12 @@ impl SsoTestBrowser {
             let cookie = self.cookies();
             response = self
                 .http
-                .send("GET", &next, &[("cookie", &cookie)], "")
+                .send(
+                    "GET",
+                    &next,
+                    &[("cookie", &cookie), ("accept-language", self.languages)],
+                    "",
+                )
                 .await;
         }
         panic!("the redirects do not end: {response:?}");

@@ -88,7 +88,10 @@ async fn ana_with_totp(testbed: SsoTestbed) -> (SsoTestbed, TestTotpApp, SsoTest
 }
 
 /// Adds a passkey to the account that is logged in at the browser, and returns the page after the enrolment.
-async fn add_passkey(browser: &mut SsoTestBrowser, device: &mut TestAuthenticator) -> String {
+pub(super) async fn add_passkey(
+    browser: &mut SsoTestBrowser,
+    device: &mut TestAuthenticator,
+) -> String {
     let (_, page) = browser.open("/console/factors/passkey").await.page();
     let response = device.register(ISSUER, &passkey_options(&page));
     let fields = [("label", "Laptop"), ("passkey", response.as_str())];

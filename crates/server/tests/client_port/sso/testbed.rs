@@ -235,7 +235,7 @@ impl SsoTestbed {
             ("family_name", "Lima"),
             ("mail", "ana@example.org"),
             ("phone", "+351 21 000 000"),
-            ("locale", "pt-PT"),
+            ("locale", "mi-NZ"),
             ("zone", "Europe/Lisbon"),
         ];
         create(&operator, "person", "ana", &person).await;

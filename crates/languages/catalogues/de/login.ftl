@@ -1,0 +1,30 @@
+### Model-written translation. No native speaker has reviewed it.
+
+login-title = Anmelden
+login-submit = Anmelden
+login-for-app = Weiter zu { $app }
+login-again = Bitte bestätigen Sie noch einmal, dass Sie es sind
+login-name = Benutzername oder E-Mail-Adresse
+login-password = Passwort
+login-stay = Angemeldet bleiben
+login-confirm = Bestätigen Sie, dass Sie es sind
+login-code = Code
+login-code-help = Sechs Ziffern aus Ihrer Authenticator-App oder ein Wiederherstellungscode.
+login-recovery-code = Wiederherstellungscode
+login-recovery-code-help = Wenn Sie Ihren Passkey nicht verwenden können, geben Sie einen Ihrer gespeicherten Codes ein.
+login-remember = Dieses Gerät { $duration } lang merken
+login-continue = Weiter
+login-other-account = Mit einem anderen Konto anmelden
+login-moment = Einen Moment
+login-as = Sie sind als { $name } angemeldet.
+login-back-to-app = Zurück zu { $app }
+login-no-app = Öffnen Sie die App, die Sie verwenden möchten. Sie werden dann zur Anmeldung hierher geleitet.
+login-other-site = Das Formular kam von einer anderen Website. Melden Sie sich hier an.
+login-wrong-password = Benutzername oder Passwort ist falsch. Prüfen Sie beides und achten Sie auf die Feststelltaste. Wenn beides stimmt, ist Ihr Konto vielleicht deaktiviert: Wenden Sie sich an Ihre Administration.
+login-wrong-code = Der Code ist falsch. Geben Sie den Code ein, den Ihre App jetzt anzeigt, und prüfen Sie die Uhrzeit des Geräts.
+login-wrong-recovery-code = Der Code ist falsch. Prüfen Sie ihn auf Tippfehler. Jeder Wiederherstellungscode gilt nur einmal.
+login-codes-locked = Zu viele falsche Codes: Die Codes Ihrer App werden bis { $time } abgelehnt. Verwenden Sie einen Passkey oder einen Wiederherstellungscode. Wenn Sie diese Codes nicht eingegeben haben, kennt jemand Ihr Passwort: Ändern Sie es.
+login-seed-lost = Die Codes Ihrer App gelten hier nicht mehr. Verwenden Sie einen Wiederherstellungscode oder einen Passkey und fügen Sie die App dann neu hinzu.
+login-page-expired = Diese Seite war zu lange geöffnet. Versuchen Sie es noch einmal.
+login-unknown-passkey = Dieser Passkey ist hier nicht bekannt, oder mit seinem Konto ist keine Anmeldung möglich. Vielleicht wurde er entfernt.
+login-unverified-passkey = Der Passkey hat weder PIN noch Fingerabdruck oder Gesicht geprüft. Melden Sie sich zuerst mit dem Passwort an.

@@ -1,0 +1,25 @@
+### Model-written translation. No native speaker has reviewed it.
+
+notice-password-set = Ihr Passwort wurde geändert
+notice-password-removed = Ihr Passwort wurde entfernt
+notice-factor-added = Ihrem Konto wurde ein zweiter Faktor hinzugefügt
+notice-factor-removed = Aus Ihrem Konto wurde ein zweiter Faktor entfernt
+notice-recovery-codes = Ihre Wiederherstellungscodes wurden ersetzt
+notice-address = Ihre E-Mail-Adresse wurde geändert
+notice-mail =
+    Guten Tag { $name },
+
+    diese Nachricht betrifft Ihr Konto bei { $site }.
+
+    { $change } ({ $time }).
+
+    Wenn Sie das nicht erwartet haben, wenden Sie sich sofort an Ihre Administration.
+notice-factors-reset = Ihre zweiten Faktoren wurden zurückgesetzt
+notice-factors-reset-mail =
+    Guten Tag { $name },
+
+    die Administration hat die Passkeys, die Authenticator-App und die Wiederherstellungscodes
+    Ihres Kontos bei { $site } entfernt und seine Sitzungen beendet.
+    Melden Sie sich mit Ihrem Passwort an und fügen Sie wieder einen zweiten Faktor hinzu.
+
+    Wenn Sie nicht darum gebeten haben, wenden Sie sich sofort an Ihre Administration.

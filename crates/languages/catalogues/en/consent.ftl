@@ -1,0 +1,14 @@
+consent-title = Allow { $app }?
+consent-lead = { $app } will get:
+consent-allow = Allow
+consent-cancel = Cancel
+consent-destination = The access goes to
+consent-local-program = A program on this device ({ $address }). Allow this only if you have just started the login there.
+consent-openid = Who you are at this organisation
+consent-profile = Your name, login name, language and time zone
+consent-email = Your mail address
+consent-phone = Your phone number
+consent-groups = The groups that you are in
+consent-offline = Access to this data until you end it, also when you are logged out
+consent-api = Access to { $api } in your name
+consent-api-scopes = Access to { $api } in your name: { $scopes }

@@ -1,0 +1,13 @@
+password-change = Change password
+password-lead = This ends all your other sessions.
+password-current = Current password
+password-new = New password
+password-advice = At least { $count } characters of any kind, for example four words, without the login name.
+password-changed = The password was changed. Sessions that began with the old one have ended.
+password-short = The new password is too short: it must have { $count } characters at least.
+password-common = The new password is one of the most common ones, which are guessed first; choose another, such as four words of your own.
+password-login-name = The new password contains the login name, which is guessed first; choose another, such as four words of your own.
+password-real-name = The new password is the person's name, which is guessed first; choose another, such as four words of your own.
+password-predictable = The new password is a repetition, a sequence, or a common word with digits, which are guessed early; choose another, such as four words of your own.
+password-malformed = The password is empty, too long, or has a character that is not allowed. Use visible characters and spaces.
+password-of-operator = { $reason } Stricter rules apply to operators.

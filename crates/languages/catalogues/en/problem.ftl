@@ -1,0 +1,25 @@
+problem-title-forbidden = Not allowed
+problem-title-not-found = Not found
+problem-title-unavailable = Temporarily unavailable
+problem-title-failed = The request failed
+problem-title-login = This did not work
+problem-title-no-page = Page not found
+problem-no-page = There is no page at this address.
+problem-back = Back to the start page
+problem-conflict = Nothing was changed: somebody else has saved changes since you opened this page. Open it again to see them.
+problem-session-ended = Nothing was changed: your session has ended. Log in and repeat the change.
+problem-other-session = Nothing was changed: the form belongs to another session. Open the page again and send the form from there.
+problem-other-site = Nothing was changed: the form came from another site. Open /console and send the form from there.
+problem-too-many-requests = Too many requests from your address are still being processed. Try again in a moment.
+problem-timed-out = The request timed out. Check whether your change was made before you repeat it.
+problem-throttled = Too many wrong passwords. Try again in { $duration }.
+# English pages show the server's own message instead of the following ones.
+problem-wrong-password = The password is wrong.
+problem-forbidden = Your account is not allowed to do this. If you need to, ask your administrator.
+problem-log-in-again = This needs a new login, with a second factor if you have one. Log in again.
+problem-factor-used = This code or passkey login was already used or is no longer valid. Try again with a new one.
+problem-gone = This does not exist, or no longer does.
+problem-taken = This value already belongs to another account. Choose another one.
+problem-unavailable = The service is not available right now. Reload the page in a moment. Changes that were saved are not lost.
+# $message is English.
+problem-other = This did not work. If it happens again, give your administrator this message: { $message }

@@ -1,0 +1,30 @@
+### Model-written translation. No native speaker has reviewed it.
+
+login-title = Iniciar sesión
+login-submit = Iniciar sesión
+login-for-app = para continuar a { $app }
+login-again = para confirmar que eres tú
+login-name = Nombre de usuario o dirección de correo
+login-password = Contraseña
+login-stay = Mantener la sesión iniciada
+login-confirm = Confirma que eres tú
+login-code = Código
+login-code-help = Los seis dígitos de tu aplicación de autenticación o un código de recuperación.
+login-recovery-code = Código de recuperación
+login-recovery-code-help = Si no puedes usar tu llave de acceso, introduce uno de los códigos que guardaste.
+login-remember = Recordar este dispositivo durante { $duration }
+login-continue = Continuar
+login-other-account = Iniciar sesión con otra cuenta
+login-moment = Un momento
+login-as = Has iniciado sesión como { $name }.
+login-back-to-app = Volver a { $app }
+login-no-app = Abre la aplicación que quieras usar. Te traerá aquí para que inicies sesión.
+login-other-site = El formulario procede de otro sitio. Inicia sesión aquí.
+login-wrong-password = El nombre de usuario o la contraseña son incorrectos. Revísalos y comprueba si Bloq Mayús está activado. Si son correctos, puede que tu cuenta esté desactivada: consulta a tu administrador.
+login-wrong-code = El código es incorrecto. Introduce el que muestra ahora tu aplicación y comprueba la hora del dispositivo.
+login-wrong-recovery-code = El código es incorrecto. Comprueba que lo has escrito bien. Cada código de recuperación sirve una sola vez.
+login-codes-locked = Demasiados códigos incorrectos: los códigos de tu aplicación se rechazarán hasta el { $time }. Usa una llave de acceso o un código de recuperación. Si no los introdujiste tú, otra persona conoce tu contraseña: cámbiala.
+login-seed-lost = Los códigos de tu aplicación ya no funcionan aquí. Usa un código de recuperación o una llave de acceso y vuelve a añadir la aplicación.
+login-page-expired = Esta página ha estado abierta demasiado tiempo. Inténtalo de nuevo.
+login-unknown-passkey = Esta llave de acceso no se reconoce aquí o su cuenta no puede iniciar sesión. Puede que se haya eliminado.
+login-unverified-passkey = La llave de acceso no ha comprobado ningún PIN, huella ni rostro. Inicia sesión primero con la contraseña.

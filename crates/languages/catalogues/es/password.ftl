@@ -1,0 +1,15 @@
+### Model-written translation. No native speaker has reviewed it.
+
+password-change = Cambiar la contraseña
+password-lead = Se cerrarán todas tus demás sesiones.
+password-current = Contraseña actual
+password-new = Contraseña nueva
+password-advice = Al menos { $count } caracteres de cualquier tipo, por ejemplo cuatro palabras, sin el nombre de usuario.
+password-changed = Se ha cambiado la contraseña. Las sesiones iniciadas con la anterior se han cerrado.
+password-short = La contraseña nueva es demasiado corta: debe tener al menos { $count } caracteres.
+password-common = La contraseña nueva es una de las más comunes y se adivina enseguida. Elige otra, por ejemplo cuatro palabras de tu elección.
+password-login-name = La contraseña nueva contiene el nombre de usuario y se adivina enseguida. Elige otra, por ejemplo cuatro palabras de tu elección.
+password-real-name = La contraseña nueva es tu nombre y se adivina enseguida. Elige otra, por ejemplo cuatro palabras de tu elección.
+password-predictable = La contraseña nueva es una repetición, una secuencia o una palabra común con cifras, y se adivina enseguida. Elige otra, por ejemplo cuatro palabras de tu elección.
+password-malformed = La contraseña está vacía, es demasiado larga o contiene un carácter no permitido. Usa caracteres visibles y espacios.
+password-of-operator = { $reason } A los operadores se les aplican reglas más estrictas.

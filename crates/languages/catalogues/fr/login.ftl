@@ -1,0 +1,30 @@
+### Model-written translation. No native speaker has reviewed it.
+
+login-title = Connexion
+login-submit = Se connecter
+login-for-app = pour accéder à { $app }
+login-again = pour confirmer qu’il s’agit bien de vous
+login-name = Identifiant ou adresse e-mail
+login-password = Mot de passe
+login-stay = Rester connecté
+login-confirm = Confirmez votre identité
+login-code = Code
+login-code-help = Les six chiffres de votre application d’authentification, ou un code de récupération.
+login-recovery-code = Code de récupération
+login-recovery-code-help = Si vous ne pouvez pas utiliser votre clé d’accès, saisissez l’un des codes que vous avez conservés.
+login-remember = Mémoriser cet appareil pendant { $duration }
+login-continue = Continuer
+login-other-account = Se connecter avec un autre compte
+login-moment = Un instant
+login-as = Vous utilisez le compte { $name }.
+login-back-to-app = Retour à { $app }
+login-no-app = Ouvrez l’application que vous souhaitez utiliser. Elle vous ramènera ici pour vous connecter.
+login-other-site = Le formulaire provient d’un autre site. Connectez-vous ici.
+login-wrong-password = Identifiant ou mot de passe incorrect. Vérifiez-les, ainsi que la touche Verr. Maj. S’ils sont corrects, votre compte est peut-être désactivé : contactez votre administrateur.
+login-wrong-code = Le code est incorrect. Saisissez celui que votre application affiche maintenant et vérifiez l’heure de l’appareil.
+login-wrong-recovery-code = Le code est incorrect. Vérifiez votre saisie. Un code de récupération ne sert qu’une fois.
+login-codes-locked = Trop de codes incorrects : les codes de votre application sont refusés jusqu’au { $time }. Utilisez une clé d’accès ou un code de récupération. Si vous n’avez pas saisi ces codes, quelqu’un connaît votre mot de passe : changez-le.
+login-seed-lost = Les codes de votre application ne fonctionnent plus ici. Utilisez un code de récupération ou une clé d’accès, puis ajoutez de nouveau l’application.
+login-page-expired = Cette page est restée ouverte trop longtemps. Réessayez.
+login-unknown-passkey = Cette clé d’accès est inconnue ici, ou son compte ne permet pas de se connecter. Elle a peut-être été supprimée.
+login-unverified-passkey = La clé d’accès n’a vérifié ni code PIN, ni empreinte, ni visage. Connectez-vous d’abord avec le mot de passe.

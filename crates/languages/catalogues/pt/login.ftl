@@ -1,0 +1,30 @@
+### Model-written translation. No native speaker has reviewed it.
+
+login-title = Entrar
+login-submit = Entrar
+login-for-app = para continuar em { $app }
+login-again = para confirmar que é você
+login-name = Nome de usuário ou endereço de e-mail
+login-password = Senha
+login-stay = Manter a sessão ativa
+login-confirm = Confirme que é você
+login-code = Código
+login-code-help = Os seis dígitos do seu aplicativo autenticador ou um código de recuperação.
+login-recovery-code = Código de recuperação
+login-recovery-code-help = Se não puder usar sua chave de acesso, digite um dos códigos que você guardou.
+login-remember = Lembrar este dispositivo por { $duration }
+login-continue = Continuar
+login-other-account = Entrar com outra conta
+login-moment = Um momento
+login-as = Você entrou como { $name }.
+login-back-to-app = Voltar para { $app }
+login-no-app = Abra o aplicativo que deseja usar. Ele trará você até aqui para entrar.
+login-other-site = O formulário veio de outro site. Entre por aqui.
+login-wrong-password = Nome de usuário ou senha incorretos. Confira os dois e veja se o Caps Lock está ativado. Se estiverem corretos, sua conta pode estar desativada: fale com seu administrador.
+login-wrong-code = O código está incorreto. Digite o que seu aplicativo mostra agora e confira o relógio do dispositivo.
+login-wrong-recovery-code = O código está incorreto. Confira se há erros de digitação. Cada código de recuperação só funciona uma vez.
+login-codes-locked = Muitos códigos incorretos: os códigos do seu aplicativo serão recusados até { $time }. Use uma chave de acesso ou um código de recuperação. Se não foi você quem os digitou, outra pessoa sabe sua senha: altere-a.
+login-seed-lost = Os códigos do seu aplicativo não funcionam mais aqui. Use um código de recuperação ou uma chave de acesso e adicione o aplicativo novamente.
+login-page-expired = Esta página ficou aberta por muito tempo. Tente novamente.
+login-unknown-passkey = Esta chave de acesso não é reconhecida aqui, ou a conta dela não pode entrar. Talvez ela tenha sido removida.
+login-unverified-passkey = A chave de acesso não verificou PIN, impressão digital nem rosto. Entre primeiro com a senha.

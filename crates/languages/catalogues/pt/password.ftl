@@ -1,0 +1,15 @@
+### Model-written translation. No native speaker has reviewed it.
+
+password-change = Alterar a senha
+password-lead = Isso encerra todas as suas outras sessões.
+password-current = Senha atual
+password-new = Nova senha
+password-advice = Pelo menos { $count } caracteres de qualquer tipo, por exemplo quatro palavras, sem o nome de usuário.
+password-changed = A senha foi alterada. As sessões iniciadas com a anterior foram encerradas.
+password-short = A nova senha é muito curta: ela deve ter pelo menos { $count } caracteres.
+password-common = A nova senha é uma das mais comuns e é fácil de adivinhar. Escolha outra, como quatro palavras à sua escolha.
+password-login-name = A nova senha contém o nome de usuário e é fácil de adivinhar. Escolha outra, como quatro palavras à sua escolha.
+password-real-name = A nova senha é o seu nome e é fácil de adivinhar. Escolha outra, como quatro palavras à sua escolha.
+password-predictable = A nova senha é uma repetição, uma sequência ou uma palavra comum com números e é fácil de adivinhar. Escolha outra, como quatro palavras à sua escolha.
+password-malformed = A senha está vazia, é longa demais ou contém um caractere não permitido. Use caracteres visíveis e espaços.
+password-of-operator = { $reason } Regras mais rígidas se aplicam aos operadores.

@@ -1,0 +1,20 @@
+### Model-written translation. No native speaker has reviewed it.
+
+script-easy = Fácil de adivinhar
+script-good = Boa
+script-hard = Difícil de adivinhar
+script-strength = Força da senha
+script-show = Mostrar
+script-hide = Ocultar
+script-copy = Copiar
+script-copy-value = Copiar: { $value }
+script-copied = Copiado
+script-download = Baixar
+script-or = ou
+script-passkey-log-in = Entrar com uma chave de acesso
+script-passkey-confirm = Usar uma chave de acesso
+script-passkey-exists = Este dispositivo ou chave de segurança já tem uma chave de acesso para sua conta.
+script-passkey-unused = Nenhuma chave de acesso foi usada: você cancelou, o tempo esgotou ou este dispositivo não tem nenhuma. Tente novamente.
+script-passkey-failed = O navegador não conseguiu usar uma chave de acesso: { $value }
+script-passkey-unsupported = Este navegador não aceita chaves de acesso.
+script-passkey-host = As chaves de acesso só funcionam em { $value }.
