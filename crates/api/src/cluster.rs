@@ -15,8 +15,9 @@ use crate::{
     proto::{
         AddServerRequest, ChangeSettingsRequest, ClusterView, GetClusterRequest, GetServerRequest,
         GetSettingsRequest, ListRevocationsRequest, MoveServerRequest, RaiseLevelRequest,
-        RemoveServerRequest, ReplaceServerRequest, Revocation, RevokeCertificatesRequest, Server,
-        ServerStatus, Setting, SettingChange, TransferLeadershipRequest,
+        RemoveServerRequest, ReplaceServerRequest, Revocation, RevokeCertificatesRequest,
+        SendTestMailRequest, SendTestMailResponse, Server, ServerStatus, Setting, SettingChange,
+        TransferLeadershipRequest,
     },
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
     rpc::UnaryRpcRequest,
@@ -142,6 +143,20 @@ impl Client {
             digest,
             min_revision,
         };
+        let plan = self.long_call_plan(CallTargetServers::One(server), false);
+        self.call(&plan, request, &mut FailedCallTries::default())
+            .await
+    }
+
+    /// Lets the server at this address send a test mail. The response says whether its mail server
+    /// has accepted it. Only for operators.
+    pub async fn send_test_mail(
+        &self,
+        address: &str,
+        to: &str,
+    ) -> Result<SendTestMailResponse, Error> {
+        let server = self.inner.caller.finder.server_at(&address.parse()?);
+        let request = SendTestMailRequest { to: to.to_owned() };
         let plan = self.long_call_plan(CallTargetServers::One(server), false);
         self.call(&plan, request, &mut FailedCallTries::default())
             .await

@@ -16,7 +16,7 @@ use crate::{
         deleted_client::DeletedClient as Deleted, exchange_request::Request as Asked,
         exchange_response::Answer, factors_client::FactorsClient as Factors,
         groups_client::GroupsClient as Groups,
-        invitations_client::InvitationsClient as Invitations,
+        invitations_client::InvitationsClient as Invitations, mail_client::MailClient as Mail,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
         sso_client::SsoClient as Sso, tokens_client::TokensClient as Tokens,
         validate_request::Request as Change, validate_response::Result as Validated,
@@ -367,6 +367,7 @@ rpcs! {
     Cluster.revoke_certificates(RevokeCertificatesRequest) -> proto::Revocations;
     Cluster.list_revocations(ListRevocationsRequest) -> proto::Revocations;
     Cluster.raise_level(RaiseLevelRequest) -> proto::RaiseLevelResponse;
+    Mail.send_test_mail(SendTestMailRequest) -> proto::SendTestMailResponse;
     Invitations.hold(HoldRequest) -> proto::HoldResponse;
     Invitations.take(TakeRequest) -> proto::TakeResponse;
 }

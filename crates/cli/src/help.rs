@@ -21,7 +21,7 @@ const PARTS: &[(&str, &str)] = &[
         "changes history revert restore purge free-name",
     ),
     ("Import, export and backup", "import export migrate backup"),
-    ("The cluster", "cluster operator cert bench"),
+    ("The cluster", "cluster operator mail cert bench"),
     (
         "The server on this machine",
         "serve health check recover salvage",

@@ -38,6 +38,7 @@ mod installation;
 mod invite;
 mod join;
 mod lookup;
+mod mail;
 mod man_pages;
 mod migrate;
 mod modify;
@@ -208,6 +209,9 @@ enum CliCommand {
     /// Invites operators, who administer the cluster
     #[command(subcommand)]
     Operator(invite::OperatorCliCommand),
+    /// Tests the mail settings of the servers
+    #[command(subcommand)]
+    Mail(mail::MailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),
@@ -327,6 +331,7 @@ pub fn main() -> ExitCode {
         CliCommand::Operator(invite::OperatorCliCommand::Invite(c)) => {
             client(outer, c, invite::operator)
         }
+        CliCommand::Mail(mail::MailCliCommand::Test(c)) => client(outer, c, mail::test),
         CliCommand::Init(c) => offline(&outer, *c, init::run),
         CliCommand::Join(c) => offline(&outer, *c, join::run),
         CliCommand::Check(c) => offline(&outer, c, check::run),

@@ -14,6 +14,7 @@ pub mod methods;
 pub mod metrics;
 pub mod route_table;
 pub mod servers;
+mod test_mail;
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use quorid_net::{
     ports::{LargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
     tls::CertificateExpiryMonitor,
 };
-use quorid_outbound::mail::MailClient;
+use quorid_outbound::mail::{MailClient, MailSettings};
 use quorid_runtime::{access::AccessMode, seams::Executor, traces::RequestTracer};
 use quorid_service::{DirectoryService, Timing};
 use tokio::{sync::watch, time::Instant};
@@ -99,4 +100,6 @@ pub struct ClusterWideSettings {
     pub ldap_listen: Vec<String>,
     /// Port for reverse proxies; none if it is disabled.
     pub http: Option<ReverseProxyPortSettings>,
+    /// Mail server and sender; none if this server sends no mail.
+    pub mail: Option<MailSettings>,
 }

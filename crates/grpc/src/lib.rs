@@ -17,6 +17,7 @@ pub mod fuzzing;
 mod groups;
 mod health;
 mod invitations;
+mod mail;
 mod requests;
 mod schema;
 mod sso;
@@ -29,8 +30,9 @@ use axum::middleware;
 use quorid_api::proto::{
     accounts_server::AccountsServer, changes_server::ChangesServer, cluster_server::ClusterServer,
     deleted_server::DeletedServer, factors_server::FactorsServer, groups_server::GroupsServer,
-    invitations_server::InvitationsServer, requests_server::RequestsServer,
-    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
+    invitations_server::InvitationsServer, mail_server::MailServer,
+    requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
+    tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -75,6 +77,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         ChangesServer,
         DeletedServer,
         ClusterServer,
+        MailServer,
         InvitationsServer
     );
     // The single sign-on service accepts larger messages, because they can contain the login page's

@@ -4,6 +4,7 @@ pub mod notices;
 
 use std::{
     fs, io,
+    net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
@@ -44,7 +45,7 @@ pub const PAUSES: [Duration; 3] = [
 /// Maximum number of mails that are sent at the same time.
 const PLACES: usize = 16;
 
-/// Start of TLS on a connection to the mail server: from the beginning, or by the command STARTTLS.
+/// Start of TLS on a connection to the mail server: from the beginning, by the command STARTTLS, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum MailTlsMode {
@@ -54,6 +55,8 @@ pub enum MailTlsMode {
     Starttls,
     /// TLS begins as soon as the connection to the mail server opens, as on port 465.
     Implicit,
+    /// No TLS, for a relay on the same machine.
+    None,
 }
 
 impl MailTlsMode {
@@ -63,6 +66,7 @@ impl MailTlsMode {
         match self {
             Self::Starttls => "starttls",
             Self::Implicit => "implicit",
+            Self::None => "none",
         }
     }
 }
@@ -74,8 +78,7 @@ pub struct MailSettings {
     pub host: String,
     /// Port of the mail server.
     pub port: u16,
-    /// Start of TLS on a connection to the mail server: from the beginning, or by STARTTLS. Mail is
-    /// never sent without TLS.
+    /// Start of TLS on a connection to the mail server. Mail leaves this machine only with TLS.
     pub tls: MailTlsMode,
     /// Sender address of the mails that the server sends.
     pub from: Mailbox,
@@ -88,6 +91,38 @@ pub struct MailSettings {
     pub authorities: Option<PathBuf>,
     /// Language of mails to accounts that have none with a catalogue.
     pub language: Language,
+}
+
+impl MailSettings {
+    /// Address of the mail server, `host:port`.
+    #[must_use]
+    pub fn server(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
+
+    /// Whether the mail server is on this machine.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        let host = self.bare_host();
+        host.eq_ignore_ascii_case("localhost")
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    }
+
+    /// The host without the brackets of an IPv6 address.
+    fn bare_host(&self) -> &str {
+        self.host.trim_matches(['[', ']'])
+    }
+
+    fn tls_parameters(&self) -> Result<TlsParameters, MailError> {
+        let mut tls = TlsParameters::builder(self.bare_host().to_owned());
+        if let Some(file) = &self.authorities {
+            tls = tls.certificate_store(CertificateStore::None);
+            for authority in pem::authorities(file)? {
+                tls = tls.add_root_certificate(Certificate::from_der(authority.to_vec())?);
+            }
+        }
+        Ok(tls.build()?)
+    }
 }
 
 /// Reason why a mail could not be sent.
@@ -151,26 +186,20 @@ impl MailClient {
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
     ) -> Result<Self, MailError> {
-        let mut tls = TlsParameters::builder(settings.host.clone());
-        if let Some(file) = &settings.authorities {
-            tls = tls.certificate_store(CertificateStore::None);
-            for authority in pem::authorities(file)? {
-                tls = tls.add_root_certificate(Certificate::from_der(authority.to_vec())?);
-            }
-        }
-        let tls = tls.build()?;
         let from = Mailbox::new(
             settings.from.name.clone(),
             with_ascii_domain(&settings.from.email)?,
         );
-        let mut server = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(&settings.host)
-            .port(settings.port)
-            .hello_name(ClientId::Domain(from.email.domain().to_owned()))
-            .timeout(Some(PATIENCE))
-            .tls(match settings.tls {
-                MailTlsMode::Implicit => Tls::Wrapper(tls),
-                MailTlsMode::Starttls => Tls::Required(tls),
-            });
+        let mut server =
+            AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(settings.bare_host())
+                .port(settings.port)
+                .hello_name(ClientId::Domain(from.email.domain().to_owned()))
+                .timeout(Some(PATIENCE))
+                .tls(match settings.tls {
+                    MailTlsMode::Implicit => Tls::Wrapper(settings.tls_parameters()?),
+                    MailTlsMode::Starttls => Tls::Required(settings.tls_parameters()?),
+                    MailTlsMode::None => Tls::None,
+                });
         if let (Some(user), Some(file)) = (&settings.user, &settings.password_file) {
             let password = Zeroizing::new(read(file)?);
             let password = String::from_utf8_lossy(&password).trim_end().to_owned();

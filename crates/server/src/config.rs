@@ -169,6 +169,7 @@ impl ValidatedServerConfig {
             peer_listen: self.peer_listen.clone(),
             ldap_listen: ldap.map_or_else(Vec::new, |it| it.listen.clone()),
             http: self.http.clone(),
+            mail: self.mail.clone(),
         }
     }
 
@@ -263,6 +264,13 @@ impl ValidatedServerConfig {
             },
             warnings,
         })
+    }
+}
+
+impl MailConfigSection {
+    /// Validates the mail settings by themselves. Returns none if there are none.
+    pub fn validated(self) -> Result<Option<MailSettings>, ServerConfigError> {
+        mail(self, Language::default())
     }
 }
 

@@ -365,6 +365,20 @@ impl Cluster<'_> {
         self.service.execute_audited(line, raise, tell).await
     }
 
+    /// Checks that the client may let this server send a test mail, and writes that to the audit log.
+    pub async fn authorize_test_mail(self, caller: &Caller, to: &str) -> Result<(), ServiceError> {
+        let service = self.service;
+        let principal = service.operator(caller, "sending a test mail").await?;
+        let line = service.cluster_line(caller, &principal, "test_mail", "");
+        let line = line.map(|line| AuditLine {
+            display_name: to.to_owned(),
+            ..line
+        });
+        service
+            .execute_audited(line, async { Ok(()) }, |(), _| {})
+            .await
+    }
+
     /// Changes the members or the leader of the Raft cluster, after checking that the client is an
     /// operator.
     async fn change_members(

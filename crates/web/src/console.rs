@@ -16,6 +16,7 @@ mod importing;
 mod links;
 mod lists;
 mod live;
+mod mail;
 mod members;
 mod memberships;
 mod navigation;
@@ -447,6 +448,7 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::Selection => lists::selection::act(visit).await,
         Route::Suggestions => suggestions::list(visit).await,
         Route::Appearance => appearance::show(visit).map(Reply::Page),
+        Route::Mail => mail::answer(visit).await,
         Route::New => objects::new(visit, is_group).await,
         Route::Create => objects::create(visit, is_group).await,
         Route::Import => importing::route(visit).await,

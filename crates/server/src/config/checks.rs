@@ -9,7 +9,7 @@ use quorid_net::{
     ports::ReverseProxyPortSettings,
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
-use quorid_outbound::mail::MailSettings;
+use quorid_outbound::mail::{MailSettings, MailTlsMode};
 use quorid_passwords::{
     ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordSettings,
 };
@@ -305,7 +305,7 @@ pub(super) fn mail(
         }));
     }
     let from = flags.from.ok_or_else(|| missing("mail.from"))?;
-    Ok(Some(MailSettings {
+    let settings = MailSettings {
         host: host.to_owned(),
         port,
         from: from.parse().map_err(|why| {
@@ -317,7 +317,15 @@ pub(super) fn mail(
         password_file: flags.password_file,
         authorities: flags.authorities,
         language,
-    }))
+    };
+    if settings.tls == MailTlsMode::None && !settings.is_local() {
+        let why = format!(
+            "`none` is only for a relay on this machine, such as localhost:25, because mails contain links that log \
+             people in; use `starttls` or `implicit` for {server}"
+        );
+        return Err(invalid("mail.tls", why));
+    }
+    Ok(Some(settings))
 }
 
 pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigError> {

@@ -69,8 +69,7 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self.sso => stale_reads);
         if let Some(mail) = &self.mail {
             writeln!(f, "\n[mail]")?;
-            let server = format!("{}:{}", mail.host, mail.port);
-            writeln!(f, "server = {}", quoted(&server))?;
+            writeln!(f, "server = {}", quoted(mail.server()))?;
             writeln!(f, "from = {}", quoted(&mail.from))?;
             writeln!(f, "tls = \"{}\"", mail.tls.as_str())?;
             if let Some(user) = &mail.user {

@@ -369,15 +369,15 @@ settings! {
 settings! {
     /// Settings in table `mail` of the configuration file.
     pub struct MailConfigSection {
-        /// Mail server for sending links to people who have forgotten their password [default:
-        /// none, no mail is sent]
+        /// Mail server for invitations, links to set a password, and notices [default: none, no
+        /// mail is sent]
         #[arg(long, in_table("mail"), value_name = "HOST:PORT")]
         pub server: Option<String>,
         /// Sender address of mails, such as id@example.org
         #[arg(long, in_table("mail"), value_name = "ADDRESS")]
         pub from: Option<String>,
-        /// How TLS starts: `starttls`, as on port 587, or `implicit`, with the connection, as on
-        /// port 465 [default: starttls]
+        /// How TLS starts: `starttls`, as on port 587; `implicit`, with the connection, as on
+        /// port 465; or `none`, for a relay on this machine [default: starttls]
         #[arg(long, in_table("mail"), value_enum)]
         pub tls: Option<MailTlsMode>,
         /// User name for the login at the mail server [default: no login]

@@ -239,3 +239,19 @@ fn a_small_machine_hashes_one_password_at_a_time_unless_the_setting_says_otherwi
     flags.threads = Some(3);
     assert_eq!(password(&flags, 128 * MEBIBYTE).expect("valid").threads, 3);
 }
+
+#[test]
+fn mail_without_tls_stays_on_this_machine() {
+    for (server, is_allowed) in [
+        ("localhost:25", true),
+        ("127.0.0.1:25", true),
+        ("[::1]:25", true),
+        ("10.0.0.5:25", false),
+        ("localhost.example.org:25", false),
+        ("127.0.0.1.example.org:25", false),
+    ] {
+        let server = format!("--mail-server={server}");
+        let config = trio_and(&[&server, "--mail-from=id@example.org", "--mail-tls=none"]);
+        assert_eq!(config.is_ok(), is_allowed, "{server}: {config:?}");
+    }
+}

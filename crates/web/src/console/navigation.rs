@@ -29,6 +29,7 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     let site = [
         ("Cluster", Icon::Servers, Url::Cluster, operates),
         ("Appearance", Icon::Drop, Url::Appearance, operates),
+        ("Mail", Icon::Envelope, Url::Mail, operates),
     ];
     let here = format!("{CONSOLE}/{}", visit.path);
     let groups = [&own[..], &directory, &site].map(|entries| {

@@ -37,6 +37,7 @@ pub(super) enum Route {
     /// Names that begin with a text, for the script's suggestions.
     Suggestions,
     Appearance,
+    Mail,
     New,
     Create,
     Import,
@@ -214,6 +215,7 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
         "appearance",
         &[("GET", Route::Appearance), ("POST", Route::Appearance)],
     ),
+    ("mail", &[("GET", Route::Mail), ("POST", Route::Mail)]),
     ("deleted", &[("GET", Route::Deleted)]),
     ("restore", &[("POST", Route::Restore)]),
     ("changes", &[("GET", Route::Changes)]),

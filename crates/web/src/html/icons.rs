@@ -11,6 +11,7 @@ pub(crate) enum Icon {
     Clock,
     Servers,
     Drop,
+    Envelope,
 }
 
 impl Icon {
@@ -29,6 +30,7 @@ impl Icon {
             Self::Clock => "M3.5 12a8.5 8.5 0 1 0 17 0a8.5 8.5 0 1 0-17 0M12 7.5V12l3 2",
             Self::Servers => "M4 4h16v6.5H4zM4 13.5h16V20H4zM7.5 7.2h1M7.5 16.8h1",
             Self::Drop => "M12 3.5c4 4.5 6.5 7.5 6.5 10.5a6.5 6.5 0 0 1-13 0c0-3 2.5-6 6.5-10.5z",
+            Self::Envelope => "M3 5.5h18v13H3zM3.5 6l8.5 7l8.5-7",
         }
     }
 }

@@ -95,6 +95,10 @@ async fn serve(
         let stream = match tls {
             MailTlsMode::Implicit => stream,
             MailTlsMode::Starttls => start_tls(stream).await,
+            MailTlsMode::None => {
+                talk(stream, true, &taken, &mut was_busy).await;
+                continue;
+            }
         };
         let stream = acceptor.accept(stream).await.expect("a handshake");
         talk(stream, tls == MailTlsMode::Implicit, &taken, &mut was_busy).await;
@@ -329,4 +333,49 @@ async fn a_link_reaches_an_international_domain_and_ends_with_the_address() {
         status(&set(&server, link(&mail), "four+words").await),
         "410"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_sends_a_test_mail_through_a_local_relay_and_sees_its_refusal() {
+    let (server, mut mails) = with_mail(MailTlsMode::None).await;
+    let (cookie, seal) = super::apps::set_up(&server).await;
+    let page = server.get_with("/console/mail", &[&cookie]).await;
+    assert!(
+        page.contains("id@example.org") && !page.contains("secret"),
+        "{page}"
+    );
+    for (to, code, text) in [
+        ("gone@example.org", "409", "no such mailbox"),
+        (
+            "a@example.org%0D%0ABcc:b@example.org",
+            "422",
+            "Nothing was sent",
+        ),
+        ("ana@example.org", "200", "has accepted"),
+    ] {
+        let form = format!("seal={seal}&to={to}");
+        let page = server.post("/console/mail", &[OWN, &cookie], &form).await;
+        assert_eq!(status(&page), code, "{page}");
+        assert!(page.contains(text), "{page}");
+    }
+    let mail = next(&mut mails).await;
+    assert!(
+        mail.contains("To: ana@example.org") && mail.contains("Test mail"),
+        "{mail}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_mail_server_the_page_shows_valid_lines_to_add() {
+    let (server, cookie, _) = super::apps::start().await;
+    let page = server.get_with("/console/mail", &[&cookie]).await;
+    for name in [
+        "Lines for a mail provider",
+        "Lines for a relay on the same machine",
+    ] {
+        let lines = super::apps::copied(&page, name).replace("&#34;", "\"");
+        let settings = quorid_server::config::parse("quorid.toml".as_ref(), &lines);
+        let mail = settings.expect("known keys").mail.validated();
+        assert!(mail.expect("valid").is_some(), "{lines}");
+    }
 }

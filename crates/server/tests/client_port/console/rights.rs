@@ -57,6 +57,8 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     ),
     ("GET", "suggestions?kind=members&q=o", "", READERS),
     ("GET", "appearance", "", "oO"),
+    ("GET", "mail", "", "oO"),
+    ("POST", "mail", "to=ana@example.org", "oO"),
     ("GET", "apps", "", READERS),
     ("GET", "apps/all", "", "oO"),
     ("GET", "apps/new", "", "oO"),

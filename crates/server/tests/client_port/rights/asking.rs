@@ -10,14 +10,15 @@ use quorid_api::proto::{
     ListHistoryRequest, ListMembersRequest, ListReservedNamesRequest, ListRevocationsRequest,
     ListTokensRequest, MoveServerRequest, PreviewClaimsRequest, PurgeRequest, RaiseLevelRequest,
     RemoveServerRequest, ReplaceServerRequest, ResetFactorsRequest, RestoreRequest,
-    RevertChangeRequest, Revocation, RevokeCertificatesRequest, RevokeTokensRequest, SettingChange,
-    TakeRequest, TransferLeadershipRequest, UpdateAccountRequest, UpdateGroupRequest,
-    ValidateRequest, WatchChangesRequest, WatchClusterRequest, changes_client::ChangesClient,
-    deleted_client::DeletedClient, exchange_request::Request as Asked,
-    factors_client::FactorsClient, groups_client::GroupsClient,
-    invitations_client::InvitationsClient, requests_client::RequestsClient, revocation,
-    revoke_tokens_request, schema_client::SchemaClient, sso_client::SsoClient,
-    tokens_client::TokensClient, validate_request::Request as Change,
+    RevertChangeRequest, Revocation, RevokeCertificatesRequest, RevokeTokensRequest,
+    SendTestMailRequest, SettingChange, TakeRequest, TransferLeadershipRequest,
+    UpdateAccountRequest, UpdateGroupRequest, ValidateRequest, WatchChangesRequest,
+    WatchClusterRequest, changes_client::ChangesClient, deleted_client::DeletedClient,
+    exchange_request::Request as Asked, factors_client::FactorsClient, groups_client::GroupsClient,
+    invitations_client::InvitationsClient, mail_client::MailClient,
+    requests_client::RequestsClient, revocation, revoke_tokens_request,
+    schema_client::SchemaClient, sso_client::SsoClient, tokens_client::TokensClient,
+    validate_request::Request as Change,
 };
 use tonic::{Request, Status, transport::Channel};
 
@@ -124,6 +125,14 @@ impl AuthorizationTestGrpcClient {
             | "ListReservedNames"
             | "FreeName" => self.deleted(what).await,
             "GetSso" | "ChangeSso" | "PreviewClaims" => self.sso(what).await,
+            "SendTestMail" => {
+                let to = "ana@example.org".to_owned();
+                let mut client = MailClient::new(self.channel.clone());
+                client
+                    .send_test_mail(self.by(SendTestMailRequest { to }))
+                    .await
+                    .map(drop)
+            }
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.contains("Factors") => self.factors(what).await,
             _ if what.contains("Token") || what.contains("PasswordLink") => self.tokens(what).await,

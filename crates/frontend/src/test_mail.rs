@@ -1,0 +1,51 @@
+//! Test mail, by which operators check the mail settings of a server. The web console and the API share it.
+
+use std::time::Duration;
+
+use quorid_service::{Caller, ServiceError};
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use super::Frontend;
+
+/// Time limit for a test mail. It is shorter than a client's default deadline, so that the reason reaches the operator.
+const SENT_WITHIN: Duration = Duration::from_secs(25);
+
+impl Frontend {
+    /// Sends one mail for an operator, without a retry. The inner error says why the mail server has not accepted it.
+    pub async fn send_test_mail(
+        &self,
+        caller: &Caller,
+        to: &str,
+    ) -> Result<Result<(), String>, ServiceError> {
+        self.service
+            .cluster()
+            .authorize_test_mail(caller, to)
+            .await?;
+        let sent = self.deliver_test_mail(to).await;
+        match &sent {
+            Ok(()) => info!(event = "test_mailed", to, "a test mail was sent to {to:?}"),
+            Err(why) => warn!(
+                event = "mail_failed",
+                to, why, "a test mail was not sent to {to:?}: {why}"
+            ),
+        }
+        Ok(sent)
+    }
+
+    async fn deliver_test_mail(&self, to: &str) -> Result<(), String> {
+        let mail = self.mail.as_ref().ok_or("no mail server is configured")?;
+        let name = &self.name;
+        let subject = format!("Test mail from the Quorid server {name}");
+        let text = format!(
+            "An operator has asked the server {name} for this mail. Its mail settings work.\n"
+        );
+        match timeout(SENT_WITHIN, mail.send(to, &subject, text)).await {
+            Ok(sent) => sent.map_err(|why| why.to_string()),
+            Err(_) => Err(format!(
+                "the mail server has not answered within {} s; port 465 needs the setting mail.tls = \"implicit\"",
+                SENT_WITHIN.as_secs()
+            )),
+        }
+    }
+}

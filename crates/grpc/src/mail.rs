@@ -1,0 +1,38 @@
+//! gRPC service `quorid.v1.Mail`: tests of a server's mail settings.
+
+use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse, mail_server::Mail};
+use quorid_directory::AttributeSyntax;
+use quorid_outbound::mail::MailSettings;
+use quorid_service::AtRevision;
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+};
+
+grpc_service!(Mail {
+    send_test_mail(SendTestMailRequest) -> SendTestMailResponse;
+});
+
+impl GrpcCall<'_> {
+    async fn send_test_mail(
+        self,
+        request: SendTestMailRequest,
+    ) -> GrpcResult<SendTestMailResponse> {
+        let to = AttributeSyntax::Mail.parse(&request.to);
+        let to = to.map_err(|why| RequestError::Value {
+            attribute: "mail".to_owned(),
+            why,
+        })?;
+        let (frontend, to) = (self.frontend, to.to_string());
+        let sent = frontend.send_test_mail(self.caller, &to).await?;
+        let settings = frontend.shared.mail.as_ref();
+        Ok(AtRevision {
+            value: SendTestMailResponse {
+                mail_server: settings.map_or_else(String::new, MailSettings::server),
+                error: sent.err().unwrap_or_default(),
+            },
+            revision: self.service.revision(),
+        })
+    }
+}
