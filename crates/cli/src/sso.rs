@@ -20,6 +20,7 @@ use super::{
 
 const INIT_EXAMPLES: &str = "\
 Examples:
+  quorid sso init                            at the address in the servers' setting `url`
   quorid sso init https://id.example.org
   quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
   quorid app add gitea --url https://git.example.org    then add an app
@@ -44,6 +45,11 @@ Examples:
 The servers rotate the keys automatically every 90 days, which logs nobody out. This command replaces them
 immediately: all sessions and all tokens of apps end, apps get logout notices, and people must log in again.";
 
+pub(crate) const OPEN_ACCESS_WARNING: &str = "this directory has open access: strangers can create accounts and take \
+    those without a password, and everybody can take a free login name. Accounts of strangers open no app until a \
+    manager sets their password. Prefer `access = \"closed\"` on all servers, but check the accounts first: closed \
+    servers trust those that strangers made below feature level 13";
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoCliCommand {
     /// Sets up single sign-on at a public address (the issuer URL)
@@ -62,8 +68,8 @@ pub(crate) enum SsoCliCommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct InitSsoArgs {
-    /// Address of the servers for browsers and apps, such as https://id.example.org
-    url: String,
+    /// Address of the servers for browsers and apps, such as https://id.example.org [default: their setting `url`]
+    url: Option<String>,
     #[command(flatten)]
     appearance: AppearanceOptions,
     /// Replace an address that is already set; all apps must then be reconfigured
@@ -156,8 +162,12 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
 }
 
 async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
+    let issuer = match args.url {
+        Some(url) => url,
+        None => server_url(context).await?,
+    };
     let change = ChangeSsoRequest {
-        issuer: args.url,
+        issuer,
         replace_issuer: args.replace,
         ..args.appearance.change()?
     };
@@ -166,12 +176,7 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     let issuer = &sso.issuer;
     let out = context.out;
     if sso.open_access {
-        out.warn(
-            "this directory has open access: strangers can create accounts and take those without a password, and \
-             everybody can take a free login name. Accounts of strangers open no app until a manager sets their \
-             password. Prefer `access = \"closed\"` on all servers, but check the accounts first: closed servers trust \
-             those that strangers made below feature level 13",
-        );
+        out.warn(OPEN_ACCESS_WARNING);
     }
     out.note(&format!(
         "make sure that browsers reach the servers at {issuer}"
@@ -180,7 +185,22 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     Ok(())
 }
 
+async fn server_url(context: &Context) -> CommandResult<String> {
+    let url = context.client.sso().await?.server_url;
+    if url.is_empty() {
+        let why = "no address is given, and the leader has no setting `url`";
+        return Err(CommandFailure::usage(why).hint("quorid sso init https://id.example.org"));
+    }
+    Ok(url)
+}
+
 fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
+    let (issuer, url) = (&sso.issuer, &sso.server_url);
+    if !issuer.is_empty() && !url.is_empty() && issuer != url {
+        context.out.warn(&format!(
+            "links lead to the servers' setting url = {url:?}, but passkeys and apps work only at {issuer}; make them equal"
+        ));
+    }
     if context.out.is_json() {
         return context.out.json(&SsoConfigurationJson {
             issuer: &sso.issuer,

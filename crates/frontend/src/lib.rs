@@ -100,6 +100,8 @@ pub struct ClusterWideSettings {
     pub ldap_listen: Vec<String>,
     /// Port for reverse proxies; none if it is disabled.
     pub http: Option<ReverseProxyPortSettings>,
+    /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is not set.
+    pub url: Option<String>,
     /// Mail server and sender; none if this server sends no mail.
     pub mail: Option<MailSettings>,
 }

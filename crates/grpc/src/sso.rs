@@ -19,8 +19,7 @@ grpc_service!(Sso {
 impl GrpcCall<'_> {
     async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
         let found = self.service.sso().overview(self.caller).await?;
-        let is_open = self.frontend.shared.access.anonymous_can_write();
-        Ok(found.map(|sso| convert::sso_configuration(sso, is_open)))
+        Ok(found.map(|sso| convert::sso_configuration(sso, &self.frontend.shared)))
     }
 
     async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
@@ -29,10 +28,9 @@ impl GrpcCall<'_> {
         let changed = service
             .sso()
             .configure(self.caller, change, &self.frontend.threads);
-        let is_open = self.frontend.shared.access.anonymous_can_write();
         Ok(changed
             .await?
-            .map(|sso| convert::sso_configuration(sso, is_open)))
+            .map(|sso| convert::sso_configuration(sso, &self.frontend.shared)))
     }
 
     async fn preview_claims(self, request: PreviewClaimsRequest) -> GrpcResult<ClaimsPreview> {

@@ -40,27 +40,27 @@ pub struct OidcIssuerUrl {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidOidcIssuerUrl {
     /// The issuer URL does not begin with `https://`.
-    #[error("the issuer must begin with https://, such as https://id.example.org")]
+    #[error("the address must begin with https://, such as https://id.example.org")]
     Scheme,
     /// The issuer URL is not in canonical form. The field has the canonical spelling.
     #[error("write the issuer as {0}")]
     Spelling(String),
     /// The issuer URL has a path, query or fragment.
     #[error(
-        "the issuer must end after the host or port: it has no path, query or fragment; try {0}"
+        "the address must end after the host or port: it has no path, query or fragment; try {0}"
     )]
     Path(String),
     /// The issuer URL contains a user name or password.
-    #[error("the issuer must not contain a user name or password")]
+    #[error("the address must not contain a user name or password")]
     UserInfo,
     /// The host name in the issuer URL is invalid.
     #[error(
-        "the issuer needs a host name of letters a to z, digits, hyphens and dots, such as id.example.org; \
+        "the address needs a host name of letters a to z, digits, hyphens and dots, such as id.example.org; \
          international names are written in their form with xn--"
     )]
     Host,
     /// The port in the issuer URL is invalid.
-    #[error("the port of the issuer must be a number from 1 to 65535")]
+    #[error("the port of the address must be a number from 1 to 65535")]
     Port,
 }
 
@@ -104,6 +104,14 @@ impl OidcIssuerUrl {
         }
     }
 
+    /// Parses an address as people type it: `:443`, capitals and a slash at the end are dropped.
+    pub fn normalize(text: &str) -> Result<Self, InvalidOidcIssuerUrl> {
+        match Self::parse(text.trim()) {
+            Err(InvalidOidcIssuerUrl::Spelling(canonical)) => Self::parse(&canonical),
+            parsed => parsed,
+        }
+    }
+
     /// The issuer as text, without a slash at its end.
     pub fn as_str(&self) -> &str {
         &self.url
@@ -112,6 +120,17 @@ impl OidcIssuerUrl {
     /// Host name, which is also the RP ID of passkeys.
     pub fn host(&self) -> &str {
         &self.url[Self::SCHEME.len()..self.host_end]
+    }
+
+    /// Host name, and the port unless it is 443.
+    pub fn authority(&self) -> &str {
+        &self.url[Self::SCHEME.len()..]
+    }
+
+    /// Port number, also if it is the default.
+    pub fn port(&self) -> u16 {
+        let digits = self.url[self.host_end..].strip_prefix(':');
+        digits.and_then(parse_port).unwrap_or(443)
     }
 
     /// Address of a path at the issuer. The path begins with a slash.

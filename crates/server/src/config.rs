@@ -20,6 +20,7 @@ use quorid_net::{
     tls::ServerTlsFilePaths,
 };
 pub use quorid_node::Timing;
+use quorid_oidc::OidcIssuerUrl;
 use quorid_outbound::mail::MailSettings;
 use quorid_passwords::PasswordSettings;
 use quorid_runtime::{
@@ -103,7 +104,8 @@ pub struct ValidatedServerConfig {
     pub self_rename: bool,
     /// True if the server offers the web console.
     pub console: bool,
-    /// Address at which browsers reach the web console, as `host:port`.
+    pub url: Option<OidcIssuerUrl>,
+    /// Address at which browsers reach the web console: a host, and possibly a port and a path.
     pub console_address: String,
     /// Language for people who ask for none that has a catalogue.
     pub language: Language,
@@ -169,6 +171,7 @@ impl ValidatedServerConfig {
             peer_listen: self.peer_listen.clone(),
             ldap_listen: ldap.map_or_else(Vec::new, |it| it.listen.clone()),
             http: self.http.clone(),
+            url: self.url.as_ref().map(ToString::to_string),
             mail: self.mail.clone(),
         }
     }
@@ -202,6 +205,12 @@ impl ValidatedServerConfig {
             listed.map(|server| &server.peer_address),
         )?;
 
+        let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
+        let url = url.transpose().map_err(of("url"))?;
+        let default_console = url
+            .as_ref()
+            .map_or(&*client_address, OidcIssuerUrl::authority);
+
         let preset = settings.timing.unwrap_or_default().timing();
         let timing = Timing {
             heartbeat_ms: settings.heartbeat_ms.unwrap_or(preset.heartbeat_ms),
@@ -233,7 +242,8 @@ impl ValidatedServerConfig {
             self_rename: settings.self_rename.unwrap_or_default(),
             console: settings.console.unwrap_or(true),
             language,
-            console_address: console_address(settings.console_address, &client_address)?,
+            console_address: console_address(settings.console_address, default_console)?,
+            url,
             timing,
             checkpoint_interval_ms: bounded!(checkpoint_interval_ms, 1000, 10..=60_000),
             checkpoint_bytes: bounded!(checkpoint_bytes, 16 * MEBIBYTE, MEBIBYTE / 16..=GIBIBYTE),

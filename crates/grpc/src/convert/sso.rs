@@ -2,6 +2,7 @@
 
 use quorid_api::proto;
 use quorid_directory::SsoSigningKey;
+use quorid_frontend::ClusterWideSettings;
 use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
 use quorid_service::{
     LoginPageAppearanceChange, Preview, PreviewRequest, SsoConfigurationOverview, SsoUpdate,
@@ -14,7 +15,7 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
     Ok(SsoUpdate {
         issuer: match request.issuer.as_str() {
             "" => None,
-            text => Some(OidcIssuerUrl::parse(text)?),
+            text => Some(OidcIssuerUrl::normalize(text)?),
         },
         replaces_issuer: request.replace_issuer,
         appearance: LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?,
@@ -25,11 +26,14 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
 /// Converts the configuration of single sign-on to a gRPC message, without the private keys.
 pub(crate) fn sso_configuration(
     sso: SsoConfigurationOverview,
-    open_access: bool,
+    settings: &ClusterWideSettings,
 ) -> proto::SsoConfiguration {
+    let open_access = settings.access.anonymous_can_write();
+    let server_url = settings.url.clone().unwrap_or_default();
     let Some(configuration) = sso.configuration else {
         return proto::SsoConfiguration {
             open_access,
+            server_url,
             ..Default::default()
         };
     };
@@ -41,6 +45,7 @@ pub(crate) fn sso_configuration(
         logo: configuration.appearance.logo,
         ready: sso.has_secret,
         open_access,
+        server_url,
     }
 }
 

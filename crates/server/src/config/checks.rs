@@ -73,15 +73,20 @@ pub(super) fn advertised(
     Ok(address)
 }
 
-/// Returns the address at which browsers reach the web console: from its setting, or the server's
-/// address for clients.
+/// Validates the address at which browsers reach the web console. Its port may be left out.
 pub(super) fn console_address(
     given: Option<String>,
-    client_address: &str,
+    default: &str,
 ) -> Result<String, ServerConfigError> {
-    let address = given.unwrap_or_else(|| client_address.to_owned());
+    let address = given.unwrap_or_else(|| default.to_owned());
+    if address.contains("://") {
+        let why = format!("`{address}` is a URL; write it as the setting `url` instead");
+        return Err(invalid("console_address", why));
+    }
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
-    check_reachable(host).map_err(of("console_address"))?;
+    if check_reachable(&format!("{host}:443")).is_err() {
+        check_reachable(host).map_err(of("console_address"))?;
+    }
     if !path.is_empty() && !quorid_web::is_plain_path(path) {
         let why = format!("`{path}` is not a path such as /id: use letters, digits and `-._~`");
         return Err(of("console_address")(why));

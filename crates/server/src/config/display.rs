@@ -30,6 +30,9 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "access = \"{}\"", self.access)?;
         lines!(f, self => self_rename, console);
         writeln!(f, "language = {}", quoted(self.language.tag()))?;
+        if let Some(url) = &self.url {
+            writeln!(f, "url = {}", quoted(url))?;
+        }
         writeln!(f, "console_address = {}", quoted(&self.console_address))?;
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);

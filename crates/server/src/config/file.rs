@@ -10,6 +10,16 @@ use super::{
     ServerConfigError, ServerSettings, SsoConfigSection, TlsConfigSection,
 };
 
+/// Tables of a configuration file, with their keys.
+const TABLES: [(&str, &[&str]); 6] = [
+    ("tls", TlsConfigSection::KEYS),
+    ("password", PasswordConfigSection::KEYS),
+    ("backup", BackupConfigSection::KEYS),
+    ("ldap", LdapConfigSection::KEYS),
+    ("sso", SsoConfigSection::KEYS),
+    ("mail", MailConfigSection::KEYS),
+];
+
 /// Reads the settings in a configuration file. Relative paths in the file are resolved against its
 /// folder.
 pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
@@ -49,14 +59,7 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
     };
     let table: toml::Table = toml::from_str(text).map_err(malformed)?;
     refuse_unknown(path, "", &table, ServerSettings::KEYS)?;
-    for (name, known) in [
-        ("tls", TlsConfigSection::KEYS),
-        ("password", PasswordConfigSection::KEYS),
-        ("backup", BackupConfigSection::KEYS),
-        ("ldap", LdapConfigSection::KEYS),
-        ("sso", SsoConfigSection::KEYS),
-        ("mail", MailConfigSection::KEYS),
-    ] {
+    for (name, known) in TABLES {
         if let Some(inner) = table.get(name).and_then(toml::Value::as_table) {
             refuse_unknown(path, &format!("{name}."), inner, known)?;
         }
@@ -90,11 +93,23 @@ fn refuse_unknown(
     Err(ServerConfigError::UnknownKey {
         file: path.to_owned(),
         key: format!("{within}{key}"),
-        hint: match nearest(key, known) {
-            Some(near) => format!("did you mean `{within}{near}`?"),
-            None => format!("known here: {}", known.join(", ")),
+        hint: match (misplaced(key), nearest(key, known)) {
+            (Some(hint), _) => hint,
+            (None, Some(near)) => format!("did you mean `{within}{near}`?"),
+            (None, None) => format!("known here: {}", known.join(", ")),
         },
     })
+}
+
+/// Says where a key belongs that exists in another part of the file. TOML adds an appended line to the last table.
+fn misplaced(key: &str) -> Option<String> {
+    let is_table = TABLES.iter().any(|(name, _)| *name == key);
+    if ServerSettings::KEYS.contains(&key) && !is_table {
+        return Some("move its line up, above `[tls]` and all other tables".to_owned());
+    }
+    let tables = TABLES.iter().filter(|(_, keys)| keys.contains(&key));
+    let headings: Vec<_> = tables.map(|(name, _)| format!("`[{name}]`")).collect();
+    (!headings.is_empty()).then(|| format!("it belongs below a line {}", headings.join(" or ")))
 }
 
 /// Returns the valid key that is most similar to an unknown one, if the user probably meant it.
@@ -141,6 +156,7 @@ mod tests {
             self_rename = true
             language = "de"
             console = false
+            url = "https://id.example.org"
             console_address = "id.example.org:443"
             timing = "wan"
             heartbeat_ms = 1
@@ -297,6 +313,11 @@ mod tests {
                 "[tls]\nfoo = 5",
                 "`tls.foo`; known here: ca, cert, key, public_cert, public_key",
             ),
+            (
+                "[tls]\nurl = \"https://id.example.org\"",
+                "`tls.url`; move its line up, above `[tls]`",
+            ),
+            ("[tls]\nfrom = \"a\"", "it belongs below a line `[mail]`"),
             ("zzz = 5", "unknown key `zzz`; known here: name, data_dir"),
             ("heartbeat_ms = \"fast\"", "line 1"),
             ("access = \"ajar\"", "closed"),

@@ -162,11 +162,15 @@ settings! {
         /// In a closed directory, let accounts change their own login names [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub self_rename: Option<bool>,
+        /// Address at which browsers and apps reach all servers, such as https://id.example.org.
+        /// Links start with it, and it is the default for single sign-on [default: none]
+        #[arg(long, with_env(), value_name = "URL")]
+        pub url: Option<String>,
         /// Serve the web console on the port for clients [default: true]
         #[arg(long, with_env(), optional_bool())]
         pub console: Option<bool>,
-        /// Address at which browsers reach the web console, for example a load balancer, and the
-        /// path of a reverse proxy if it has one. Links that are sent to people start with it [default: the address for clients]
+        /// Address of the web console in links, if it is not --url, with the path of a reverse proxy
+        /// if it has one [default: --url, or else the address for clients]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
         /// Language of pages and mails for people who ask for none that Quorid has: en, de, es, fr or pt [default: en]

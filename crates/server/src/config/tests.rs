@@ -95,6 +95,7 @@ fn the_printed_settings_can_be_loaded_again() {
         "--trace-collector=http://127.0.0.1:4318",
         "--trace-one-in=7",
         "--http-listen=127.0.0.1:7480",
+        "--url=https://id.example.org",
         "-v",
     ])
     .expect("valid");
@@ -253,5 +254,40 @@ fn mail_without_tls_stays_on_this_machine() {
         let server = format!("--mail-server={server}");
         let config = trio_and(&[&server, "--mail-from=id@example.org", "--mail-tls=none"]);
         assert_eq!(config.is_ok(), is_allowed, "{server}: {config:?}");
+    }
+}
+
+#[test]
+fn links_start_with_the_url_unless_the_console_has_its_own_address() {
+    let table: [(&[&str], &str); 6] = [
+        (&[], "10.0.0.1:7400"),
+        (&["--url=https://ID.example.org:443/"], "id.example.org"),
+        (
+            &["--url=https://id.example.org:8443"],
+            "id.example.org:8443",
+        ),
+        (
+            &["--console-address=id.example.org:443"],
+            "id.example.org:443",
+        ),
+        (&["--console-address=id.example.org"], "id.example.org"),
+        (
+            &[
+                "--url=https://id.example.org",
+                "--console-address=example.org/id",
+            ],
+            "example.org/id",
+        ),
+    ];
+    for (flags, expected) in table {
+        assert_eq!(trio_and(flags).expect("valid").console_address, expected);
+    }
+    for wrong in [
+        "--url=http://id.example.org",
+        "--url=https://example.org/id",
+        "--console-address=https://id.example.org",
+        "--console-address=id.example.org:0",
+    ] {
+        assert!(trio_and(&[wrong]).is_err(), "{wrong}");
     }
 }

@@ -65,7 +65,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if matches!(sso, SsoAvailability::Off) {
         let help = "The appearance is stored with single sign-on, which saving sets up at this address. Apps store the \
                     address, so it should stay.";
-        let usual = format!("https://{}", visit.web.console_address);
+        let usual = usual_issuer(&visit.web);
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
             is_required: true,
@@ -91,6 +91,15 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     Ok(page
         .with_success(done)
         .section(PageSection::default().lead(lead).form(form)))
+}
+
+/// The setting `url`, or else the address of the console.
+fn usual_issuer(web: &Web) -> String {
+    let of_console = || {
+        let host = web.console_address.split('/').next().unwrap_or_default();
+        format!("https://{}", host.trim_end_matches(":443"))
+    };
+    web.shared.url.clone().unwrap_or_else(of_console)
 }
 
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
@@ -163,7 +172,7 @@ fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, Strin
     );
     let issuer = form
         .find("issuer")
-        .map(|it| OidcIssuerUrl::parse(it.trim()))
+        .map(OidcIssuerUrl::normalize)
         .transpose();
     Ok(SsoUpdate {
         issuer: issuer.map_err(|why| why.to_string())?,
