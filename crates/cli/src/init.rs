@@ -1,7 +1,18 @@
 //! `quorid init`: makes a new cluster of one server on this machine, and its first operator.
 
-use clap::Args;
-use quorid_api::{Client, ClientConfig, ClientTlsFiles, proto::SharedSettings, tls};
+mod own_address;
+mod proxy;
+mod site;
+
+use std::net::Ipv4Addr;
+
+use clap::{Args, builder::PossibleValuesParser};
+use quorid_api::{
+    Client, ClientConfig, ClientTlsFiles,
+    proto::{CreatePasswordLinkResponse, SharedSettings},
+    tls,
+};
+use quorid_languages::Language;
 use quorid_ldap::LdapTreeLayout;
 use quorid_net::certs::{self, AUTHORITY_DAYS, CertOptions, CertPaths, LEAF_DAYS};
 use quorid_node::RaftTimingPreset;
@@ -10,16 +21,23 @@ use quorid_server::first_server::begin_cluster;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
+use self::{
+    proxy::ProxyLines,
+    site::{MailOptions, PublicNameOptions},
+};
 use crate::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     installation::{LocalServerInstallation, ServerInstallOptions, operator::ClientDirOption},
     record::time,
+    sso::OPEN_ACCESS_WARNING,
     terminal::{CliOutputWriter, escape},
 };
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid init s1 --host 10.0.0.1             as root, on the first server
+  quorid init --url https://id.example.org --behind-proxy
+  quorid init --url https://id.example.org --public-cert fullchain.pem --public-key privkey.pem
+  quorid init s1 --host 10.0.0.1             without a public name
   quorid cluster invite s2                   prints the command to run on the second server
 
 Creates the cluster's certificate authority (CA), installs and starts the first server, and makes you an operator
@@ -28,14 +46,16 @@ key, ca.key, is written to ~/.config/quorid: see docs/operations/certificates.md
 
 /// Name of the operator that `quorid init` creates.
 const OPERATOR: &str = "admin";
+const PROXY_PORT: u16 = 7480;
 
 #[derive(Args, Debug)]
 pub(crate) struct InitClusterArgs {
     /// Name of the new server
+    #[arg(default_value = "s1")]
     name: String,
     /// A host name or IP address under which clients and other servers reach this machine; may be given more than once:
-    /// the first is advertised to them, and all are in the server's certificate
-    #[arg(long = "host", value_name = "HOST", required = true)]
+    /// the first is advertised to them, and all are in the server's certificate [default with --url: this machine's IP address]
+    #[arg(long = "host", value_name = "HOST", required_unless_present = "url")]
     hosts: Vec<String>,
     /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in
     #[arg(long, value_enum, default_value_t)]
@@ -43,29 +63,65 @@ pub(crate) struct InitClusterArgs {
     /// Raft time-outs for servers at one site (lan), in several regions (wan), or on overloaded machines (busy)
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
+    /// Language of pages and mails for people who ask for none that Quorid has [default: en]
+    #[arg(long, value_parser = PossibleValuesParser::new(Language::all().map(Language::tag)))]
+    language: Option<String>,
     /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the distinguished name above all
     /// entries, such as dc=example,dc=org
     #[arg(long, value_name = "BASE")]
     ldap: Option<String>,
+    #[command(flatten)]
+    public_name: PublicNameOptions,
+    #[command(flatten)]
+    mail: MailOptions,
     #[command(flatten)]
     place: ServerInstallOptions,
     #[command(flatten)]
     operator: ClientDirOption,
 }
 
+impl InitClusterArgs {
+    /// The options for the installation, with the ports that the public name needs.
+    fn place(&self) -> ServerInstallOptions {
+        let mut place = self.place.clone();
+        match &self.public_name.url {
+            Some(_) if self.public_name.behind_proxy => {
+                _ = place.proxy_port.get_or_insert(PROXY_PORT)
+            }
+            Some(url) => _ = place.client_port.get_or_insert(url.port()),
+            None => {}
+        }
+        place
+    }
+
+    fn hosts(&self) -> Vec<String> {
+        match self.hosts.is_empty() {
+            true => vec![
+                own_address::find()
+                    .unwrap_or(Ipv4Addr::LOCALHOST)
+                    .to_string(),
+            ],
+            false => self.hosts.clone(),
+        }
+    }
+}
+
 pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult {
+    let (place, hosts, url) = (args.place(), args.hosts(), args.public_name.url.as_ref());
     if let Some(base) = &args.ldap {
         LdapTreeLayout::below(base)
             .or_failure(CommandFailure::usage, "--ldap takes a distinguished name")?;
     }
     let applicant = certs::NewCertificateSubject::Server {
         name: &args.name,
-        hosts: &args.hosts,
+        hosts: &hosts,
     };
     certs::check_applicant(&applicant)?;
+    place.files.check_certificate(url.map(|it| it.host()))?;
+    let mail = args.mail.settings(&place)?;
     let operator = args.operator.begin()?;
-    let installed = LocalServerInstallation::begin(&args.place, &args.name, None)?;
-    let server = installed.server(&args.hosts[0]);
+    let installed = LocalServerInstallation::begin(&place, &args.name, None)?;
+    let server = installed.server(&hosts[0]);
     server
         .check()
         .or_failure(CommandFailure::usage, "cannot set up this server")?;
@@ -86,6 +142,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         authorities.or_failure(CommandFailure::io, authority.certificate.display())?;
 
     let timing = args.timing.timing();
+    let http_listen = place.proxy_port.map(|port| format!("127.0.0.1:{port}"));
     let shared = SharedSettings {
         access: args.access.to_string(),
         self_rename: false,
@@ -94,6 +151,11 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         election_max_ms: timing.election_max_ms,
         ldap_base: args.ldap.clone().unwrap_or_default(),
         ldap_ports: args.ldap.iter().flat_map(|_| [636, 389]).collect(),
+        http_listen: http_listen.clone().unwrap_or_default(),
+        http_proxies: vec!["127.0.0.1".to_owned()],
+        url: url.map(ToString::to_string).unwrap_or_default(),
+        mail,
+        language: args.language.clone().unwrap_or_default(),
         ..SharedSettings::default()
     };
     let beginning = format!("initial_servers = [\"{server}\"]");
@@ -111,21 +173,18 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
             cert: Some(files.certificate),
             key: Some(files.key),
         })?;
-        // The client retries its first request until the new server has become leader of its
-        // cluster.
         let client = Client::new(ClientConfig::new(&servers).with_tls(tls))?;
         let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
-        link = Some(
-            runtime
-                .block_on(async {
-                    client.settings().await?;
-                    client.create_operator_link(None).await
-                })
-                .map_err(|error| CommandFailure::from(error).hint(installed.log_command()))?,
-        );
+        let made = runtime.block_on(set_up(&client, &args.public_name));
+        link = Some(made.map_err(|failure| failure.hint(installed.log_command()))?);
     }
     operator.write_config(OPERATOR, &servers)?;
+    if url.is_some() && args.access.anonymous_can_write() {
+        out.warn(OPEN_ACCESS_WARNING);
+    }
 
+    let proxy = url.zip(http_listen);
+    let proxy = proxy.map(|(url, upstream)| ProxyLines::new(url, &upstream));
     let (name, key) = (escape(&args.name), authority.key.display().to_string());
     if out.is_json() {
         return out.json(&json!({
@@ -136,6 +195,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
             "authority_key": authority.key,
             "process": started.and_then(|it| it.process()),
             "operator_link": link.map(|link| link.url),
+            "url": url.map(ToString::to_string),
+            "proxy": proxy,
         }));
     }
     let state = match started {
@@ -157,13 +218,35 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
             time(link.expire_time)
         ),
     };
+    if let Some(proxy) = &proxy {
+        out.line(proxy.to_text())?;
+    }
+    let next = match url {
+        None => "quorid cluster invite s2",
+        Some(_) if place.no_start => "quorid sso init, once it runs",
+        Some(_) if proxy.is_some() => "give your proxy the lines above, and open the link",
+        Some(_) => "open the link",
+    };
     out.line(format!(
         "server     {name}: {state}\n\
          operator   {OPERATOR}: you, by {}\n\
          browser    {browser}\n\
          authority  {}: whoever has this file can make servers and operators\n\
-         next       quorid cluster invite s2",
+         next       {next}",
         escape(&operator.dir.join("client.toml").display().to_string()),
         escape(&key)
     ))
+}
+
+/// Sets up single sign-on if there is a public name, and creates the link for the first operator's account.
+async fn set_up(
+    client: &Client,
+    public_name: &PublicNameOptions,
+) -> CommandResult<CreatePasswordLinkResponse> {
+    // The client retries its first request until the new server has become leader of its cluster.
+    client.settings().await?;
+    if let Some(sso) = public_name.sso() {
+        client.change_sso(sso).await?;
+    }
+    Ok(client.create_operator_link(None).await?)
 }

@@ -1,6 +1,7 @@
 //! Files that `quorid init` and `quorid join` write on a machine, for a server or an operator.
 
 mod configuration;
+mod given_files;
 mod listen;
 pub(crate) mod operator;
 mod start;
@@ -22,7 +23,10 @@ use quorid_net::{
 use quorid_server::first_server::is_in_use;
 
 pub(crate) use self::start::LaunchMethod;
-use self::user::UnixUser;
+use self::{
+    given_files::{FileCopy, GivenFiles},
+    user::UnixUser,
+};
 use crate::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const SYSTEM_DIR: &str = "/etc/quorid";
@@ -30,6 +34,10 @@ const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
 /// File in the server's configuration directory that exists while the server joins a cluster. It contains the id of the
 /// invitation.
 const JOINING: &str = "joining";
+
+/// Headings in the help of `quorid init` and `quorid join`.
+pub(crate) const PUBLIC_NAME_HEADING: &str = "Public name";
+pub(crate) const MAIL_HEADING: &str = "Mail";
 
 /// Options for the directories and ports of a new server.
 #[derive(Args, Clone, Debug)]
@@ -40,22 +48,26 @@ pub(crate) struct ServerInstallOptions {
     /// Directory for the server's data
     #[arg(long, value_name = "DIR", default_value = SYSTEM_DATA_DIR)]
     data_dir: PathBuf,
-    /// Port at which the server serves clients
-    #[arg(long, value_name = "PORT", default_value_t = 7400)]
-    client_port: u16,
+    /// Port at which the server serves clients [default: 7400; with --public-cert, that of --url or 443]
+    #[arg(long, value_name = "PORT")]
+    pub(crate) client_port: Option<u16>,
     /// Port at which the server is reached by the other servers
     #[arg(long, value_name = "PORT", default_value_t = 7401)]
     peer_port: u16,
+    /// Port for a reverse proxy, if the server has one [default: 7480, or that of the other servers]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) proxy_port: Option<u16>,
     /// Only write the server's files, without starting the server
     #[arg(long)]
     pub(crate) no_start: bool,
     /// Replace the configuration and certificates of an earlier server on this machine
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    pub(crate) files: GivenFiles,
 }
 
 /// An installed server on this machine: its files, and the user that runs it.
-#[derive(Debug)]
 pub(crate) struct LocalServerInstallation {
     place: ServerInstallOptions,
     name: String,
@@ -63,6 +75,7 @@ pub(crate) struct LocalServerInstallation {
     user: Option<UnixUser>,
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
     runs: bool,
+    copies: Vec<FileCopy>,
 }
 
 impl LocalServerInstallation {
@@ -81,6 +94,7 @@ impl LocalServerInstallation {
             data_dir: absolute(&place.data_dir)?,
             ..place.clone()
         };
+        let copies = place.files.read()?;
         let joining = fs::read_to_string(place.dir.join(JOINING)).ok();
         let goes_on = invitation.is_some() && joining.as_deref() == invitation;
         if !goes_on {
@@ -101,6 +115,7 @@ impl LocalServerInstallation {
             name: name.to_owned(),
             user,
             runs,
+            copies,
         };
         for dir in [&made.place.dir, &made.tls_dir()] {
             made.make_dir(dir, 0o750)?;
@@ -125,14 +140,17 @@ impl LocalServerInstallation {
             place: ServerInstallOptions {
                 dir: SYSTEM_DIR.into(),
                 data_dir: SYSTEM_DATA_DIR.into(),
-                client_port: 7400,
+                client_port: None,
                 peer_port: 7401,
+                proxy_port: None,
                 no_start: true,
                 force: false,
+                files: GivenFiles::default(),
             },
             name: name.to_owned(),
             user: None,
             runs: false,
+            copies: Vec::new(),
         }
     }
 
@@ -156,6 +174,14 @@ impl LocalServerInstallation {
             return Ok(());
         };
         chown(path, Some(0), Some(user.group)).or_failure(CommandFailure::io, path.display())
+    }
+
+    /// Lets only the owner and the server read a file.
+    fn share_secret(&self, path: &Path) -> CommandResult {
+        let mode = if self.user.is_some() { 0o640 } else { 0o600 };
+        fs::set_permissions(path, fs::Permissions::from_mode(mode))
+            .or_failure(CommandFailure::io, path.display())?;
+        self.give_group(path)
     }
 
     fn tls_dir(&self) -> PathBuf {
@@ -188,7 +214,7 @@ impl LocalServerInstallation {
         };
         NamedServer {
             name: self.name.clone(),
-            client_address: at(self.place.client_port),
+            client_address: at(self.place.client_port()),
             peer_address: at(self.place.peer_port),
         }
     }
@@ -207,11 +233,8 @@ impl LocalServerInstallation {
         }
         self.prepare_data_dir()?;
         let files = self.certificate();
-        let key_mode = if self.user.is_some() { 0o640 } else { 0o600 };
-        let permissions = fs::Permissions::from_mode(key_mode);
-        fs::set_permissions(&files.key, permissions)
-            .or_failure(CommandFailure::io, files.key.display())?;
-        self.give_group(&files.key)?;
+        self.share_secret(&files.key)?;
+        self.write_copies()?;
         write_file(&files.certificate, certificate, 0o644, true)?;
         write_file(&self.tls_dir().join("ca.crt"), authorities, 0o644, true)?;
         write_file(&self.config(), config, 0o640, true)?;
@@ -230,6 +253,12 @@ impl LocalServerInstallation {
 }
 
 impl ServerInstallOptions {
+    fn client_port(&self) -> u16 {
+        let has_public_cert = self.files.public_cert.is_some();
+        self.client_port
+            .unwrap_or(if has_public_cert { 443 } else { 7400 })
+    }
+
     fn refuse_another(&self) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
@@ -263,10 +292,12 @@ impl ServerInstallOptions {
     }
 
     fn refuse_taken_ports(&self) -> CommandResult {
-        for (port, option) in [
-            (self.client_port, "--client-port"),
+        let ports = [
+            (self.client_port(), "--client-port"),
             (self.peer_port, "--peer-port"),
-        ] {
+        ];
+        let for_proxy = self.proxy_port.map(|port| (port, "--proxy-port"));
+        for (port, option) in ports.into_iter().chain(for_proxy) {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map_err(|error| {
                 let why = format!("cannot listen on port {port} of this machine: {error}");
                 CommandFailure::usage(why).hint(format!(

@@ -139,6 +139,7 @@ async fn join_as_server(
         name,
         hosts: &hosts,
     })?;
+    args.place.files.check_certificate(None)?;
     let invitation = guest.invitation.id_text();
     let installed = LocalServerInstallation::begin(&args.place, name, Some(&invitation))?;
     let server = installed.server(&hosts[0]);
@@ -149,7 +150,7 @@ async fn join_as_server(
     // Then only the final output of that run is missing.
     let started = match installed.runs() && is_ready(&installed.config()).await {
         true => Some(LaunchMethod::Before),
-        false => become_member(guest, &installed, &server, hosts, args.place.no_start).await?,
+        false => become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?,
     };
     installed.finish()?;
     let file = installed.config();
@@ -183,6 +184,7 @@ async fn become_member(
     server: &NamedServer,
     hosts: Vec<String>,
     starts_later: bool,
+    out: CliOutputWriter,
 ) -> Result<Option<LaunchMethod>, CommandFailure> {
     let request = InvitedRequest {
         public_key: certs::key_of(&installed.certificate().key)?,
@@ -195,6 +197,7 @@ async fn become_member(
     let (answer, shared) = guest.ask(&request).await?.ok_or_else(unanswered)?;
     let config = installed.configuration(server, "join = true", &shared);
     installed.write(&answer.certificate, &answer.authorities, &config)?;
+    installed.gaps(&shared).iter().for_each(|gap| out.warn(gap));
     let settled = InvitedRequest {
         settled: true,
         ..request

@@ -102,6 +102,8 @@ pub struct ClusterWideSettings {
     pub http: Option<ReverseProxyPortSettings>,
     /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is not set.
     pub url: Option<String>,
+    /// Tag of the default language of pages and mails.
+    pub language: &'static str,
     /// Mail server and sender; none if this server sends no mail.
     pub mail: Option<MailSettings>,
 }

@@ -2,9 +2,10 @@
 //! machine.
 
 use quorid_api::proto::{
-    HoldRequest, HoldResponse, SharedSettings, TakeRequest, TakeResponse,
+    HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
     invitations_server::Invitations,
 };
+use quorid_outbound::mail::MailSettings;
 use quorid_service::{Exchange, InvitationId, InviteCommandMessage};
 use tonic::{Request, Response, Status};
 
@@ -51,7 +52,7 @@ impl Invitations for GrpcApiServices {
             .submit_request(&caller, &id, asked.request);
         let taken = taken.map_err(to_status)?;
         let shared = &self.0.shared;
-        // This call needs no login, so the listening addresses are sent only with the answer to an invitation.
+        // This call needs no login, so addresses and mail settings are sent only with the answer to an invitation.
         let listening = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {
@@ -68,6 +69,9 @@ impl Invitations for GrpcApiServices {
                     .flat_map(|it| &it.proxies)
                     .map(ToString::to_string)
                     .collect(),
+                url: shared.url.clone().unwrap_or_default(),
+                mail: shared.mail.as_ref().map(shared_mail),
+                language: shared.language.to_owned(),
                 ..SharedSettings::default()
             },
         };
@@ -87,6 +91,19 @@ impl Invitations for GrpcApiServices {
                 ..listening
             }),
         }))
+    }
+}
+
+/// Converts mail settings to those that a new server gets. The password is not among them.
+#[must_use]
+pub fn shared_mail(mail: &MailSettings) -> SharedMailSettings {
+    let authorities = mail.authorities.as_ref();
+    SharedMailSettings {
+        server: mail.server(),
+        from: mail.from.to_string(),
+        tls: mail.tls.as_str().to_owned(),
+        user: mail.user.clone().unwrap_or_default(),
+        authorities: authorities.map_or_else(String::new, |it| it.display().to_string()),
     }
 }
 

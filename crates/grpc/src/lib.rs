@@ -46,6 +46,7 @@ use tonic_reflection::server as reflection;
 
 pub use self::convert::{change as change_message, new_account};
 use self::errors::RequestError;
+pub use self::invitations::shared_mail;
 
 /// Maximum size in bytes of a gRPC message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;

@@ -173,6 +173,7 @@ impl ValidatedServerConfig {
             http: self.http.clone(),
             url: self.url.as_ref().map(ToString::to_string),
             mail: self.mail.clone(),
+            language: self.language.tag(),
         }
     }
 

@@ -5,8 +5,8 @@ use std::{path::Path, sync::LazyLock};
 
 use prost::{DecodeError, Message as _};
 use quorid_api::proto::{
-    Invitation, InvitedAnswer, InvitedRequest, SharedSettings, invitation::Invited,
-    invited_answer::Refusal,
+    Invitation, InvitedAnswer, InvitedRequest, SharedMailSettings, SharedSettings,
+    invitation::Invited, invited_answer::Refusal,
 };
 use quorid_corpus::seed;
 use quorid_net::certs::{
@@ -164,6 +164,15 @@ pub fn seeds() -> Vec<Vec<u8>> {
         ldap_listen: vec!["127.0.0.1:636".to_owned()],
         http_listen: "[::]:7480".to_owned(),
         http_proxies: vec!["10.0.0.5/32".to_owned()],
+        url: "https://id.example.org".to_owned(),
+        language: "de".to_owned(),
+        mail: Some(SharedMailSettings {
+            server: "mail.example.org:587".to_owned(),
+            from: "id@example.org".to_owned(),
+            tls: "starttls".to_owned(),
+            user: "id".to_owned(),
+            authorities: String::new(),
+        }),
     };
     let operator = Invitation::new(Invited::Operator("ana".to_owned()));
     vec![

@@ -1,14 +1,34 @@
 //! Configuration file of a newly installed server.
 
+use std::path::Path;
+
 use clap::ValueEnum as _;
-use quorid_api::proto::SharedSettings;
+use quorid_api::proto::{SharedMailSettings, SharedSettings};
 use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
 use quorid_passwords::{NIST_LENGTH_MIN, PasswordSettings};
 use quorid_server::config::Timing;
 
-use super::{LocalServerInstallation, ServerInstallOptions, listen::ListenAddresses};
+use super::{
+    LocalServerInstallation,
+    given_files::{MAIL_PASSWORD, PUBLIC_CERT, PUBLIC_KEY},
+    listen::ListenAddresses,
+};
 use crate::options::value_name;
+
+const URL_EXAMPLE: &str = "# url = \"https://id.example.org\"\n";
+const HTTP_EXAMPLE: &str = "# http_listen = \"127.0.0.1:7480\"\n";
+const MAIL_EXAMPLE: &str = "\
+# [mail]
+# server = \"mail.example.org:587\"
+# from = \"id@example.org\"
+# user = \"id\"
+# password_file = \"mail.password\"
+";
+const BACKUP_EXAMPLE: &str = "\
+# [backup]
+# directory = \"/var/backups/quorid\"
+";
 
 impl LocalServerInstallation {
     /// Text of the server's configuration file. `beginning` is the line for a new cluster (`initial_servers`) or for
@@ -19,13 +39,8 @@ impl LocalServerInstallation {
         beginning: &str,
         shared: &SharedSettings,
     ) -> String {
-        let quoted = |text: &str| toml::Value::from(text).to_string();
         let listen = ListenAddresses::of(server);
-        let ServerInstallOptions {
-            client_port,
-            peer_port,
-            ..
-        } = self.place;
+        let (client_port, peer_port) = (self.place.client_port(), self.place.peer_port);
         let SharedSettings {
             access,
             self_rename,
@@ -41,6 +56,9 @@ impl LocalServerInstallation {
             ldap_listen,
             http_listen,
             http_proxies,
+            url,
+            mail,
+            language,
         } = shared;
         let ldap = match ldap_base.as_str() {
             "" => String::new(),
@@ -57,8 +75,12 @@ impl LocalServerInstallation {
                 format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
             }
         };
+        let http_listen = match (http_listen.rsplit_once(':'), self.place.proxy_port) {
+            (Some((host, _)), Some(port)) => format!("{host}:{port}"),
+            _ => http_listen.clone(),
+        };
         let http = match http_listen.as_str() {
-            "" => String::new(),
+            "" => HTTP_EXAMPLE.to_owned(),
             // This port has no TLS, so it is never opened to more networks than at the other server.
             theirs if listen.would_widen(theirs) => format!(
                 "# The other servers have a port for reverse proxies. Enter this machine's address for it.\n\
@@ -76,6 +98,21 @@ impl LocalServerInstallation {
         let peer_listen = quoted(&listen.reachable_like(peer_listen, peer_port));
         let timing = timing(shared);
         let password = password_table(shared);
+        let url = match url.as_str() {
+            "" => URL_EXAMPLE.to_owned(),
+            url => format!("url = {}\n", quoted(url)),
+        };
+        let language = match language.as_str() {
+            "" | "en" => "# language = \"de\"\n".to_owned(),
+            tag => format!("language = {}\n", quoted(tag)),
+        };
+        let public = match self.place.files.public_cert {
+            Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
+            None => String::new(),
+        };
+        let mail = mail
+            .as_ref()
+            .map_or(MAIL_EXAMPLE.to_owned(), |it| self.mail_table(it));
         let name = &self.name;
         format!(
             "# Made by `quorid`. docs/reference/configuration.md describes all settings.\n\
@@ -85,17 +122,19 @@ impl LocalServerInstallation {
              peer_address = {}\n\
              client_listen = {client_listen}\n\
              peer_listen = {peer_listen}\n\
-             {http}\
              {beginning}\n\n\
+             # Address for browsers and apps, and the port for a reverse proxy that serves it.\n\
+             {url}{http}\n\
              # The same on all servers.\n\
              access = {}\n\
              self_rename = {self_rename}\n\
-             {timing}\n\
+             {language}{timing}\n\
+             # Only tables follow. Add other settings above this line.\n\
              [tls]\n\
              ca = \"tls/ca.crt\"\n\
              cert = \"tls/{name}.crt\"\n\
              key = \"tls/{name}.key\"\n\
-             {password}{ldap}",
+             {public}{password}{ldap}\n{mail}\n{BACKUP_EXAMPLE}",
             quoted(name),
             quoted(&self.place.data_dir.to_string_lossy()),
             quoted(&server.client_address),
@@ -103,6 +142,65 @@ impl LocalServerInstallation {
             quoted(access),
         )
     }
+
+    /// The mail table. It is a comment if the server would not start with it.
+    fn mail_table(&self, mail: &SharedMailSettings) -> String {
+        let password_file = if mail.user.is_empty() {
+            ""
+        } else {
+            MAIL_PASSWORD
+        };
+        let sign = if self.lacks_mail_file(mail) { "# " } else { "" };
+        let mut table = format!("{sign}[mail]\n");
+        for (key, value) in [
+            ("server", &*mail.server),
+            ("from", &mail.from),
+            ("tls", &mail.tls),
+            ("user", &mail.user),
+            ("password_file", password_file),
+            ("authorities", &mail.authorities),
+        ] {
+            // A line break would end the comment.
+            if !value.is_empty() && !value.contains(char::is_control) {
+                table += &format!("{sign}{key} = {}\n", quoted(value));
+            }
+        }
+        table
+    }
+
+    fn lacks_mail_file(&self, mail: &SharedMailSettings) -> bool {
+        !mail.user.is_empty() && self.place.files.mail_password_file.is_none()
+            || !mail.authorities.is_empty() && !Path::new(&mail.authorities).is_file()
+    }
+
+    /// Warnings about what the other servers do, and a joining one cannot do yet.
+    pub(crate) fn gaps(&self, shared: &SharedSettings) -> Vec<String> {
+        let (mut gaps, config) = (Vec::new(), self.config());
+        let config = config.display();
+        if shared
+            .mail
+            .as_ref()
+            .is_some_and(|it| self.lacks_mail_file(it))
+        {
+            gaps.push(format!(
+                "this server sends no mail yet: copy the files that the table [mail] in {config} names from another \
+                 server, remove the table's `#` signs, and restart the server"
+            ));
+        }
+        let has_way_in = !shared.http_listen.is_empty() || self.place.files.public_cert.is_some();
+        if !shared.url.is_empty() && !has_way_in {
+            gaps.push(format!(
+                "this server has no public certificate for {}: set tls.public_cert and tls.public_key in {config} \
+                 before that name leads here",
+                shared.url
+            ));
+        }
+        gaps
+    }
+}
+
+fn quoted(text: &str) -> String {
+    toml::Value::from(text).to_string()
 }
 
 /// Table of the server's configuration file with the cluster's rules for new passwords. Defaults are left out, because
@@ -142,8 +240,6 @@ fn timing(shared: &SharedSettings) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use quorid_server::config::{self, ValidatedServerConfig};
 
     use super::*;
@@ -175,5 +271,29 @@ mod tests {
             let rules = (password.nist, password.length_min);
             assert_eq!(rules, (password_nist, expected_length), "{text}");
         }
+    }
+
+    #[test]
+    fn the_commented_settings_are_valid_where_they_stand() {
+        let timing = RaftTimingPreset::Lan.timing();
+        let shared = SharedSettings {
+            access: "closed".to_owned(),
+            heartbeat_ms: timing.heartbeat_ms,
+            election_min_ms: timing.election_min_ms,
+            election_max_ms: timing.election_max_ms,
+            ..SharedSettings::default()
+        };
+        let installed = LocalServerInstallation::for_fuzzing("s4");
+        let text = installed.configuration(&installed.server("10.0.0.4"), "join = true", &shared);
+        let lines = text.lines().map(|line| match line.strip_prefix("# ") {
+            Some(setting) if setting.starts_with('[') || setting.contains(" = ") => setting,
+            Some(_) | None => line,
+        });
+        let text = lines.collect::<Vec<_>>().join("\n");
+        let settings = config::parse(Path::new("quorid.toml"), &text);
+        let config = settings.and_then(ValidatedServerConfig::from_settings);
+        let config = config.expect("a valid configuration");
+        assert!(config.url.is_some() && config.http.is_some(), "{text}");
+        assert!(config.mail.is_some() && config.backup.is_some(), "{text}");
     }
 }

@@ -150,7 +150,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     let mut server = command
         .spawn()
         .or_failure(CommandFailure::io, "cannot start the server")?;
-    let port = installed.place.client_port;
+    let port = installed.place.client_port();
     let until = Instant::now() + OPENS_WITHIN;
     while TcpStream::connect(("localhost", port)).is_err() {
         let ended = server

@@ -1,5 +1,7 @@
 //! Tests that invite new servers and operators with invitation tokens.
 
+mod public_name;
+
 use std::{
     io::{BufRead as _, BufReader, Read as _},
     path::{Path, PathBuf},
@@ -35,7 +37,10 @@ struct InviteCommandTestProcess {
 
 impl InviteCommandTestProcess {
     fn begin(directory: &CliTestCluster, arguments: &[&str]) -> Self {
-        let mut command = directory.operator(arguments);
+        Self::of(directory.operator(arguments))
+    }
+
+    fn of(mut command: Command) -> Self {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut command = command.spawn().expect("begun");
         let mut output = BufReader::new(command.stdout.take().expect("a pipe"));

@@ -30,6 +30,19 @@ pub struct PublicCertPaths {
     pub key: PathBuf,
 }
 
+impl PublicCertPaths {
+    /// Checks that the certificate belongs to the key, and that it is for `host` if one is given.
+    pub fn check(&self, host: Option<&str>) -> Result<(), TlsSetupError> {
+        let public = PublicCert::read(self, &rustls::crypto::ring::default_provider())?;
+        let Some(host) = host.filter(|host| !has_host(&public.chain[0], host)) else {
+            return Ok(());
+        };
+        let reason = format!("is for {}, and not for {host}", public.hosts.join(", "));
+        let remedy = "a certificate with the name that browsers use";
+        Err(unfit(&self.cert, reason, remedy))
+    }
+}
+
 /// Publicly trusted certificate with its private key, as loaded from the files.
 pub(super) struct PublicCert {
     chain: Vec<CertificateDer<'static>>,

@@ -5,6 +5,12 @@ use clap::{Arg, ArgAction, Command};
 
 use super::PublicApiSnapshotLines;
 
+/// Commands with the ids of arguments that a released version required, and that are optional now.
+const FORMERLY_REQUIRED: [(&str, &[&str]); 2] = [
+    ("quorid init", &["name", "hosts"]),
+    ("quorid sso init", &["url"]),
+];
+
 /// Describes all commands and options of `quorid` for the snapshot of the public interface, including hidden ones.
 pub(super) fn facts(cli: &Command) -> PublicApiSnapshotLines {
     let mut cli = cli.clone();
@@ -17,9 +23,13 @@ pub(super) fn facts(cli: &Command) -> PublicApiSnapshotLines {
 fn describe(command: &Command, path: &str, facts: &mut PublicApiSnapshotLines) {
     // Record each command with all its required arguments, so that the snapshot reveals a new
     // required option, which would break existing scripts.
-    let needed = command.get_arguments().filter(|it| it.is_required_set());
-    let needed: String = needed.map(|it| format!(" {}", shortest(it))).collect();
-    facts.insert(format!("{path}{needed}"));
+    let former = FORMERLY_REQUIRED.iter().filter(|(of, _)| *of == path);
+    for also in former.map(|(_, ids)| *ids).chain([&[][..]]) {
+        let is_needed = |it: &&Arg| it.is_required_set() || also.contains(&it.get_id().as_str());
+        let needed = command.get_arguments().filter(is_needed);
+        let needed: String = needed.map(|it| format!(" {}", shortest(it))).collect();
+        facts.insert(format!("{path}{needed}"));
+    }
     for arg in command.get_arguments() {
         let forms = match arg.get_index() {
             Some(index) => vec![format!("argument {index} {}", placeholder(arg))],
