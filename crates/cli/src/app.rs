@@ -10,7 +10,6 @@ mod grants;
 mod keys;
 mod machine;
 mod plan;
-mod presets;
 mod preview;
 mod record;
 mod secret;

@@ -16,11 +16,11 @@ use http::{Request, Uri, header};
 use quorid_api::pem;
 use quorid_directory::{AttributeSyntax, OauthSyntax};
 use quorid_formats::text::read_text;
+use quorid_presets::PUBLIC_AUTHORITIES;
 use quorid_runtime::{http_client::Client, seams::TcpNetwork};
 use serde_json::{Map, Value};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring};
 
-use super::snippet::PUBLIC_AUTHORITIES;
 use crate::errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const FILE_HINT: &str = "--document-file FILE, with a copy of the document";

@@ -1,11 +1,12 @@
 //! Instructions for a machine: how it gets scopes, and a command that gets a token.
 
 use quorid_api::Account;
+use quorid_presets::{HIDDEN_SECRET, Snippet};
 
 use super::{
     grants::Grants,
     record::{API_ADDRESS, AppGroups, CLIENT_KEY, values},
-    snippet::{HIDDEN_SECRET, Issuer, Snippet},
+    snippet::Issuer,
 };
 use crate::{record::if_empty, terminal::escape};
 

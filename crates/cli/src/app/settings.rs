@@ -1,5 +1,6 @@
 //! Settings that an operator pastes into an app.
 
+use quorid_presets::Snippet;
 use serde::Serialize;
 use serde_json::json;
 
@@ -10,7 +11,7 @@ use super::{
     record::{
         API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, call_names, client_id, open_to, values,
     },
-    snippet::{Issuer, Snippet},
+    snippet::{self, Issuer},
 };
 use crate::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
 
@@ -121,7 +122,7 @@ impl SsoAppSettingsOutput {
         let (account, apis) = (&app.account, &app.called_apis);
         let secret = app.secret.unwrap_or_default();
         let snippet = match plan.spec.preset {
-            Some(preset) => Snippet::new(preset, issuer, account, &plan.spec.url, &secret),
+            Some(preset) => issuer.fill(preset, account, &plan.spec.url, &secret),
             None if plan.kind == Kind::Machine => {
                 machine::snippet(account, apis, access, issuer, &secret)
             }
@@ -175,7 +176,7 @@ impl SsoAppSettingsOutput {
         rows.all("redirect URI", &self.redirect_uris);
         rows.all("resource", &self.resources);
         self.grants.add_rows(&mut rows);
-        let (summary, snippet) = (escape(&self.summary), self.snippet.to_text());
+        let (summary, snippet) = (escape(&self.summary), snippet::to_text(&self.snippet));
         let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
         context.show(self, text)?;
         if !self.client_secret.is_empty() {

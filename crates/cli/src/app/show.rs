@@ -4,13 +4,13 @@
 
 use clap::Args;
 use quorid_api::{Account, Read};
+use quorid_presets::{Snippet, SsoAppPreset};
 use serde::Serialize;
 
 use super::{
-    presets::{PRESETS, SsoAppPreset},
     record::{APP_ADDRESS, AppGroups, REDIRECT_URI, SsoAppCliOutput, called_apis, find, values},
     secret::{self, SecretRecord},
-    snippet::{Issuer, Snippet},
+    snippet::{self, Issuer},
     spec,
 };
 use crate::{
@@ -61,8 +61,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     } else {
         None
     };
-    let fill =
-        |preset: &&SsoAppPreset| Some(Snippet::new(preset, issuer.as_ref()?, &app, &url, ""));
+    let fill = |preset: &&SsoAppPreset| Some(issuer.as_ref()?.fill(preset, &app, &url, ""));
     let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
     let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
     let names = Names::read(&context.client, read).await?;
@@ -71,7 +70,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
-    text.extend(snippets.iter().map(Snippet::to_text));
+    text.extend(snippets.iter().map(snippet::to_text));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
     context.show(
         &Output {
@@ -84,24 +83,17 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     )
 }
 
-/// Returns the presets whose redirect URIs the app has: the `wanted` one, or the one with the app's name, or all.
+/// Returns the presets that fit the app. Fails if the `wanted` one does not.
 fn presets(
     app: &Account,
     url: &str,
     wanted: Option<&str>,
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
-    // Other interfaces accept names that have a meaning in commands and configuration files.
-    let is_plain = spec::login_name(name).is_ok();
-    let is_registered = |uri: &&str| values(app, REDIRECT_URI).contains(&uri.replace("{url}", url));
-    let fits = |preset: &&SsoAppPreset| is_plain && preset.redirect_uris.iter().all(is_registered);
-    match (
-        SsoAppPreset::named(wanted.unwrap_or(name)).filter(fits),
-        wanted,
-    ) {
-        (Some(preset), _) => Ok(vec![preset]),
-        (None, None) => Ok(PRESETS.iter().filter(fits).collect()),
-        (None, Some(wanted)) => {
+    let presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
+    match wanted.filter(|_| presets.is_empty()) {
+        None => Ok(presets),
+        Some(wanted) => {
             let why =
                 format!("the app `{name}` does not have the addresses of the preset {wanted}");
             let hint =

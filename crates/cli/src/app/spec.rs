@@ -6,12 +6,12 @@ use std::{collections::HashSet, path::PathBuf};
 
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_directory::AttributeSyntax;
+use quorid_presets::{PRESETS, SsoAppPreset, is_plain_name, plain_address};
 use serde::Deserialize;
 
 use super::{
     document::Source,
     grants::Grant,
-    presets::{PRESETS, SsoAppPreset},
     record::{
         ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, ID_TOKEN_LIFETIME,
         LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
@@ -154,12 +154,8 @@ impl AppSpec {
             let why = format!("the preset {} needs the address of the app", preset.name);
             return Err(CommandFailure::usage(why).hint("--url https://app.example.org"));
         }
-        let mut url = url.unwrap_or_default();
-        // Browsers send the host in small letters. Other programs send their redirect URI as it was typed.
-        if preset.is_some_and(SsoAppPreset::is_proxy) {
-            let (origin, path) = split_path(&url);
-            url = origin.to_ascii_lowercase() + path;
-        }
+        let url = url.unwrap_or_default();
+        let url = preset.map(|it| it.spell(&url)).unwrap_or(url);
         let expanded = |uris: fn(&SsoAppPreset) -> &'static [&'static str]| {
             let uris = preset.map_or(&[][..], uris).iter();
             uris.map(|uri| uri.replace("{url}", &url))
@@ -285,8 +281,7 @@ impl ValidatedAppSpec {
 /// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
 /// these characters in their settings.
 pub(super) fn login_name(name: &str) -> CommandResult<String> {
-    let is_valid = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
-    match !name.is_empty() && name.chars().all(is_valid) {
+    match is_plain_name(name) {
         true => Ok(name.to_ascii_lowercase()),
         false => Err(CommandFailure::usage(format!(
             "`{name}` cannot be the name of an app: it may have the characters a-z, A-Z, 0-9, `.`, `_` and `-`"
@@ -299,20 +294,13 @@ pub(super) fn login_name(name: &str) -> CommandResult<String> {
 /// files, so it must not contain a character with a meaning there.
 pub(super) fn address(text: &str) -> CommandResult<String> {
     let text = valid(AttributeSyntax::WebAddress, text, "address of the app")?;
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._~:/[]%".contains(it);
-    match text.chars().all(is_plain) {
-        true => Ok(text.trim_end_matches('/').to_owned()),
-        false => Err(CommandFailure::usage(format!(
+    match plain_address(&text) {
+        Some(address) => Ok(address.to_owned()),
+        None => Err(CommandFailure::usage(format!(
             "`{text}` cannot be the address of an app: it has more than a host, a port and a path"
         ))
         .hint("--url https://app.example.org")),
     }
-}
-
-/// Splits an address into its origin and its path.
-pub(super) fn split_path(url: &str) -> (&str, &str) {
-    let third_slash = url.match_indices('/').nth(2);
-    third_slash.map_or((url, ""), |(at, _)| url.split_at(at))
 }
 
 pub(super) fn display_name(text: &str) -> CommandResult<String> {

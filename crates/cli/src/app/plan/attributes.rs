@@ -3,12 +3,12 @@
 
 use quorid_api::{Account, AttributeEdit};
 use quorid_directory::grant_value;
+use quorid_presets::SsoAppPreset;
 
 use super::ExistingAppUpdateMode;
 use crate::{
     app::{
         keys,
-        presets::SsoAppPreset,
         record::{
             ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
             CLIENT_ALIAS, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,

@@ -1,4 +1,4 @@
-//! Programs whose settings for single sign-on are known. `quorid app add` registers their redirect URIs and prints their
+//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and the operator their
 //! settings.
 //!
 //! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`, `{client_id}` and
@@ -6,36 +6,36 @@
 //! `{authorities}` is the file that verifies the issuer's certificate. docs/decisions/forward-auth.md explains the lines
 //! for reverse proxies.
 
-use super::record::{APP_NAME, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS};
+use crate::{is_plain_name, split_path};
 
 /// Known settings of a program that logs people in by OpenID Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SsoAppPreset {
+pub struct SsoAppPreset {
     /// Name of the preset on the command line.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// Display name of the program, such as `Gitea`. Empty for a web server that only authenticates
     /// users for another program.
-    pub(crate) title: &'static str,
+    pub title: &'static str,
     /// Redirect URIs of the program: addresses to which the browser returns after a login.
-    pub(crate) redirect_uris: &'static [&'static str],
+    pub redirect_uris: &'static [&'static str],
     /// Addresses to which the browser returns after a logout from the program.
-    pub(crate) logout_uris: &'static [&'static str],
+    pub logout_uris: &'static [&'static str],
     /// Address at which the program takes logout notices. Empty if it has none.
-    pub(crate) logout_notice: &'static str,
+    pub logout_notice: &'static str,
     /// Whether the program is a public OAuth client, which cannot store a client secret safely.
-    pub(crate) is_public: bool,
+    pub is_public: bool,
     /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for the default.
-    pub(crate) id_token_lifetime: &'static str,
+    pub id_token_lifetime: &'static str,
     /// Heading that tells the operator where in the program to enter the single sign-on settings.
-    pub(crate) place: &'static str,
+    pub place: &'static str,
     /// Template of the single sign-on settings, in the program's own configuration format.
-    pub(crate) settings: &'static str,
+    pub settings: &'static str,
     /// How long a disabled person stays in. Completes the sentence "A disabled person".
-    pub(crate) disabled: &'static str,
+    pub disabled: &'static str,
     /// Settings by which an installation may know people by login name, unlike `settings`. It must keep them.
-    pub(crate) by_name: &'static str,
+    pub by_name: &'static str,
     /// Further advice for the operator.
-    pub(crate) note: &'static str,
+    pub note: &'static str,
 }
 
 const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
@@ -61,7 +61,8 @@ const DEFAULTS: SsoAppPreset = SsoAppPreset {
     note: "",
 };
 
-pub(crate) const PRESETS: &[SsoAppPreset] = &[
+/// All presets, sorted by name.
+pub const PRESETS: &[SsoAppPreset] = &[
     SsoAppPreset {
         name: "apache",
         redirect_uris: &["{url}/login"],
@@ -121,7 +122,7 @@ oidc.config: |
         name: "caddy",
         redirect_uris: PROXY_CALLBACK,
         place: "In the Caddyfile, which needs no client secret",
-        settings: include_str!("presets/Caddyfile"),
+        settings: include_str!("catalog/Caddyfile"),
         disabled: AT_ONCE,
         note: "Put your own `handle` blocks below these lines.",
         ..DEFAULTS
@@ -278,7 +279,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         name: "nginx",
         redirect_uris: PROXY_CALLBACK,
         place: "In the server block of nginx, which needs no client secret",
-        settings: include_str!("presets/nginx.conf"),
+        settings: include_str!("catalog/nginx.conf"),
         disabled: AT_ONCE,
         note: "On nginx's machine, proxy_ssl_trusted_certificate must have the authority of the certificate of {issuer}.",
         ..DEFAULTS
@@ -316,7 +317,7 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
         name: "traefik",
         redirect_uris: PROXY_CALLBACK,
         place: "In Traefik's dynamic configuration, as a middleware of the router; it needs no client secret",
-        settings: include_str!("presets/traefik.yaml"),
+        settings: include_str!("catalog/traefik.yaml"),
         disabled: AT_ONCE,
         note: "The router needs `middlewares: [quorid-{client_id}]`. If {issuer} is behind a Traefik, \
             its entry point needs the address of this one in forwardedHeaders.trustedIPs.",
@@ -345,27 +346,59 @@ vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
 
 impl SsoAppPreset {
     /// Finds the preset with this name.
-    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+    #[must_use]
+    pub fn named(name: &str) -> Option<&'static Self> {
         PRESETS.iter().find(|preset| preset.name == name)
     }
 
-    /// Attributes with the templates of the values that a new app gets unless others are requested.
-    pub(crate) fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// Returns the presets whose redirect URIs an app has: the `wanted` one, or the one with the app's name, or all.
+    #[must_use]
+    pub fn fitting(
+        name: &str,
+        url: &str,
+        redirect_uris: &[String],
+        wanted: Option<&str>,
+    ) -> Vec<&'static Self> {
+        let is_registered = |uri: &&str| redirect_uris.contains(&uri.replace("{url}", url));
+        // Other interfaces accept names that have a meaning in commands and configuration files.
+        let fits = |it: &&Self| is_plain_name(name) && it.redirect_uris.iter().all(is_registered);
+        match (Self::named(wanted.unwrap_or(name)).filter(fits), wanted) {
+            (Some(preset), _) => vec![preset],
+            (None, None) => PRESETS.iter().filter(fits).collect(),
+            (None, Some(_)) => Vec::new(),
+        }
+    }
+
+    /// Spells an app's address as the program will send it. Browsers send the host to a proxy in small letters; other
+    /// programs send their redirect URI as it was typed.
+    #[must_use]
+    pub fn spell(&self, url: &str) -> String {
+        let (origin, path) = split_path(url);
+        match self.is_proxy() {
+            true => origin.to_ascii_lowercase() + path,
+            false => url.to_owned(),
+        }
+    }
+
+    /// Usual names of attributes, with the templates of the values that a new app gets unless others are requested.
+    pub fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
-            (APP_NAME, self.title),
-            (ID_TOKEN_LIFETIME, self.id_token_lifetime),
-            (LOGOUT_NOTICE_ADDRESS, self.logout_notice),
+            ("app_name", self.title),
+            ("id_token_lifetime", self.id_token_lifetime),
+            ("logout_notice_address", self.logout_notice),
         ];
         all.into_iter().filter(|(_, value)| !value.is_empty())
     }
 
     /// Whether the program is a reverse proxy that uses forward authentication.
-    pub(crate) fn is_proxy(&self) -> bool {
+    #[must_use]
+    pub fn is_proxy(&self) -> bool {
         self.redirect_uris == PROXY_CALLBACK
     }
 
     /// Whether the preset's redirect URIs contain the placeholder `{url}` for the app's address.
-    pub(crate) fn needs_url(&self) -> bool {
+    #[must_use]
+    pub fn needs_url(&self) -> bool {
         self.redirect_uris.iter().any(|uri| uri.contains("{url}"))
     }
 }
@@ -376,7 +409,7 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = include_str!("../../../../docs/reference/sso.md");
+    const PAGE: &str = include_str!("../../../docs/reference/sso.md");
 
     #[test]
     fn addresses_are_valid_and_the_reference_lists_each_preset() {

@@ -1,0 +1,33 @@
+//! Single sign-on settings of known programs, for the command line and the web console.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod catalog;
+mod snippet;
+
+pub use self::{
+    catalog::{PRESETS, SsoAppPreset},
+    snippet::{HIDDEN_SECRET, PUBLIC_AUTHORITIES, Snippet, SnippetValues},
+};
+
+/// Whether the name of an app has no character with a meaning in URLs, commands and configuration files.
+#[must_use]
+pub fn is_plain_name(name: &str) -> bool {
+    let is_valid = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
+    !name.is_empty() && name.chars().all(is_valid)
+}
+
+/// Returns a valid web address without slashes at its end. `None` if it has a character with a meaning in commands and
+/// configuration files.
+#[must_use]
+pub fn plain_address(address: &str) -> Option<&str> {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._~:/[]%".contains(it);
+    let is_plain = address.chars().all(is_plain);
+    is_plain.then(|| address.trim_end_matches('/'))
+}
+
+/// Splits an address into its origin and its path.
+fn split_path(url: &str) -> (&str, &str) {
+    let third_slash = url.match_indices('/').nth(2);
+    third_slash.map_or((url, ""), |(at, _)| url.split_at(at))
+}
