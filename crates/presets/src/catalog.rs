@@ -16,6 +16,8 @@ pub struct SsoAppPreset {
     /// Display name of the program, such as `Gitea`. Empty for a web server that only authenticates
     /// users for another program.
     pub title: &'static str,
+    /// Name of such a web server. Empty for other programs.
+    pub web_server: &'static str,
     /// Redirect URIs of the program: addresses to which the browser returns after a login.
     pub redirect_uris: &'static [&'static str],
     /// Addresses to which the browser returns after a logout from the program.
@@ -49,6 +51,7 @@ const BY_NOTICE: &str = "is logged out by a logout notice within seconds, but ke
 const DEFAULTS: SsoAppPreset = SsoAppPreset {
     name: "",
     title: "",
+    web_server: "",
     redirect_uris: &[],
     logout_uris: &[],
     is_public: false,
@@ -65,6 +68,7 @@ const DEFAULTS: SsoAppPreset = SsoAppPreset {
 pub const PRESETS: &[SsoAppPreset] = &[
     SsoAppPreset {
         name: "apache",
+        web_server: "Apache",
         redirect_uris: &["{url}/login"],
         logout_uris: &["{url}/"],
         place: "In the configuration of the site",
@@ -120,6 +124,7 @@ oidc.config: |
     },
     SsoAppPreset {
         name: "caddy",
+        web_server: "Caddy",
         redirect_uris: PROXY_CALLBACK,
         place: "In the Caddyfile, which needs no client secret",
         settings: include_str!("catalog/Caddyfile"),
@@ -277,6 +282,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
     },
     SsoAppPreset {
         name: "nginx",
+        web_server: "nginx",
         redirect_uris: PROXY_CALLBACK,
         place: "In the server block of nginx, which needs no client secret",
         settings: include_str!("catalog/nginx.conf"),
@@ -315,6 +321,7 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
     },
     SsoAppPreset {
         name: "traefik",
+        web_server: "Traefik",
         redirect_uris: PROXY_CALLBACK,
         place: "In Traefik's dynamic configuration, as a middleware of the router; it needs no client secret",
         settings: include_str!("catalog/traefik.yaml"),
@@ -380,6 +387,15 @@ impl SsoAppPreset {
         }
     }
 
+    /// Name of the program, for a list of presets.
+    #[must_use]
+    pub fn program(&self) -> &'static str {
+        match self.title {
+            "" => self.web_server,
+            title => title,
+        }
+    }
+
     /// Usual names of attributes, with the templates of the values that a new app gets unless others are requested.
     pub fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
@@ -434,6 +450,7 @@ mod tests {
         for preset in PRESETS {
             assert!(preset.settings.contains("{client_id}"), "{}", preset.name);
             assert!(!preset.disabled.is_empty(), "{}", preset.name);
+            assert!(!preset.program().is_empty(), "{}", preset.name);
             let needs_secret = preset.settings.contains("{client_secret}");
             assert!(!needs_secret || !preset.is_public, "{}", preset.name);
         }

@@ -63,8 +63,7 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         }
     };
     if matches!(sso, SsoAvailability::Off) {
-        let help = "The appearance is stored with single sign-on, which saving sets up at this address. Apps store the \
-                    address, so it should stay.";
+        let help = "Saving sets up single sign-on at this address. Apps and passkeys are bound to it, so it should stay.";
         let usual = usual_issuer(&visit.web);
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
@@ -83,10 +82,13 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         ..PageForm::default()
     };
     let lead = "The login page and all pages of the console show these.";
-    let done = if visit.query.get("done") == "saved" {
-        "Saved."
-    } else {
-        ""
+    let (page, done) = match visit.query.get("done") {
+        "saved" => (page, "Saved."),
+        "set-up" => (
+            page.button("New app", Url::NewApp),
+            "Saved. Single sign-on is set up, so you can add apps.",
+        ),
+        _ => (page, ""),
     };
     Ok(page
         .with_success(done)
@@ -143,13 +145,14 @@ pub(super) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         Ok(request) => request,
         Err(why) => return invalid(why),
     };
+    let done = request.issuer.as_ref().map_or("saved", |_| "set-up");
     match visit
         .service()
         .sso()
         .configure(&visit.caller, request, &web.threads)
         .await
     {
-        Ok(_) => respond_to(&visit, Ok(Reply::To(Url::Appearance.done("saved")))),
+        Ok(_) => respond_to(&visit, Ok(Reply::To(Url::Appearance.done(done)))),
         Err(SsoUpdateError::Failed(error)) => {
             FORM.refuse(&visit, problem::status(&error), &problem::text(&error))
         }

@@ -6,6 +6,7 @@
 mod details;
 pub(super) mod grants;
 pub(super) mod new;
+mod presets;
 pub(super) mod preview;
 
 use http::StatusCode;
@@ -130,10 +131,14 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
 
 fn how_to_set_up() -> PageSection {
     let lead = "With single sign-on, people log in to other web applications with their account here. It is not set up \
-                yet. Choose the address under which browsers reach all servers, and run this command:";
+                yet: it needs the address under which browsers reach all servers.";
     PageSection::new("Single sign-on")
         .lead(lead)
-        .setting("Command", "quorid sso init https://id.example.org")
+        .action(PageAction {
+            name: "Set up single sign-on",
+            to: Url::Appearance.into(),
+            is_quiet: false,
+        })
 }
 
 /// Returns the first apps, APIs and machines, each with its service account.
@@ -198,11 +203,12 @@ async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, Ser
     let app = find(&visit.reading().await?, named)?;
     match tokens::create(visit, named, TokenPurpose::ClientSecret).await {
         Ok(created) => {
-            let page = Page::new(format!("Settings for {}", app.login_name()))
+            let mut page = Page::new(format!("Settings for {}", app.login_name()))
                 .lead("Copy the client secret now: it is shown only once, and no server stores it.")
                 .link("I have copied it", path(&app.id));
             let (settings, addresses) = settings(visit, &app, Some(&created.text))?;
-            let mut page = page.section(settings);
+            page.sections = presets::settings(visit, &app, Some(&created.text))?;
+            page.sections.push(settings);
             page.sections.extend(addresses);
             Ok(Reply::Page(page))
         }
@@ -281,6 +287,7 @@ pub(super) async fn page(
         .link("History", Url::History(Object::of(app.kind, app.id)));
     let (settings, addresses) = settings(visit, &app, None)?;
     page = page.section(settings);
+    page.sections.extend(presets::settings(visit, &app, None)?);
     if app.text(PUBLIC_CLIENT) != "true" {
         page = page.section(secrets(visit, named, &app).await?);
     }

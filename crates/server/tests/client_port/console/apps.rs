@@ -26,9 +26,21 @@ pub(super) async fn start() -> (TestServer, String, String) {
 
 /// Like [`start`], for a server that already leads.
 pub(super) async fn set_up(server: &TestServer) -> (String, String) {
+    let issuer = ChangeSsoRequest {
+        issuer: "https://id.example.org".to_owned(),
+        ..ChangeSsoRequest::default()
+    };
+    SsoClient::new(server.connect_as_operator().await)
+        .change_sso(issuer)
+        .await
+        .expect("set up");
+    log_in_operator(server).await
+}
+
+async fn log_in_operator(server: &TestServer) -> (String, String) {
     create_ana(server).await;
     let operator = server.connect_as_operator().await;
-    let mut groups = GroupsClient::new(operator.clone());
+    let mut groups = GroupsClient::new(operator);
     for (name, role) in [("operators", Some("operator")), ("writers", None)] {
         groups
             .create_group(group(name, role))
@@ -39,14 +51,6 @@ pub(super) async fn set_up(server: &TestServer) -> (String, String) {
         .change_members(join("operators", "ana"))
         .await
         .expect("joined");
-    let issuer = ChangeSsoRequest {
-        issuer: "https://id.example.org".to_owned(),
-        ..ChangeSsoRequest::default()
-    };
-    SsoClient::new(operator)
-        .change_sso(issuer)
-        .await
-        .expect("set up");
     let cookie = log_in(server, "sesame").await.expect("logged in");
     let page = server.get_with("/console", &[&cookie]).await;
     let seal = hidden(&page, "seal").to_owned();
@@ -255,4 +259,101 @@ async fn the_pages_of_an_app_use_built_in_attributes_whose_names_the_site_has_ta
         page.contains("Gitea") && page.contains("git.example.org/callback"),
         "{page}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_preset_makes_an_app_and_shows_its_lines() {
+    let (server, cookie, seal) = start().await;
+    let list = server.get_with("/console/apps/new", &[&cookie]).await;
+    for preset in quorid_presets::PRESETS {
+        let name = preset.name;
+        assert!(list.contains(&format!("?preset={name}\"")), "{name}");
+        let form = format!(
+            "seal={seal}&password=sesame&preset={name}&a-login_name=my-{name}&a-app_address=https://{name}.example.org/"
+        );
+        let mut page = server
+            .post("/console/apps/new", &[OWN, &cookie], &form)
+            .await;
+        if preset.is_public {
+            page = server
+                .get_with(header(&page, "location").expect("created"), &[&cookie])
+                .await;
+        }
+        let lines = copied(&page, &format!("Lines for {}", preset.program()));
+        assert!(lines.contains(&format!("my-{name}")), "{lines}");
+        assert_eq!(page.matches("To paste into").count(), 1, "{name}");
+        if preset.settings.contains("{client_secret}") {
+            assert!(lines.contains(copied(&page, "Client secret")), "{lines}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
+    let (server, cookie, seal) = start().await;
+    for (name, address, expected) in [
+        ("git", "https://git.example.org/$(id)", "Give only a host"),
+        ("git", "", "Give only a host"),
+        ("g$t", "https://git.example.org", "Use only the letters"),
+    ] {
+        let form = format!(
+            "seal={seal}&password=sesame&preset=gitea&a-login_name={name}&a-app_address={address}"
+        );
+        let page = server
+            .post("/console/apps/new", &[OWN, &cookie], &form)
+            .await;
+        assert_eq!(status(&page), "422", "{page}");
+        assert!(
+            page.contains(expected) && page.contains("New app: Gitea"),
+            "{page}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_sign_on_is_set_up_in_the_console_at_the_suggested_address() {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
+        settings.console_address = Some("id.example.org:443".to_owned());
+    })
+    .await;
+    let (cookie, seal) = log_in_operator(&server).await;
+    let page = server.get_with("/console/apps/new", &[&cookie]).await;
+    assert!(
+        page.contains("Set up single sign-on") && !page.contains("quorid sso"),
+        "{page}"
+    );
+    let page = server.get_with("/console/appearance", &[&cookie]).await;
+    assert!(page.contains("value=\"https://id.example.org\""), "{page}");
+    let fields = [("seal", &*seal), ("issuer", "https://id.example.org:443")];
+    let saved = upload(&server, "/console/appearance", &cookie, &fields, "").await;
+    assert_eq!(status(&saved), "303", "{saved}");
+    let discovery = server.get("/.well-known/openid-configuration").await;
+    assert!(
+        discovery.contains("\"issuer\":\"https://id.example.org\""),
+        "{discovery}"
+    );
+}
+
+/// Sends a form with a file, unless that is empty.
+async fn upload(
+    server: &TestServer,
+    path: &str,
+    cookie: &str,
+    fields: &[(&str, &str)],
+    file: &str,
+) -> String {
+    let part = |name: &str, value: &str| {
+        format!("--x\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n")
+    };
+    let mut body: String = fields
+        .iter()
+        .map(|(name, value)| part(&format!("\"{name}\""), value))
+        .collect();
+    if !file.is_empty() {
+        body += &part("\"file\"; filename=\"image\"", file);
+    }
+    let kind = "content-type: multipart/form-data; boundary=x";
+    server
+        .post(path, &[OWN, cookie, kind], &(body + "--x--\r\n"))
+        .await
 }

@@ -2,14 +2,17 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_ADDRESS, API_SCOPE, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API, CLIENT_KEY,
-    DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind, ObjectSelector,
-    PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, grant_value,
+    API_ADDRESS, API_SCOPE, APP_ADDRESS, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API,
+    CLIENT_KEY, DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind,
+    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, grant_value,
 };
 use quorid_oidc::JwtSigningAlgorithm;
+use quorid_presets::SsoAppPreset;
 use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability};
 
-use super::{Kind, change_group, details, how_to_set_up, page, path, reference, with_secret};
+use super::{
+    Kind, change_group, details, how_to_set_up, page, path, presets, reference, with_secret,
+};
 use crate::{
     console::{
         Reply,
@@ -60,6 +63,9 @@ const APP: Form = Form {
         "Names of groups, one on each line. Without a group, everybody may open it.",
     ],
 };
+
+/// Attributes in the form for a preset, which supplies the others.
+const PRESET_ATTRIBUTES: &[&str] = &["app_address", "app_name", "login_name"];
 
 const API: Form = Form {
     title: "New API",
@@ -143,15 +149,24 @@ async fn form_page(
     wrong: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let (reading, form) = (visit.reading().await?, Form::of(kind));
+    let preset = preset_for(visit, kind);
     let given = |attribute: &&str| {
         let row = reading.schema().by_usual_name(attribute)?;
         let mut input = fields::field(row);
-        input.value = visit.form.get(&input.name).to_owned();
+        let suggested = match (preset, *attribute) {
+            (Some(preset), "app_name") => preset.title,
+            (Some(preset), "login_name") if !preset.title.is_empty() => preset.name,
+            _ => "",
+        };
+        input.value = visit.form.find(&input.name).unwrap_or(suggested).to_owned();
+        input.is_required |=
+            row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url);
         input.error = wrong.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
         Some(details::worded(attribute, input))
     };
-    let mut all: Vec<_> = form.attributes.iter().filter_map(given).collect();
+    let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
+    let mut all: Vec<_> = attributes.iter().filter_map(given).collect();
     let [name, label, help] = form.groups;
     all.push(HtmlFormField {
         help: Some(help.to_owned()),
@@ -160,16 +175,32 @@ async fn form_page(
         ..HtmlFormField::new(name, label, visit.form.get(name))
     });
     all.push(tokens::own_password());
-    let section = PageSection::default().form(PageForm {
+    let inputs = PageForm {
         to: form.url.into(),
+        hidden: Vec::from_iter(preset.map(|it| ("preset", it.name.to_owned()))),
         fields: all,
         submit: form.submit,
         ..PageForm::default()
-    });
-    Ok(Page::new(form.title)
-        .lead(form.lead)
-        .link("All apps", Url::AllApps)
-        .section(section))
+    };
+    let page = match preset {
+        Some(preset) => {
+            Page::new(format!("New app: {}", preset.program())).link("Another program", Url::NewApp)
+        }
+        None => Page::new(form.title).lead(form.lead),
+    };
+    let page = page.link("All apps", Url::AllApps);
+    Ok(
+        if kind == Kind::App && preset.is_none() && !visit.is_form() {
+            let other = PageSection::new("Any other program").form(inputs);
+            page.section(presets::list()).section(other)
+        } else {
+            page.section(PageSection::default().form(inputs))
+        },
+    )
+}
+
+fn preset_for(visit: &Visit, kind: Kind) -> Option<&'static SsoAppPreset> {
+    presets::chosen(visit).filter(|_| kind == Kind::App)
 }
 
 /// Creates an app, an API or a machine, and shows its settings and, only this once, its client secret.
@@ -253,6 +284,9 @@ fn draft(visit: &Visit, reading: &Reader, kind: Kind) -> Result<Draft, Refusal> 
     let form = Form::of(kind);
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
     let mut edits = edits.map_err(Refusal::Fields)?;
+    if let Some(preset) = preset_for(visit, kind) {
+        presets::complete(preset, reading, &mut edits).map_err(Refusal::Fields)?;
+    }
     let (required, if_missing) = form.required;
     if edits.iter().all(|edit| edit.attribute != required) {
         let wrong = FormFieldErrors::from([(required, if_missing.to_owned())]);
