@@ -42,9 +42,10 @@ Examples:
   quorid factor require --group staff --dry-run      lists the affected persons
   quorid factor require --group staff                asks first, if somebody is affected
   quorid factor require --roles --yes
+  quorid factor require --everybody
   quorid factor require --app vault --fresh-login
 
-Persons without a second factor must add one at their next login in a browser. With --group and --roles, LDAP, SCIM and
+Persons without a second factor must add one at their next login in a browser. Except with --app, LDAP, SCIM and
 the API refuse the passwords of the affected persons, who need tokens there. Needs an operator, and single sign-on.";
 
 const WAIVE_EXAMPLES: &str = "\

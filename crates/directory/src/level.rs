@@ -118,6 +118,8 @@ impl FeatureLevel {
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
     /// Feature level from which there are APIs, claims for each app, and client assertions.
     pub const APIS: Self = Self(13);
+    /// A setting requires a second factor of every person.
+    pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 

@@ -80,6 +80,9 @@ settings! {
     /// 1 if the command line needs `--yes` for a command that cannot be undone when there is no terminal, otherwise 0.
     Confirmations: "confirmations", "1: commands that cannot be undone need --yes in scripts",
         unit: Count, default: 0, range: 0..=1, level: PRIVACY;
+    /// 1 if every person needs a second factor, otherwise 0.
+    EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: all persons need a second factor",
+        unit: Count, default: 0, range: 0..=1, level: FACTOR_FOR_EVERYBODY;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].

@@ -62,6 +62,7 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::RolesNeedFreshLogin.stored_name(),
             DirectorySetting::VisibleAttributes.stored_name(),
             DirectorySetting::Confirmations.stored_name(),
+            DirectorySetting::EverybodyNeedsSecondFactor.stored_name(),
             TIMED_REQUESTS_FLOOR,
             LOGIN_EPOCH,
         ],

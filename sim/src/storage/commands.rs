@@ -288,6 +288,7 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::FreshLogin
             | DirectorySetting::VisibleAttributes
             | DirectorySetting::Confirmations
+            | DirectorySetting::EverybodyNeedsSecondFactor
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

@@ -8,7 +8,9 @@ use quorid_api::{
     Account, AccountKinds, AccountName, AttributeEdit, Client, Error, Group, GroupName,
     MemberChanges, MemberName, Read, Reason, SettingChange, proto::attribute_edit::Action,
 };
-use quorid_directory::{AttributeSyntax, LoginRequirement, OPENS_APP, ROLE, SECOND_FACTORS};
+use quorid_directory::{
+    AttributeSyntax, DirectorySetting, LoginRequirement, OPENS_APP, ROLE, SECOND_FACTORS,
+};
 use serde::Serialize;
 
 use crate::{
@@ -34,6 +36,8 @@ pub(crate) enum LoginRequirementScope {
     App(AccountName),
     /// The persons who have a role.
     Roles,
+    /// All persons.
+    Everybody,
 }
 
 /// Person whose logins a requirement changes.
@@ -67,6 +71,7 @@ impl Impact {
                 persons_among(client, names, members).await?
             }
             LoginRequirementScope::App(app) => persons_of_app(client, names, app).await?,
+            LoginRequirementScope::Everybody => all_persons(client, names).await?,
             LoginRequirementScope::Roles => {
                 let has_role = |group: &Group| !names.values(&group.attributes, ROLE).is_empty();
                 persons_among(client, names, groups_where(client, has_role).await?).await?
@@ -199,12 +204,18 @@ impl LoginRequirementWarnings {
 
     /// Prepares the warnings for changes of the directory's settings. There are none unless a change sets a requirement.
     pub(crate) async fn of_settings(context: &Context, changes: &[SettingChange]) -> Self {
-        let is_set = |requirement: LoginRequirement| {
-            let name = requirement.setting_for_roles().as_str();
-            let last = changes.iter().rfind(|change| change.name == name);
+        let is_set = |setting: DirectorySetting| {
+            let last = changes.iter().rfind(|it| it.name == setting.as_str());
             last.is_some_and(|change| change.value == Some(1))
         };
-        Self::read(&context.client, is_set, &LoginRequirementScope::Roles).await
+        let for_everybody = |it: LoginRequirement| it.setting_for_everybody().is_some_and(is_set);
+        let for_roles = |it: LoginRequirement| !for_everybody(it) && is_set(it.setting_for_roles());
+        let client = &context.client;
+        let mut warnings =
+            Self::read(client, for_everybody, &LoginRequirementScope::Everybody).await;
+        let of_roles = Self::read(client, for_roles, &LoginRequirementScope::Roles).await;
+        warnings.0.extend(of_roles.0);
+        warnings
     }
 
     async fn read(
@@ -298,6 +309,10 @@ async fn persons_of_app(
     if !groups.is_empty() {
         return persons_among(client, names, groups).await;
     }
+    all_persons(client, names).await
+}
+
+async fn all_persons(client: &Client, names: &Names) -> Result<Vec<AffectedPerson>, Error> {
     let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
     all.map_ok(|it| AffectedPerson::new(it, names))
         .try_collect()

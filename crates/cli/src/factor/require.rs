@@ -6,7 +6,7 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
 };
-use quorid_directory::{LoginRequirement, REDIRECT_URI};
+use quorid_directory::{DirectorySetting, LoginRequirement, REDIRECT_URI};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
@@ -23,7 +23,7 @@ use crate::{
 
 /// Options that select a requirement for logins, and the group, the app or the roles that it is for.
 #[derive(Args, Debug)]
-#[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles"])))]
+#[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles", "everybody"])))]
 pub(crate) struct RequirementOptions {
     /// The requirement is for the members of this group, also those of nested groups
     #[arg(long, value_name = "GROUP_NAME")]
@@ -34,6 +34,9 @@ pub(crate) struct RequirementOptions {
     /// The requirement is for all persons with a role
     #[arg(long)]
     roles: bool,
+    /// The requirement is for all persons, also future ones
+    #[arg(long, conflicts_with = "fresh_login")]
+    everybody: bool,
     /// The requirement is a fresh login before an app opens, instead of a second factor
     #[arg(long)]
     fresh_login: bool,
@@ -122,8 +125,10 @@ enum LoginRequirementHolder {
     Group(String),
     /// The app with this login name stores the requirement in an attribute.
     App(String),
-    /// A setting of the directory stores the requirement for all persons with a role.
-    Roles,
+    /// This setting of the directory stores the requirement for all persons with a role.
+    Roles(DirectorySetting),
+    /// This setting of the directory stores the requirement for all persons.
+    Everybody(DirectorySetting),
 }
 
 /// A requirement for logins as the directory stores it before the command's change.
@@ -156,10 +161,18 @@ impl StoredLoginRequirement {
             let is_set = names.values(&app.attributes, requirement.attribute()) == ["true"];
             (LoginRequirementHolder::App(app.login_name), is_set)
         } else {
-            let name = requirement.setting_for_roles().as_str();
-            let settings = client.settings().await?;
+            let (setting, holder) = match requirement.setting_for_everybody() {
+                Some(setting) if options.everybody => {
+                    (setting, LoginRequirementHolder::Everybody(setting))
+                }
+                Some(_) | None => {
+                    let setting = requirement.setting_for_roles();
+                    (setting, LoginRequirementHolder::Roles(setting))
+                }
+            };
+            let (name, settings) = (setting.as_str(), client.settings().await?);
             let is_set = settings.iter().any(|it| it.name == name && it.value != 0);
-            (LoginRequirementHolder::Roles, is_set)
+            (holder, is_set)
         };
         Ok(Self {
             requirement,
@@ -178,7 +191,8 @@ impl StoredLoginRequirement {
             LoginRequirementHolder::App(name) => {
                 LoginRequirementScope::App(AccountName::Login(name.clone()))
             }
-            LoginRequirementHolder::Roles => LoginRequirementScope::Roles,
+            LoginRequirementHolder::Roles(_) => LoginRequirementScope::Roles,
+            LoginRequirementHolder::Everybody(_) => LoginRequirementScope::Everybody,
         }
     }
 
@@ -204,11 +218,13 @@ impl StoredLoginRequirement {
                 let change = UpdateAccount { edits, ..unchanged };
                 client.update_account(change).await.map(drop)
             }
-            // Servers cannot validate a change of settings.
-            LoginRequirementHolder::Roles if client.is_dry_run() => Ok(()),
-            LoginRequirementHolder::Roles => {
+            LoginRequirementHolder::Roles(setting) | LoginRequirementHolder::Everybody(setting) => {
+                // Servers cannot validate a change of settings.
+                if client.is_dry_run() {
+                    return Ok(());
+                }
                 let change = SettingChange {
-                    name: self.requirement.setting_for_roles().as_str().to_owned(),
+                    name: setting.as_str().to_owned(),
                     value: is_required.then_some(1),
                 };
                 client.change_settings(vec![change], None).await.map(drop)
@@ -225,7 +241,8 @@ impl StoredLoginRequirement {
         match &self.holder {
             LoginRequirementHolder::Group(name) => format!("{what} for the group {name}"),
             LoginRequirementHolder::App(name) => format!("{what} for the app {name}"),
-            LoginRequirementHolder::Roles => format!("{what} for all persons with a role"),
+            LoginRequirementHolder::Roles(_) => format!("{what} for all persons with a role"),
+            LoginRequirementHolder::Everybody(_) => format!("{what} for all persons"),
         }
     }
 
@@ -234,7 +251,8 @@ impl StoredLoginRequirement {
         let (kind, name) = match &self.holder {
             LoginRequirementHolder::Group(name) => ("group", name.as_str()),
             LoginRequirementHolder::App(name) => ("app", name.as_str()),
-            LoginRequirementHolder::Roles => ("roles", ""),
+            LoginRequirementHolder::Roles(_) => ("roles", ""),
+            LoginRequirementHolder::Everybody(_) => ("everybody", ""),
         };
         json!({
             "requirement": match self.requirement {

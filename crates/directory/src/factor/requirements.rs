@@ -26,7 +26,7 @@ impl LoginRequirement {
         object.text(self.attribute()) == "true"
     }
 
-    /// Whether a group or a role of the account sets the requirement. Services have no second factors, so no requirement
+    /// Whether the directory, a group or a role sets the requirement. Services have no second factors, so no requirement
     /// applies to them.
     pub fn applies_to<O: ObjectView>(
         self,
@@ -35,7 +35,12 @@ impl LoginRequirement {
     ) -> Result<bool, O::Error> {
         let set = AttributeValue::Text("true".to_owned());
         let groups = objects.indexed(&SearchKey::of(self.attribute(), &set))?;
-        let is_required = !groups.is_empty() && is_member_of_any(objects, account, groups)?
+        let is_for_everybody = match self.setting_for_everybody() {
+            Some(setting) => objects.setting(setting)? != 0,
+            None => false,
+        };
+        let is_required = is_for_everybody
+            || !groups.is_empty() && is_member_of_any(objects, account, groups)?
             || objects.setting(self.setting_for_roles())? != 0
                 && !roles_of(objects, account)?.is_empty();
         let is_person = |object: DirectoryObject| object.kind == ObjectKind::Person;
@@ -57,6 +62,14 @@ impl LoginRequirement {
         match self {
             Self::SecondFactor => NEEDS_SECOND_FACTOR,
             Self::FreshLogin => NEEDS_FRESH_LOGIN,
+        }
+    }
+
+    /// The setting that applies the requirement to every person, if there is one.
+    pub const fn setting_for_everybody(self) -> Option<DirectorySetting> {
+        match self {
+            Self::SecondFactor => Some(DirectorySetting::EverybodyNeedsSecondFactor),
+            Self::FreshLogin => None,
         }
     }
 

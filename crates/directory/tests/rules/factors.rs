@@ -462,8 +462,13 @@ fn groups_and_roles_require_a_second_factor_of_persons_only() {
     let needs = |it: &FactorTestDirectory| [ANA, APP].map(|id| it.needs_second_factor(id));
     assert_eq!(needs(&directory), [false, false]);
 
-    for value in [1, 0] {
-        let setting = SettingChange::new(DirectorySetting::RolesNeedSecondFactor, Some(value));
+    for (setting, value) in [
+        (DirectorySetting::RolesNeedSecondFactor, 1),
+        (DirectorySetting::RolesNeedSecondFactor, 0),
+        (DirectorySetting::EverybodyNeedsSecondFactor, 1),
+        (DirectorySetting::EverybodyNeedsSecondFactor, 0),
+    ] {
+        let setting = SettingChange::new(setting, Some(value));
         directory.operate(Operation::Configure(vec![setting.expect("valid")]));
         assert_eq!(needs(&directory), [value == 1, false]);
     }

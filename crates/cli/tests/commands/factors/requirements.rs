@@ -55,6 +55,7 @@ async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
         ("--group staff", "ana ben"),
         ("--group staff --fresh-login", "ana ben"),
         ("--roles", "ben"),
+        ("--everybody", "ana ben eve"),
         ("--app wiki", "ben eve"),
         ("--app wiki --fresh-login", "ana ben eve"),
     ] {
@@ -148,6 +149,10 @@ async fn general_commands_print_the_same_warnings() {
             "--roles",
         ),
         (
+            "cluster settings --set everybody_needs_second_factor=1",
+            "--everybody",
+        ),
+        (
             "cluster settings --set roles_need_fresh_login=1",
             "--roles --fresh-login",
         ),
@@ -198,4 +203,15 @@ async fn a_requirement_lists_the_older_tokens_of_the_affected_persons() {
     );
     assert!(directory.succeed(&words(command)).contains("of-ben"));
     assert!(warnings(&directory, command).contains("quorid token revoke"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_requirement_for_everybody_also_holds_for_later_persons_until_it_is_waived() {
+    let directory = with_staff().await;
+    let is_required = |name| json_of(&directory, &["factor", "list", name])["required"] == true;
+    directory.succeed(&words("factor require --everybody --yes"));
+    directory.succeed(&words("create zoe Zoe"));
+    assert_eq!(["eve", "zoe"].map(is_required), [true, true]);
+    directory.succeed(&words("factor waive --everybody"));
+    assert_eq!(["eve", "zoe"].map(is_required), [false, false]);
 }
