@@ -7,6 +7,7 @@ mod add;
 mod apply;
 pub(crate) mod document;
 mod grants;
+mod icon;
 mod keys;
 mod machine;
 mod plan;
@@ -31,6 +32,7 @@ use super::{
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
+use icon::IconArgs;
 use preview::PreviewArgs;
 use record::{AppGroups, SsoAppCliOutput, find};
 use secret::SecretArgs;
@@ -90,6 +92,11 @@ Examples:
   quorid app preview reports                 the token that this machine gets
   quorid app preview wiki ana --output json | jq -e .allowed";
 
+const ICON_EXAMPLES: &str = "\
+Examples:
+  quorid app icon gitea gitea.svg
+  quorid app icon gitea --remove";
+
 const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid app remove gitea                    nobody can log in to it any more
@@ -119,6 +126,9 @@ pub(crate) enum SsoAppSubcommand {
     /// Shows the claims that a person would get from an app, or why they may not open it
     #[command(after_help = PREVIEW_EXAMPLES)]
     Preview(ClientArgs<PreviewArgs>),
+    /// Sets or removes the icon that people see for an app
+    #[command(after_help = ICON_EXAMPLES)]
+    Icon(ClientArgs<IconArgs>),
     /// Deletes an app with its service account
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove(ClientArgs<RemoveAppArgs>),
@@ -144,6 +154,7 @@ impl SsoAppSubcommand {
             Self::List(c) => client(outer, c, list),
             Self::Show(c) => client(outer, c, show::run),
             Self::Preview(c) => client(outer, c, preview::run),
+            Self::Icon(c) => client(outer, c, icon::run),
             Self::Remove(c) => client(outer, c, remove),
             Self::Secret(c) => client(outer, c, secret::run),
         }

@@ -120,6 +120,8 @@ impl FeatureLevel {
     pub const APIS: Self = Self(13);
     /// A setting requires a second factor of every person.
     pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
+    /// Apps have icons.
+    pub(crate) const APP_ICONS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -258,6 +260,8 @@ impl Operation {
                 let levels = algorithms.map(FeatureLevel::of_signing_algorithm);
                 let keeps_secrets = !sso.earlier_secrets.is_empty();
                 let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
+                let has_icons = !sso.appearance.app_icons.is_empty();
+                let levels = levels.chain(has_icons.then_some(FeatureLevel::APP_ICONS));
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
             Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,

@@ -3,7 +3,7 @@
 //! An app is a service account with a redirect URI. The directory stores private keys only encrypted, and never decrypts
 //! them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::is_api;
 use crate::claim::Subject;
@@ -68,6 +68,22 @@ pub struct LoginPageAppearance {
     pub color: String,
     /// Image file of the logo: PNG, JPEG, WebP or SVG. Empty if there is none.
     pub logo: Vec<u8>,
+    /// Image files for the tiles of apps. They are no attributes, so that lists, exports and the history stay small.
+    pub app_icons: BTreeMap<ObjectId, Vec<u8>>,
+}
+
+impl LoginPageAppearance {
+    /// Maximum size of one app's icon in bytes.
+    pub const ICON_BYTES_MAX: usize = 32 * 1024;
+    /// Maximum size of all icons in bytes. Each change of the configuration writes them to the log.
+    pub const ALL_ICONS_BYTES_MAX: usize = 1024 * 1024;
+
+    /// Whether the icons are within both limits.
+    pub fn icons_fit(&self) -> bool {
+        let sizes = self.app_icons.values().map(Vec::len);
+        sizes.clone().all(|bytes| bytes <= Self::ICON_BYTES_MAX)
+            && sizes.sum::<usize>() <= Self::ALL_ICONS_BYTES_MAX
+    }
 }
 
 /// Notice that tells an app that a person's single sign-on session has ended. Servers store the
@@ -181,11 +197,17 @@ impl SsoConfiguration {
             key.public.len() <= Self::KEY_BYTES_MAX && key.private.len() <= Self::KEY_BYTES_MAX
         };
         let issuer_fits = (1..=Self::ISSUER_BYTES_MAX).contains(&self.issuer.len());
-        let LoginPageAppearance { name, color, logo } = &self.appearance;
+        let LoginPageAppearance {
+            name,
+            color,
+            logo,
+            app_icons: _,
+        } = &self.appearance;
         let appearance_fits = name.len().max(color.len()) <= Self::APPEARANCE_BYTES_MAX
             && logo.len() <= Self::LOGO_BYTES_MAX;
         issuer_fits
             && appearance_fits
+            && self.appearance.icons_fit()
             && self.keys.len() <= Self::KEYS_MAX
             && self.keys.iter().all(fits)
             && self.earlier_secrets.len() <= Self::EARLIER_SECRETS_MAX

@@ -212,14 +212,17 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
 impl From<SsoUpdateError> for CallError {
     fn from(error: SsoUpdateError) -> Self {
         let message = error.to_string();
-        let (code, reason) = match error {
+        let (code, reason, setting) = match error {
             SsoUpdateError::NoIssuer | SsoUpdateError::IssuerIsSet { .. } => {
-                (Code::FailedPrecondition, Reason::InvalidSetting)
+                (Code::FailedPrecondition, Reason::InvalidSetting, "issuer")
             }
-            SsoUpdateError::ChangedMeanwhile => (Code::Aborted, Reason::ChangeInProgress),
+            SsoUpdateError::NoApp | SsoUpdateError::IconsTooLarge => {
+                (Code::FailedPrecondition, Reason::InvalidSetting, "app_icon")
+            }
+            SsoUpdateError::ChangedMeanwhile => (Code::Aborted, Reason::ChangeInProgress, "issuer"),
             SsoUpdateError::Failed(error) => return error.into(),
         };
-        Self(info(code, reason).with("setting", "issuer").status(message))
+        Self(info(code, reason).with("setting", setting).status(message))
     }
 }
 

@@ -92,7 +92,7 @@ pub use self::{
     },
     sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
     sso::{
-        ActiveGrant, AuthenticatedClient, ForwardAuth, GrantError, GrantRefusal,
+        ActiveGrant, AppIconChange, AuthenticatedClient, ForwardAuth, GrantError, GrantRefusal,
         InvalidLoginPageAppearance, Issuer, LoginApi, LoginPageAppearanceChange,
         PendingDeviceLogin, Preview, PreviewRequest, Redeemed, SignedLogoutNotice, Sso, SsoApp,
         SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,

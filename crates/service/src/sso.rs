@@ -29,7 +29,7 @@ use quorid_directory::TokenId;
 
 pub use self::{
     apis::LoginApi,
-    appearance::{InvalidLoginPageAppearance, LoginPageAppearanceChange},
+    appearance::{AppIconChange, InvalidLoginPageAppearance, LoginPageAppearanceChange},
     apps::{SsoApp, SsoAppListItem},
     clients::AuthenticatedClient,
     configure::{SsoConfigurationOverview, SsoUpdate, SsoUpdateError},

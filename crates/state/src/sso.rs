@@ -53,7 +53,7 @@ struct Version {
     version: u64,
 }
 
-/// Version of the configuration. Each request of single sign-on reads it, so keys and logo are not decoded.
+/// Version of the configuration. Each request of single sign-on reads it, so keys and images are not decoded.
 pub(super) fn version(rows: &impl StateTableReader) -> Result<Option<Revision>, Fault> {
     rows.get(&TABLE, KEY, |value| {
         Ok(Revision(Version::decode(value).or_fault(READING)?.version))
@@ -114,6 +114,10 @@ fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {
 
 impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
     fn store(&self) -> proto::SsoConfiguration {
+        let icon = |(app, image): (&ObjectId, &Vec<u8>)| proto::AppIcon {
+            app: app.as_bytes().to_vec(),
+            image: image.clone(),
+        };
         proto::SsoConfiguration {
             issuer: self.issuer.store(),
             secret: self.secret.to_vec(),
@@ -123,10 +127,13 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
             name: self.appearance.name.store(),
             color: self.appearance.color.store(),
             logo: self.appearance.logo.store(),
+            app_icons: self.appearance.app_icons.iter().map(icon).collect(),
         }
     }
 
     fn load(message: proto::SsoConfiguration) -> Result<Self, Fault> {
+        let icons = message.app_icons.into_iter();
+        let icons = icons.map(|icon| Ok((object_id(&icon.app)?, icon.image)));
         Ok(Self {
             issuer: message.issuer,
             secret: message.secret.as_slice().try_into().or_fault(READING)?,
@@ -137,6 +144,7 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
                 name: message.name,
                 color: message.color,
                 logo: message.logo,
+                app_icons: icons.collect::<Result<_, Fault>>()?,
             },
         })
     }

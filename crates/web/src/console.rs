@@ -259,6 +259,9 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     if route == Some(Route::Appearance) && file_forms::has_file(&parts) {
         return appearance::change(web, &parts, body).await;
     }
+    if route == Some(Route::AppIcon) && file_forms::has_file(&parts) {
+        return apps::icon::change(web, &parts, body).await;
+    }
     let form = match form(web, &parts, body).await {
         Ok(form) => form,
         Err((status, text)) => return plain(status, text),
@@ -442,6 +445,7 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::OwnApps => own_apps::show(visit).await,
         Route::EndAppAccess => own_apps::end_access(visit).await,
         Route::AllApps => apps::list(visit).await,
+        Route::AppIcon => apps::icon::show(visit).map(Reply::Page),
         Route::NewApp(kind) => apps::new::show(visit, kind).await,
         Route::CreateApp(kind) => apps::new::create(visit, kind).await,
         Route::Search => lists::search(visit, is_group).await,

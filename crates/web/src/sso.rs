@@ -74,6 +74,8 @@ enum SsoEndpoint {
     ForwardAuth,
     /// Logo of the organisation on the login page.
     Logo,
+    /// Icon of an app.
+    Icon,
     /// Style sheet with the colour of the organisation.
     Color,
 }
@@ -127,6 +129,7 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
         &[("GET", SsoEndpoint::LogIn), ("POST", SsoEndpoint::LogIn)],
     ),
     ("login/logo", &[("GET", SsoEndpoint::Logo)]),
+    ("login/icon", &[("GET", SsoEndpoint::Icon)]),
     ("login/color.css", &[("GET", SsoEndpoint::Color)]),
 ]);
 
@@ -144,7 +147,7 @@ impl SsoEndpoint {
             Self::LogOut => "sso/logout",
             Self::Device | Self::DevicePage => "sso/device",
             Self::ForwardAuth => "sso/forward_auth",
-            Self::LogIn | Self::Logo | Self::Color => "sso/login",
+            Self::LogIn | Self::Logo | Self::Icon | Self::Color => "sso/login",
         }
     }
 
@@ -168,6 +171,7 @@ impl SsoEndpoint {
             | Self::ForwardAuth
             | Self::LogIn
             | Self::Logo
+            | Self::Icon
             | Self::Color => false,
         }
     }
@@ -372,7 +376,12 @@ async fn respond(
             return cacheable_response(document);
         }
         SsoEndpoint::Keys => return cacheable_response(key_set(&request.sso.public_keys)),
-        SsoEndpoint::Logo => return pages::logo(&request.sso.appearance.logo),
+        SsoEndpoint::Logo => return pages::image(&request.sso.appearance.logo),
+        SsoEndpoint::Icon => {
+            let app = request.parameter("app").parse().ok();
+            let icon = app.and_then(|app| request.sso.appearance.app_icons.get(&app));
+            return pages::image(icon.map_or(&[], Vec::as_slice));
+        }
         SsoEndpoint::Color => return pages::color(&request.sso.appearance.color),
         SsoEndpoint::Token => return for_app(Box::pin(apps::token(&request)).await),
         SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),

@@ -54,6 +54,8 @@ pub(crate) enum Url<'a> {
     /// Login page for apps and devices.
     Login,
     Logo,
+    /// Image on the tile of the app that the query names.
+    Icon,
     Color,
     /// Continues an authorization request after the login.
     Resume,
@@ -75,6 +77,8 @@ pub(crate) enum Url<'a> {
     Members(ObjectId),
     Secrets(ObjectId),
     RedirectUris(ObjectId),
+    /// Form for the icon of an app.
+    SetIcon(ObjectId),
     /// Form for the groups that grant the scopes of an API or the roles of an app.
     Grants(ObjectId),
     /// Form that shows the claims that somebody would get.
@@ -150,6 +154,7 @@ impl Display for Url<'_> {
             Self::Invite => write!(f, "{CONSOLE}/invite"),
             Self::Login => write!(f, "/login"),
             Self::Logo => write!(f, "/login/logo"),
+            Self::Icon => write!(f, "/login/icon"),
             Self::Color => write!(f, "/login/color.css"),
             Self::Resume => write!(f, "/oauth2/resume"),
             Self::Consent => write!(f, "/oauth2/consent"),
@@ -166,6 +171,7 @@ impl Display for Url<'_> {
             Self::Members(id) => write!(f, "{CONSOLE}/groups/{id}/members"),
             Self::Secrets(id) => write!(f, "{CONSOLE}/apps/{id}/secrets"),
             Self::RedirectUris(id) => write!(f, "{CONSOLE}/apps/{id}/redirect-uris"),
+            Self::SetIcon(id) => write!(f, "{CONSOLE}/apps/{id}/icon"),
             Self::Grants(id) => write!(f, "{CONSOLE}/apps/{id}/grants"),
             Self::Preview(id) => write!(f, "{CONSOLE}/apps/{id}/preview"),
             Self::Server(name) => write!(f, "{CONSOLE}/servers/{name}"),
@@ -254,6 +260,7 @@ mod tests {
             Url::Invite,
             Url::Login,
             Url::Logo,
+            Url::Icon,
             Url::Color,
             Url::Resume,
             Url::Consent,
@@ -276,6 +283,7 @@ mod tests {
             Url::Members(id),
             Url::Secrets(id),
             Url::RedirectUris(id),
+            Url::SetIcon(id),
             Url::Grants(id),
             Url::Preview(id),
             Url::Server(name),

@@ -376,3 +376,36 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     );
     assert_eq!(directory.refuse(&show("gitea")).0, Some(2));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn icons_are_bounded_together_and_those_of_deleted_apps_make_room() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let full = directory.write_file("full.svg", &format!("{:32768}", "<svg/>"));
+    let large = directory.write_file("large.svg", &format!("{:32769}", "<svg/>"));
+    let apps = (0..=32).map(|n| {
+        format!("[[app]]\nname = 'app{n}'\nredirect_uris = ['https://example.org/{n}']\n")
+    });
+    let apps = directory.write_file("apps.toml", &apps.collect::<String>());
+    directory.succeed(&["app", "apply", &apps]);
+    for n in 1..=32 {
+        directory.succeed(&["app", "icon", &format!("app{n}"), &full]);
+    }
+    for (file, expected) in [
+        (&full, "1024 KiB together"),
+        (&large, "larger than 32 KiB"),
+        (&apps, "must be a PNG"),
+    ] {
+        let refused = directory.run(&["app", "icon", "app0", file]);
+        let error = String::from_utf8_lossy(&refused.stderr);
+        assert!(
+            !refused.status.success() && error.contains(expected),
+            "{error}"
+        );
+    }
+    directory.succeed(&["app", "remove", "app1"]);
+    directory.succeed(&["app", "icon", "app0", &full]);
+    let removed = directory.succeed(&["app", "icon", "app0", "--remove"]);
+    assert_eq!(removed, "removed the icon of app0\n");
+    assert!(!directory.succeed(&["changes"]).contains("svg"));
+}

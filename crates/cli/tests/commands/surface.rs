@@ -136,6 +136,7 @@ async fn the_json_of_commands_stays() {
         "app add gitea",
         "app list",
         "app show gitea",
+        "app icon gitea --remove",
         "app apply apps.toml --dry-run",
         "app apply apps.toml",
         "app remove kubelogin --dry-run",

@@ -135,9 +135,17 @@ impl Command {
             // The fingerprint omits the signing keys, because a server generates new ones for a
             // retry.
             Operation::ConfigureSso(sso) => {
-                let LoginPageAppearance { name, color, logo } = &sso.appearance;
+                let LoginPageAppearance {
+                    name,
+                    color,
+                    logo,
+                    app_icons,
+                } = &sso.appearance;
                 hash.tag(19).text(&sso.issuer).text(name).text(color);
-                hash.length(logo.len()).bytes(logo).number(sso.version.0)
+                hash.length(logo.len()).bytes(logo).number(sso.version.0);
+                hash.each(app_icons, |hash, (app, icon)| {
+                    hash.bytes(app.as_bytes()).length(icon.len()).bytes(icon)
+                })
             }
             Operation::ForgetLogoutNotices(notices) => {
                 hash.tag(20).each(notices, |hash, (session, app)| {

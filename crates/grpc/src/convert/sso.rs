@@ -5,7 +5,8 @@ use quorid_directory::SsoSigningKey;
 use quorid_frontend::ClusterWideSettings;
 use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
 use quorid_service::{
-    LoginPageAppearanceChange, Preview, PreviewRequest, SsoConfigurationOverview, SsoUpdate,
+    AppIconChange, LoginPageAppearanceChange, Preview, PreviewRequest, SsoConfigurationOverview,
+    SsoUpdate,
 };
 
 use super::{RequestError, account_name, timestamp};
@@ -19,8 +20,15 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
         },
         replaces_issuer: request.replace_issuer,
         appearance: LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?,
+        app_icon: request.app_icon.map(app_icon).transpose()?,
         renews_keys: request.renew_keys,
     })
+}
+
+fn app_icon(icon: proto::AppIcon) -> Result<AppIconChange, RequestError> {
+    let not_an_id = |_| RequestError::AccountName("app_id is not the id of an account".to_owned());
+    let app = icon.app_id.parse().map_err(not_an_id)?;
+    Ok(AppIconChange::parse(app, icon.image)?)
 }
 
 /// Converts the configuration of single sign-on to a gRPC message, without the private keys.
@@ -37,7 +45,9 @@ pub(crate) fn sso_configuration(
             ..Default::default()
         };
     };
+    let apps = configuration.appearance.app_icons.keys();
     proto::SsoConfiguration {
+        apps_with_icon: apps.map(ToString::to_string).collect(),
         issuer: configuration.issuer,
         keys: configuration.keys.iter().map(signing_key).collect(),
         name: configuration.appearance.name,

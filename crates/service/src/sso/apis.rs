@@ -157,7 +157,7 @@ impl Sso<'_> {
         Ok(scopes.map(|scopes| ScopedApi { scopes, ..wanted }))
     }
 
-    /// Returns the name of an API as people see it; `None` if it was deleted.
+    /// Returns the name of an API or an app as people see it; `None` if it was deleted.
     pub fn api_name(self, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let api = self.service.node.read()?.object(id)?;
         Ok(api.map(|it| to_sso_app(it).registration.name))

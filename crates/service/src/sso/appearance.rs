@@ -1,6 +1,6 @@
-//! Validation of changes to the login page's appearance: name, colour and logo.
+//! Validation of changes to the login page's appearance: name, colour and logo, and the icons of apps.
 
-use quorid_directory::{LoginPageAppearance, SsoConfiguration};
+use quorid_directory::{LoginPageAppearance, ObjectId, SsoConfiguration};
 
 /// Validated change of the login page's appearance. Settings that the change omits keep their
 /// values.
@@ -9,6 +9,27 @@ pub struct LoginPageAppearanceChange {
     name: Option<String>,
     color: Option<String>,
     logo: Option<Vec<u8>>,
+}
+
+/// Validated new icon of an app.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppIconChange {
+    pub(super) app: ObjectId,
+    /// Empty to remove the icon.
+    pub(super) image: Vec<u8>,
+}
+
+impl AppIconChange {
+    /// Validates an image file. An empty one removes the app's icon.
+    pub fn parse(app: ObjectId, image: Vec<u8>) -> Result<Self, InvalidLoginPageAppearance> {
+        match image.len() {
+            bytes if bytes > LoginPageAppearance::ICON_BYTES_MAX => {
+                Err(InvalidLoginPageAppearance::IconSize { bytes })
+            }
+            _ if !is_image_or_empty(&image) => Err(InvalidLoginPageAppearance::IconType),
+            _ => Ok(Self { app, image }),
+        }
+    }
 }
 
 /// Reason why a change of the login page's appearance is invalid.
@@ -35,6 +56,18 @@ pub enum InvalidLoginPageAppearance {
     /// The file of the logo is no image, or of an unknown type.
     #[error("the logo must be a PNG, JPEG, WebP or SVG file")]
     LogoType,
+    /// The file of an app's icon is too large.
+    #[error(
+        "the icon has {bytes} bytes, and at most {} are allowed; try an SVG file, or 128 by 128 pixels",
+        LoginPageAppearance::ICON_BYTES_MAX
+    )]
+    IconSize {
+        /// Size of the file in bytes.
+        bytes: usize,
+    },
+    /// The file of an app's icon is no image, or of an unknown type.
+    #[error("the icon must be a PNG, JPEG, WebP or SVG file")]
+    IconType,
 }
 
 impl InvalidLoginPageAppearance {
@@ -45,6 +78,7 @@ impl InvalidLoginPageAppearance {
             Self::Name => "name",
             Self::Color => "color",
             Self::LogoSize { .. } | Self::LogoType => "logo",
+            Self::IconSize { .. } | Self::IconType => "app_icon",
         }
     }
 }
@@ -93,7 +127,14 @@ fn check_logo(file: &[u8]) -> Result<(), InvalidLoginPageAppearance> {
     if file.len() > SsoConfiguration::LOGO_BYTES_MAX {
         return Err(InvalidLoginPageAppearance::LogoSize { bytes: file.len() });
     }
-    let is_image = match file {
+    match is_image_or_empty(file) {
+        true => Ok(()),
+        false => Err(InvalidLoginPageAppearance::LogoType),
+    }
+}
+
+fn is_image_or_empty(file: &[u8]) -> bool {
+    match file {
         [] | [0x89, b'P', b'N', b'G', ..] | [0xff, 0xd8, 0xff, ..] => true,
         [
             b'R',
@@ -111,10 +152,6 @@ fn check_logo(file: &[u8]) -> Result<(), InvalidLoginPageAppearance> {
             ..,
         ] => true,
         _ => std::str::from_utf8(file).is_ok_and(is_svg),
-    };
-    match is_image {
-        true => Ok(()),
-        false => Err(InvalidLoginPageAppearance::LogoType),
     }
 }
 
@@ -138,6 +175,7 @@ mod tests {
             name: "Example".to_owned(),
             color: "#1f5fa8".to_owned(),
             logo: b"<svg/>".to_vec(),
+            ..LoginPageAppearance::default()
         };
         let change = LoginPageAppearanceChange::parse(
             Some(" Example Ltd ".to_owned()),
@@ -149,6 +187,7 @@ mod tests {
             name: "Example Ltd".to_owned(),
             color: "#1f5fa8".to_owned(),
             logo: Vec::new(),
+            ..LoginPageAppearance::default()
         };
         assert_eq!(page, expected);
     }

@@ -7,7 +7,7 @@ use std::{
 
 use quorid_directory::{
     FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
-    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey, StateView as _,
+    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 
 use super::{
     super::{AtRevision, Caller, DirectoryService, ServiceError},
-    LoginPageAppearanceChange, Sso, SsoAvailability,
+    AppIconChange, LoginPageAppearanceChange, Sso, SsoAvailability,
     issuer::{EARLIER_SECRET, PRIVATE_KEY},
 };
 
@@ -39,6 +39,8 @@ pub struct SsoUpdate {
     pub replaces_issuer: bool,
     /// Change of the login page's appearance.
     pub appearance: LoginPageAppearanceChange,
+    /// New icon of an app.
+    pub app_icon: Option<AppIconChange>,
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
     /// was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
@@ -61,6 +63,15 @@ pub enum SsoUpdateError {
         /// Issuer URL that is configured now.
         issuer: String,
     },
+    /// The account that should get an icon is no app.
+    #[error("only an app can have an icon, and this account has no redirect URI")]
+    NoApp,
+    /// The icons of all apps would exceed their limit.
+    #[error(
+        "the icons of all apps may have {} KiB together; use a smaller file, or remove another icon",
+        LoginPageAppearance::ALL_ICONS_BYTES_MAX / 1024
+    )]
+    IconsTooLarge,
     /// Every attempt to store the configuration conflicted with a concurrent change.
     #[error("others changed the configuration at the same time; try again")]
     ChangedMeanwhile,
@@ -183,6 +194,9 @@ impl Sso<'_> {
             }
         };
         change.appearance.apply(&mut appearance);
+        if let Some(icon) = &change.app_icon {
+            self.set_icon(icon, &mut appearance)?;
+        }
         if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
             // Without the present secret, the seeds of authenticator apps are lost.
             self.service.node.obtain_secret(stored.secret).await?;
@@ -215,6 +229,31 @@ impl Sso<'_> {
             .await
             .map_err(ServiceError::from)?;
         Ok(new)
+    }
+
+    /// A deleted app keeps its icon for a restore, until another one needs the room.
+    fn set_icon(
+        self,
+        icon: &AppIconChange,
+        to: &mut LoginPageAppearance,
+    ) -> Result<(), SsoUpdateError> {
+        if icon.image.is_empty() {
+            to.app_icons.remove(&icon.app);
+            return Ok(());
+        }
+        let view = self.service.node.read()?;
+        if !view.object(&icon.app)?.is_some_and(|it| is_app(&it)) {
+            return Err(SsoUpdateError::NoApp);
+        }
+        to.app_icons.insert(icon.app, icon.image.clone());
+        for app in Vec::from_iter(to.app_icons.keys().copied()) {
+            if !to.icons_fit() && view.object(&app)?.is_none() {
+                to.app_icons.remove(&app);
+            }
+        }
+        to.icons_fit()
+            .then_some(())
+            .ok_or(SsoUpdateError::IconsTooLarge)
     }
 
     /// Returns the algorithms for which the feature level of the directory allows keys.

@@ -137,24 +137,39 @@ pub(super) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         Ok(read) => read,
         Err(refusal) => return refusal,
     };
+    let done = visit.form.find("issuer").map_or("saved", |_| "set-up");
+    save(
+        &FORM,
+        &visit,
+        request(&visit, logo),
+        Url::Appearance.done(done),
+    )
+    .await
+}
+
+/// Stores the update that a form asks for and leads to `next`, or shows the form again with the reason.
+pub(super) async fn save(
+    form: &FileForm,
+    visit: &Visit,
+    update: Result<SsoUpdate, String>,
+    next: String,
+) -> Response {
     let invalid = |why: String| {
         let text = format!("Nothing was changed: {why}.");
-        FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &text)
+        form.refuse(visit, StatusCode::UNPROCESSABLE_ENTITY, &text)
     };
-    let request = match request(&visit, logo) {
-        Ok(request) => request,
+    let update = match update {
+        Ok(update) => update,
         Err(why) => return invalid(why),
     };
-    let done = request.issuer.as_ref().map_or("saved", |_| "set-up");
-    match visit
-        .service()
-        .sso()
-        .configure(&visit.caller, request, &web.threads)
+    let sso = visit.service().sso();
+    match sso
+        .configure(&visit.caller, update, &visit.web.threads)
         .await
     {
-        Ok(_) => respond_to(&visit, Ok(Reply::To(Url::Appearance.done(done)))),
+        Ok(_) => respond_to(visit, Ok(Reply::To(next))),
         Err(SsoUpdateError::Failed(error)) => {
-            FORM.refuse(&visit, problem::status(&error), &problem::text(&error))
+            form.refuse(visit, problem::status(&error), &problem::text(&error))
         }
         Err(why) => invalid(why.to_string()),
     }

@@ -5,6 +5,7 @@
 
 mod details;
 pub(super) mod grants;
+pub(super) mod icon;
 pub(super) mod new;
 mod presets;
 pub(super) mod preview;
@@ -280,6 +281,9 @@ pub(super) async fn page(
     let mut page = Page::new(display_name(&app)).link("All apps", Url::AllApps);
     if !app.text(APP_ADDRESS).is_empty() {
         page = page.link("Open the app", app.text(APP_ADDRESS));
+    }
+    if is_app(&app) {
+        page = page.link("Icon", Url::SetIcon(app.id));
     }
     let account = objects::path(app.kind, app.id);
     page = page

@@ -11,13 +11,14 @@ use quorid_directory::Role;
 use quorid_service::ServiceError;
 
 use super::{
-    Reply, anonymous_response, authenticate, plain, respond_to,
+    Reply, anonymous_response, authenticate, plain, respond_to, routes,
     upload::{boundary, parts},
     visit::Visit,
 };
 use crate::{
     Web,
     html::{forms, page::Page, problem},
+    url::below_console,
 };
 
 /// Maximum size in bytes of a form without its file: the other form fields and the multipart delimiters.
@@ -67,7 +68,8 @@ impl FileForm {
                 "Nothing was changed: the form came from another site.",
             ));
         }
-        let mut visit = match authenticate(web, head, self.path, None).await {
+        let route = routes::find(true, below_console(head.uri.path()));
+        let mut visit = match authenticate(web, head, self.path, route).await {
             Ok((_, Some(visit))) => visit,
             Ok((_, None)) => return Err(anonymous_response(Reply::LoggedOut, &head.headers)),
             Err(error) => {

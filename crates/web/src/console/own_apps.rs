@@ -106,7 +106,7 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
     let tiles = apps.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
         to: app.address,
-        icon: None,
+        icon: super::apps::icon::url(visit, &app.id),
     });
     section.tiles = tiles.collect();
     section

@@ -29,6 +29,7 @@ pub(super) enum Route {
     OwnApps,
     EndAppAccess,
     AllApps,
+    AppIcon,
     NewApp(Kind),
     CreateApp(Kind),
     Search,
@@ -169,6 +170,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     (
         "apps/{id}/preview",
         &[("POST", Route::Object(ObjectRoute::PreviewClaims))],
+    ),
+    (
+        "apps/{id}/icon",
+        &[("GET", Route::AppIcon), ("POST", Route::AppIcon)],
     ),
     ("apps/{id}/delete", DELETE),
     ("accounts", &[("GET", Route::Search)]),

@@ -152,8 +152,8 @@ pub(super) fn failed(error: &ServiceError, web: &Arc<Web>, language: Language) -
     shown(page, web, OWN_FORMS)
 }
 
-/// Returns the HTTP response with the organisation's logo. Its content type follows from the file's first bytes.
-pub(super) fn logo(file: &[u8]) -> Response {
+/// Returns the HTTP response with a logo or an icon. Its content type follows from the file's first bytes.
+pub(super) fn image(file: &[u8]) -> Response {
     let kind = match file {
         [] => return StatusCode::NOT_FOUND.into_response(),
         [0x89, b'P', b'N', b'G', ..] => "image/png",

@@ -275,9 +275,7 @@ async fn every_preset_makes_an_app_and_shows_its_lines() {
             .post("/console/apps/new", &[OWN, &cookie], &form)
             .await;
         if preset.is_public {
-            page = server
-                .get_with(header(&page, "location").expect("created"), &[&cookie])
-                .await;
+            page = server.get_with(header(&page, "location"), &[&cookie]).await;
         }
         let lines = copied(&page, &format!("Lines for {}", preset.program()));
         assert!(lines.contains(&format!("my-{name}")), "{lines}");
@@ -356,4 +354,55 @@ async fn upload(
     server
         .post(path, &[OWN, cookie, kind], &(body + "--x--\r\n"))
         .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uploaded_icon_is_on_the_tile_and_cannot_run_scripts() {
+    const ICON: &str = "<svg xmlns='http://www.w3.org/2000/svg'><script>alert(1)</script></svg>";
+    let (server, cookie, seal) = start().await;
+    let form =
+        format!("seal={seal}&{GITEA}&a-app_address=https://git.example.org/&a-public_client=true");
+    let created = server
+        .post("/console/apps/new", &[OWN, &cookie], &form)
+        .await;
+    let app = header(&created, "location").split('?').next();
+    let path = format!("{}/icon", app.expect("created"));
+    let icon_url = async || {
+        let page = server.get_with("/console/apps", &[&cookie]).await;
+        let from = page.find("/login/icon?")?;
+        page[from..]
+            .split('"')
+            .next()
+            .map(|it| it.replace("&#38;", "&"))
+    };
+    let own = [("seal", &*seal)];
+    let large = format!("<svg>{}</svg>", " ".repeat(32 * 1024));
+    for (cookie, fields, file, code) in [
+        (&*cookie, &own, "<html><svg/></html>", "422"),
+        (&cookie, &own, &large, "422"),
+        (&cookie, &own, "", "422"),
+        (&cookie, &[("seal", "other")], ICON, "403"),
+        ("Cookie: none=1", &own, ICON, "303"),
+    ] {
+        assert_eq!(
+            status(&upload(&server, &path, cookie, fields, file).await),
+            code
+        );
+        assert_eq!(icon_url().await, None);
+    }
+
+    assert_eq!(
+        status(&upload(&server, &path, &cookie, &own, ICON).await),
+        "303"
+    );
+    let url = icon_url().await.expect("an icon");
+    let image = server.get(&url).await;
+    assert!(image.ends_with(ICON), "{image}");
+    assert_eq!(header(&image, "content-type"), "image/svg+xml");
+    assert_eq!(header(&image, "x-content-type-options"), "nosniff");
+    assert!(header(&image, "content-security-policy").ends_with("sandbox"));
+
+    upload(&server, &path, &cookie, &[own[0], ("remove", "yes")], "").await;
+    assert_eq!(icon_url().await, None);
+    assert_eq!(status(&server.get(&url).await), "404");
 }

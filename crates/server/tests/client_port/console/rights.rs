@@ -83,6 +83,7 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
         "oO",
     ),
     ("GET", "apps/{gitea}", "", "oO"),
+    ("GET", "apps/{gitea}/icon", "", "oO"),
     ("POST", "apps/{gitea}", "a-app_name=Gitea+{n}", "oO"),
     ("POST", "apps/{gitea}/groups", "add=team", "oO"),
     ("POST", "apps/{gitea}/secrets", "password=secret", "oO"),

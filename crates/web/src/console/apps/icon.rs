@@ -1,0 +1,101 @@
+//! The icon of an app: its URL, and the page on which operators change it.
+
+use std::sync::Arc;
+
+use axum::{body::Body, response::Response};
+use http::{StatusCode, request::Parts};
+use quorid_directory::{LoginPageAppearance, ObjectId, Role};
+use quorid_service::{AppIconChange, ServiceError, SsoAvailability, SsoUpdate};
+
+use super::path;
+use crate::{
+    Web,
+    console::{appearance, file_forms::FileForm, for_operators_only, not_found_page, visit::Visit},
+    html::page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+    url::Url,
+};
+
+const FORM: FileForm = FileForm {
+    path: "apps/icon",
+    role: Role::Operator,
+    bytes_max: LoginPageAppearance::ICON_BYTES_MAX,
+    too_large: "Nothing was changed: the icon is larger than 32 KiB. Choose an SVG file, or 128 by 128 pixels.",
+    page: show,
+};
+
+/// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old one.
+pub(in crate::console) fn url(visit: &Visit, app: &ObjectId) -> Option<String> {
+    let Ok(SsoAvailability::Ready(sso)) = visit.service().sso().availability() else {
+        return None;
+    };
+    let version = crc32fast::hash(sso.appearance.app_icons.get(app)?);
+    Some(Url::Icon.with_query(format_args!("app={app}&v={version}")))
+}
+
+fn app_id(visit: &Visit) -> Option<ObjectId> {
+    visit.route.as_ref()?.1.parse().ok()
+}
+
+pub(in crate::console) fn show(visit: &Visit) -> Result<Page, ServiceError> {
+    if !visit.has(Role::Operator) {
+        return Ok(for_operators_only(Page::new("Icon")));
+    }
+    let name = app_id(visit).map(|id| visit.service().sso().api_name(&id));
+    let Some((id, name)) = app_id(visit).zip(name.transpose()?.flatten()) else {
+        return Ok(not_found_page(visit));
+    };
+    let icon = url(visit, &id);
+    let mut fields = vec![HtmlFormField {
+        input: FormInputType::File,
+        help: Some("PNG, JPEG, WebP or SVG, up to 32 KiB. A square image fits best.".to_owned()),
+        ..HtmlFormField::new("icon", "New icon", "")
+    }];
+    fields.extend(icon.is_some().then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: false },
+        ..HtmlFormField::new("remove", "Remove the icon", "yes")
+    }));
+    let form = PageForm {
+        to: Url::SetIcon(id).into(),
+        fields,
+        submit: "Save",
+        ..PageForm::default()
+    };
+    let done = if visit.query.get("done") == "saved" {
+        "Saved."
+    } else {
+        ""
+    };
+    let page = Page::new(format!("Icon of {name}")).with_success(done);
+    let section = PageSection {
+        tiles: vec![AppLinkTile {
+            name,
+            to: path(&id).into(),
+            icon,
+        }],
+        ..PageSection::default().lead("People see this tile among their apps.")
+    };
+    Ok(page
+        .link("Back to the app", path(&id))
+        .section(section.form(form)))
+}
+
+pub(in crate::console) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, file) = match FORM.read(web, head, body).await {
+        Ok(read) => read,
+        Err(refusal) => return refusal,
+    };
+    let file = file
+        .map(|it| it.content.to_vec())
+        .filter(|it| !it.is_empty());
+    let image = file.or(visit.form.find("remove").map(|_| Vec::new()));
+    let Some((id, image)) = app_id(&visit).zip(image) else {
+        let text = "Nothing was changed: choose an image file.";
+        return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, text);
+    };
+    let update = AppIconChange::parse(id, image).map(|icon| SsoUpdate {
+        app_icon: Some(icon),
+        ..SsoUpdate::default()
+    });
+    let update = update.map_err(|why| why.to_string());
+    appearance::save(&FORM, &visit, update, Url::SetIcon(id).done("saved")).await
+}
