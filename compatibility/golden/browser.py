@@ -54,8 +54,9 @@ class Page:
         options = re.search(r'data-options="([^"]*)"', found[0])
         return {name: html.unescape(it) for name, it in fields}, options and json.loads(html.unescape(options[1]))
 
-    def shown(self, name: str) -> str:
-        return html.unescape(str(re.findall(rf'data-copy="{name}">([^<]*)', self.text)[0]))
+    def shown(self) -> str:
+        """The first value for copying. Its label depends on the account's language."""
+        return html.unescape(str(re.findall(r'data-copy="[^"]*">([^<]*)', self.text)[0]))
 
     def remote(self) -> Json:
         return {"status": self.status} | {
@@ -121,9 +122,9 @@ class Browser:
 
     def add_totp(self) -> Json:
         page = self.request("/console/factors/totp")
-        seed = page.shown("Key").replace(" ", "")
+        seed = page.shown().replace(" ", "")
         page = self.submit(page, "/console/factors/totp", code=totp(seed, self.cluster.now()))
-        return {"seed": seed, "recovery": page.shown("Recovery codes").split("\n")}
+        return {"seed": seed, "recovery": page.shown().split("\n")}
 
     def add_passkey(self, passkey: Passkey) -> None:
         path = "/console/factors/passkey"

@@ -260,7 +260,7 @@ async fn log_in(directory: &CliTestCluster) -> Browser {
     let code = directory.add_person_with_totp("ana").await.next_code();
     for command in [
         "modify ana --set given_name=Ana --set family_name=Lima --set mail=ana@example.org --set phone=112 \
-         --set locale=pt-PT --set zone=Europe/Lisbon",
+         --set locale=en-GB --set zone=Europe/Lisbon",
         "group create staff --member ana",
         "group create Évora,Faro --member ana",
     ] {
