@@ -60,6 +60,7 @@ pub mod fuzzing;
 mod group;
 mod invitation;
 mod leader;
+mod login;
 mod password_link;
 pub mod pem;
 mod reason;
@@ -94,11 +95,11 @@ pub use invitation::InvalidToken;
 pub use password_link::NewPasswordLink;
 pub use proto::{
     Account, AccountKinds, AddServerRequest, Attribute, AttributeChange, AttributeDefinition,
-    AttributeEdit, Change, ChangeSsoRequest, ClusterView, DeletedObject, Group,
-    ListAccountsResponse, ListFactorsResponse, ListGroupsResponse, ListMembersResponse, Member,
-    MoveServerRequest, RememberedDevice, ReplaceServerRequest, ReservedName, ResetFactorsResponse,
-    Revocation, SecondFactor, Server, ServerRole, ServerStatus, Setting, SettingChange,
-    SsoConfiguration, Token,
+    AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse, DeletedObject,
+    Group, ListAccountsResponse, ListFactorsResponse, ListGroupsResponse, ListLoginsResponse,
+    ListMembersResponse, LoginEntry, LoginHour, Member, MoveServerRequest, RememberedDevice,
+    ReplaceServerRequest, ReservedName, ResetFactorsResponse, Revocation, SecondFactor, Server,
+    ServerRole, ServerStatus, Setting, SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
 pub use rpc::SHORT_PAGE;

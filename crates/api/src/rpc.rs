@@ -16,7 +16,8 @@ use crate::{
         deleted_client::DeletedClient as Deleted, exchange_request::Request as Asked,
         exchange_response::Answer, factors_client::FactorsClient as Factors,
         groups_client::GroupsClient as Groups,
-        invitations_client::InvitationsClient as Invitations, mail_client::MailClient as Mail,
+        invitations_client::InvitationsClient as Invitations,
+        logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
         sso_client::SsoClient as Sso, tokens_client::TokensClient as Tokens,
         validate_request::Request as Change, validate_response::Result as Validated,
@@ -346,6 +347,8 @@ rpcs! {
     Tokens.revoke_tokens(RevokeTokensRequest) -> ();
     Factors.list_factors(ListFactorsRequest) -> proto::ListFactorsResponse;
     Factors.reset_factors(ResetFactorsRequest) -> proto::ResetFactorsResponse;
+    Logins.list_logins(ListLoginsRequest) -> proto::ListLoginsResponse;
+    Logins.count_logins(CountLoginsRequest) -> proto::CountLoginsResponse;
     Changes.list_changes(ListChangesRequest) -> proto::ListChangesResponse;
     Changes.get_change(GetChangeRequest) -> proto::Change;
     Changes.revert_change(RevertChangeRequest) -> proto::Change;

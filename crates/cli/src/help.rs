@@ -18,7 +18,7 @@ const PARTS: &[(&str, &str)] = &[
     ("Single sign-on", "sso app factor"),
     (
         "History and deleted objects",
-        "changes history revert restore purge free-name",
+        "changes history logins revert restore purge free-name",
     ),
     ("Import, export and backup", "import export migrate backup"),
     ("The cluster", "cluster operator mail cert bench"),

@@ -37,6 +37,7 @@ mod init;
 mod installation;
 mod invite;
 mod join;
+mod logins;
 mod lookup;
 mod mail;
 mod man_pages;
@@ -149,6 +150,9 @@ enum CliCommand {
     /// Shows the changes of one account or group
     #[command(after_help = changes::HISTORY_EXAMPLES)]
     History(ClientArgs<changes::ShowObjectHistoryArgs>),
+    /// Shows recent and failed logins, with their reasons
+    #[command(after_help = logins::EXAMPLES)]
+    Logins(ClientArgs<logins::LoginsArgs>),
     /// Undoes one change, unless a later change depends on it
     #[command(after_help = changes::REVERT_EXAMPLES)]
     Revert(ClientArgs<changes::RevertChangeArgs>),
@@ -302,6 +306,7 @@ pub fn main() -> ExitCode {
         CliCommand::Changes(c) => client(outer, c, changes::changes),
         CliCommand::Revert(c) => client(outer, c, changes::revert),
         CliCommand::History(c) => client(outer, c, changes::history),
+        CliCommand::Logins(c) => client(outer, c, logins::run),
         CliCommand::Restore(c) if c.args.server.are_given() => {
             let options = c.options.over(outer);
             local(&options, None, |out| {

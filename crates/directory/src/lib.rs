@@ -106,7 +106,9 @@ pub use model::{
 };
 pub use name::{GroupName, LoginName, RealName};
 pub use numbers::NUMBERS_FROM;
-pub use object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey};
+pub use object::{
+    AccountBar, DirectoryObject, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey,
+};
 pub use password::{ClearTextPassword, MalformedPasswordReason, WeakPasswordReason};
 #[doc(hidden)]
 pub use planted::{PlantedBug, is_planted};

@@ -78,6 +78,18 @@ impl ClientAddress {
         }
     }
 
+    /// The client's IP address; `None` if the text has none.
+    pub fn ip(&self) -> Option<IpAddr> {
+        let with_port = self.0.parse().map(|it: SocketAddr| it.ip());
+        with_port.or_else(|_| self.0.parse()).ok()
+    }
+
+    /// The address as people read it. The port tells them nothing, and is 0 behind most reverse proxies.
+    pub fn without_port(&self) -> String {
+        self.ip()
+            .map_or_else(|| self.0.clone(), |it| it.to_string())
+    }
+
     /// The address without its port and, for IPv6, without the 64 bits that a host chooses itself.
     pub(crate) fn host(&self) -> Option<IpAddr> {
         let address: SocketAddr = self.0.parse().ok()?;
@@ -88,7 +100,7 @@ impl ClientAddress {
     }
 
     /// Placeholder for an unknown client address.
-    pub(crate) fn unknown() -> Self {
+    pub fn unknown() -> Self {
         Self("-".to_owned())
     }
 

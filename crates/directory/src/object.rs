@@ -196,6 +196,17 @@ pub enum SchemaViolation {
     ClaimForStaff,
 }
 
+/// State of an account that prevents all its logins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccountBar {
+    /// The attribute `disabled` is set.
+    Disabled,
+    /// The time in `expires` has passed.
+    Expired,
+    /// The time in `valid_from` has not come.
+    NotYetValid,
+}
+
 impl DirectoryObject {
     /// Whether this is one of the object's mail addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
@@ -234,13 +245,24 @@ impl DirectoryObject {
     /// Whether the account may log in at this time: it is not disabled, and the time is between the attributes
     /// `valid_from` and `expires`. If one of these cannot be parsed, the account may not log in.
     pub fn may_log_in(&self, now: Time) -> bool {
+        self.bar(now).is_none()
+    }
+
+    /// The reason why the account [may not log in](Self::may_log_in) at this time, if there is one.
+    pub fn bar(&self, now: Time) -> Option<AccountBar> {
         let time = |attribute, none| match self.text(attribute) {
             "" => Some(none),
             text => unix_ms(text),
         };
         let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
         let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
-        self.text(DISABLED) != "true" && from && until
+        if self.text(DISABLED) == "true" {
+            Some(AccountBar::Disabled)
+        } else if !until {
+            Some(AccountBar::Expired)
+        } else {
+            (!from).then_some(AccountBar::NotYetValid)
+        }
     }
 
     /// Whether the account is locked at this time because of too many wrong passwords. A locked account still accepts

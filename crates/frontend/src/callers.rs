@@ -8,11 +8,11 @@ use quorid_directory::{
 };
 use quorid_net::{ports::Remote, tls::Holder};
 use quorid_runtime::access::AccessDenied;
-use quorid_service::{Caller, Fault, IfNotLeader, LoginCredentials, ServiceError};
+use quorid_service::{Caller, Fault, IfNotLeader, Interface, LoginCredentials, ServiceError};
 use zeroize::Zeroizing;
 
 /// Identifies the client of a request by its connection: address and certificate, without a login.
-pub fn caller(remote: &Remote) -> Result<Caller, ServiceError> {
+pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceError> {
     if remote.is_revoked() {
         return Err(AccessDenied::CertificateRevoked.into());
     }
@@ -25,19 +25,22 @@ pub fn caller(remote: &Remote) -> Result<Caller, ServiceError> {
     let mut caller = Caller::new(address);
     caller.certificate = remote.certificate.clone().filter(|_| operator.is_some());
     caller.operator = operator;
+    caller.interface = interface;
     Ok(caller)
 }
 
 /// Identifies the client of a request from a browser or an app. Operators' certificates are ignored, because anybody at
 /// an unattended browser could use them.
 pub fn caller_without_certificate(remote: &Remote) -> Result<Caller, ServiceError> {
-    let mut caller = caller(remote)?.without_certificate();
-    caller.in_browser = true;
-    Ok(caller)
+    Ok(caller(remote, Interface::Web)?.without_certificate())
 }
 
 /// Returns the client of an HTTP request, with the login of its header `Authorization`.
-pub fn caller_of(headers: &HeaderMap, extensions: &Extensions) -> Result<Caller, ServiceError> {
+pub fn caller_of(
+    headers: &HeaderMap,
+    extensions: &Extensions,
+    interface: Interface,
+) -> Result<Caller, ServiceError> {
     let remote = extensions
         .get::<Remote>()
         .ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
@@ -49,7 +52,7 @@ pub fn caller_of(headers: &HeaderMap, extensions: &Extensions) -> Result<Caller,
         None => None,
     };
     let if_not_leader = headers.get(IF_NOT_LEADER_HEADER);
-    let mut caller = caller(remote)?.with_login(login);
+    let mut caller = caller(remote, interface)?.with_login(login);
     if if_not_leader.is_some_and(|it| it == "refuse") {
         caller.if_not_leader = IfNotLeader::Refuse;
     }

@@ -72,6 +72,7 @@ mod tests {
                 "quorid.v1.Deleted",
                 "quorid.v1.Factors",
                 "quorid.v1.Invitations",
+                "quorid.v1.Logins",
                 "quorid.v1.Mail",
                 "quorid.v1.Requests",
                 "quorid.v1.Schema",

@@ -17,6 +17,7 @@ pub mod fuzzing;
 mod groups;
 mod health;
 mod invitations;
+mod logins;
 mod mail;
 mod requests;
 mod schema;
@@ -30,13 +31,13 @@ use axum::middleware;
 use quorid_api::proto::{
     accounts_server::AccountsServer, changes_server::ChangesServer, cluster_server::ClusterServer,
     deleted_server::DeletedServer, factors_server::FactorsServer, groups_server::GroupsServer,
-    invitations_server::InvitationsServer, mail_server::MailServer,
+    invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
     requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
     tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
-use quorid_service::Caller;
+use quorid_service::{Caller, Interface};
 use tonic::{
     Request, Response, Status,
     metadata::{AsciiMetadataValue, MetadataMap},
@@ -75,6 +76,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         SchemaServer,
         TokensServer,
         FactorsServer,
+        LoginsServer,
         ChangesServer,
         DeletedServer,
         ClusterServer,
@@ -114,7 +116,12 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
 
 /// Identifies the client of a gRPC call by its certificate and its `authorization` header.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
-    caller_of(request.metadata().as_ref(), request.extensions()).map_err(errors::to_status)
+    caller_of(
+        request.metadata().as_ref(),
+        request.extensions(),
+        Interface::Api,
+    )
+    .map_err(errors::to_status)
 }
 
 /// Creates a gRPC response with the header for the revision from which the response was computed.

@@ -27,7 +27,7 @@ use quorid_runtime::{
     turns::{REQUESTS, turn},
 };
 use quorid_service::{
-    Caller, LoginCredentials, ReadConsistency, Reader, ServerUnavailable, ServiceError,
+    Caller, Interface, LoginCredentials, ReadConsistency, Reader, ServerUnavailable, ServiceError,
 };
 use tokio::sync::watch;
 use tokio_util::either::Either;
@@ -417,7 +417,7 @@ impl LdapServerSession {
                 let password = ClearTextPassword::parse(&password).map_err(|_| wrong())?;
                 let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
-                let caller = caller(&self.remote)?.with_login(Some(login));
+                let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
                 let verified =
                     self.with_current_state(|consistency| service.log_in(&caller, consistency));
@@ -459,7 +459,7 @@ impl LdapServerSession {
     /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.
     pub(super) fn caller(&self) -> Result<Caller, ServiceError> {
         // This comes first, because it refuses a certificate that was revoked meanwhile.
-        let caller = caller(&self.remote)?;
+        let caller = caller(&self.remote, Interface::Ldap)?;
         if let Some(current) = &self.current_caller {
             return Ok(current.clone());
         }

@@ -52,6 +52,7 @@ mod network;
 mod new_cluster;
 mod newest;
 mod own_identity;
+mod peer_logins;
 pub mod peer_port;
 mod peer_service;
 mod peer_status;
@@ -118,6 +119,7 @@ use self::{
     leader_death::LeaderDeathDetector,
     member_registry::ClusterMemberRegistry,
     network::PeerClientFactory,
+    peer_logins::LoginsCallback,
     read_barrier::ReadBarrier,
     revision_waiters::SharedRevisionWaiterQueue,
     secret_store::ClusterSecretStore,
@@ -141,6 +143,7 @@ pub use self::{
     start_refusal::StartRefusal,
     tasks::is_panic,
     unavailable::ServerUnavailable,
+    wire::proto::{PeerLogin, PeerLoginHour, RecentLoginsResponse},
 };
 
 /// The compiled protobuf descriptors of messages between servers and of stored data.
@@ -241,6 +244,7 @@ struct RunningRaftNodeInner {
     leader: RequestToLeaderForwarder,
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
+    logins: OnceLock<LoginsCallback>,
     waiting: Arc<SharedRevisionWaiterQueue>,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.

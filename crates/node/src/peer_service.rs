@@ -33,7 +33,7 @@ use super::{
     member_registry::ClusterMemberRegistry,
     network::{INTRODUCTION_HEADER, MESSAGE_BYTES_MAX},
     own_identity::OwnServerIdentityStore,
-    peer_status, receive_heartbeats, receive_snapshot,
+    peer_logins, peer_status, receive_heartbeats, receive_snapshot,
     send_snapshot::{snapshot_head, snapshot_parts, stalled},
     share_secrets,
     state_machine::position,
@@ -560,6 +560,14 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::DescribeResponse>, Status> {
         let node = self.node_for(&request)?;
         Ok(Response::new(peer_status::answer(node).await?))
+    }
+
+    async fn recent_logins(
+        &self,
+        request: Request<proto::RecentLoginsRequest>,
+    ) -> Result<Response<proto::RecentLoginsResponse>, Status> {
+        let node = self.node_for(&request)?;
+        peer_logins::answer(&node, request.get_ref()).map(Response::new)
     }
 
     async fn store_secret(

@@ -528,6 +528,7 @@ impl RaftNode {
             leader,
             guesses: OnceLock::new(),
             describe: OnceLock::new(),
+            logins: OnceLock::new(),
             waiting: Arc::default(),
             cluster,
             changing,

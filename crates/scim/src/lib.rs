@@ -43,7 +43,7 @@ use quorid_frontend::{
 };
 use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
-use quorid_service::{Caller, Fault, ReadConsistency, Reader, ServiceError};
+use quorid_service::{Caller, Fault, Interface, ReadConsistency, Reader, ServiceError};
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
 
@@ -272,7 +272,7 @@ async fn dispatch(
         ))
     })?;
     let asked = ScimRequest {
-        caller: quorid_frontend::caller_of(&parts.headers, &parts.extensions)?,
+        caller: quorid_frontend::caller_of(&parts.headers, &parts.extensions, Interface::Scim)?,
         frontend: Arc::clone(frontend),
         remote: remote.clone(),
         headers: parts.headers,

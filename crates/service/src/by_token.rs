@@ -75,6 +75,8 @@ impl DirectoryService {
         if !noted {
             self.login_noted(self.known_login_line(caller, &principal)?, true);
             self.record_token_use(caller, token);
+            self.logins()
+                .token_accepted(caller, account.id, token.purpose);
         }
         Ok((principal, noted))
     }
@@ -126,6 +128,9 @@ impl DirectoryService {
         caller: &Caller,
         given: &PresentedToken,
     ) -> ServiceError {
+        if let Err(error) = self.logins().token_refused(caller, given) {
+            return error;
+        }
         match self.count_wrong_token(caller, given).await {
             Ok(()) => {
                 self.login_noted(self.token_line(caller, given.id), false);

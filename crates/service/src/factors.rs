@@ -26,8 +26,8 @@ pub use self::{
     },
 };
 use super::{
-    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, SessionUser, SsoApp,
-    bare_password::usable_roles,
+    AtRevision, Caller, DirectoryService, LoginFailure, LoginWay, ReadConsistency, ServiceError,
+    SessionUser, SsoApp, bare_password::usable_roles,
 };
 
 /// Reason why a login with a second factor, or the enrolment of one, failed.
@@ -270,6 +270,10 @@ impl Factors<'_> {
         {
             return Ok(());
         }
+        let (way, failure) = (LoginWay::Password, LoginFailure::SecondFactorNeeded);
+        self.service
+            .logins()
+            .failed(caller, Some(*id), way, failure);
         let refusal = AccessDenied::SecondFactorNeeded;
         if let Some(account) = self.service.node.read()?.object(id)? {
             self.service

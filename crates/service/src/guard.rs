@@ -22,8 +22,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, DirectoryObject, ObjectSelector, PresentedToken, Revision,
-    StoredHash,
+    ClearTextPassword, DirectoryObject, ObjectSelector, PresentedToken, Revision, StoredHash,
 };
 use quorid_node::{AttemptOutcome, PasswordAttemptAtFollower, RaftNode, ThrottleDecision};
 use quorid_passwords::{HashPool, PasswordHashPriority};
@@ -385,7 +384,7 @@ impl PasswordGuessThrottle {
     /// wrong passwords, if the login failed by one.
     pub(super) fn report(&self, caller: &Caller, login_name: &str, failures: Option<u32>) {
         self.wrong.fetch_add(1, Ordering::Relaxed);
-        let address = without_port(&caller.address);
+        let address = caller.address.without_port();
         // In the log message, the client address precedes the login name, so that programs that
         // read the log cannot mistake a login name for the address.
         info!(
@@ -396,12 +395,6 @@ impl PasswordGuessThrottle {
             "login from {address} failed: {login_name:?}"
         );
     }
-}
-
-fn without_port(address: &ClientAddress) -> &str {
-    let address = address.as_str();
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    host.trim_matches(['[', ']'])
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Periodic work of the Raft leader that no request starts.
+//! Periodic work that no request starts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 impl DirectoryService {
     /// Starts a task that finishes interrupted changes of members and deletes unused invitations, whenever this server is
-    /// the Raft leader. The task ends when the server stops.
+    /// the Raft leader. Every server forgets its old logins. The task ends when the server stops.
     pub fn start_housekeeping(self: &Arc<Self>) {
         let service = Arc::downgrade(self);
         tokio::spawn(async move {
@@ -21,6 +21,7 @@ impl DirectoryService {
                 let Some(service) = service.upgrade() else {
                     return;
                 };
+                service.login_table.lock().advance(service.clock.now());
                 if service.node.check_leader().is_err() {
                     continue;
                 }

@@ -36,6 +36,7 @@ mod password_links;
 mod passwords;
 mod read_path;
 mod reading;
+mod recent_logins;
 mod rehash;
 mod requests;
 mod schema;
@@ -57,6 +58,7 @@ use self::{
     audit::RefusalAuditRateLimiter, by_token::TokenLastUseTimes,
     forgotten_passwords::PasswordResetRateLimiter, guard::PasswordGuessThrottle,
     invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
+    recent_logins::LoginTable,
 };
 pub use self::{
     changes::{
@@ -85,6 +87,10 @@ pub use self::{
     owner_notices::{CredentialChange, OwnerNotice},
     password_links::PasswordResetLinkAccount,
     reading::{AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch},
+    recent_logins::{
+        HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay, Logins,
+        RecentLogins,
+    },
     requests::{
         AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ListPage,
         LoginCredentials, ObjectWithParentGroups, PasswordChange, ReadConsistency,
@@ -136,6 +142,7 @@ pub struct DirectoryService {
     guard: Arc<PasswordGuessThrottle>,
     logins: VerifiedLoginCache,
     token_uses: TokenLastUseTimes,
+    login_table: Arc<Mutex<LoginTable>>,
     /// Time until which logins are not stored, because the cluster was too slow to store one.
     last_logins_paused_until: Mutex<Option<tokio::time::Instant>>,
     asked_for_mail: PasswordResetRateLimiter,
@@ -172,6 +179,7 @@ impl DirectoryService {
             passwords,
             logins,
             token_uses: TokenLastUseTimes::default(),
+            login_table: Arc::default(),
             last_logins_paused_until: Mutex::default(),
             asked_for_mail: PasswordResetRateLimiter::default(),
             invitations: OpenClusterInvitations::default(),

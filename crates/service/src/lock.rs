@@ -12,7 +12,7 @@ use quorid_runtime::{audit::AuditedRequestOutcome, seams::BoxFuture};
 use tracing::info;
 
 use super::{
-    Caller, DirectoryService, ServiceError,
+    Caller, DirectoryService, LoginFailure, LoginWay, ServiceError,
     failure_counters::{LoginTarget, WrongPasswordLimits},
     guard::{LoginAttempt, PasswordCheckResult},
 };
@@ -26,8 +26,18 @@ impl DirectoryService {
     ) -> BoxFuture<'a, Result<bool, ServiceError>> {
         Box::pin(async move {
             let line = self.login_line(&attempt);
-            let fits = self.verify_unaudited(attempt).await?;
+            let (caller, account) = (attempt.caller, attempt.account);
+            let fits = self.verify_unaudited(attempt).await.inspect_err(|error| {
+                if matches!(error, ServiceError::TooManyFailures { .. }) {
+                    let (id, failure) = (account.map(|it| it.id), LoginFailure::Throttled);
+                    self.logins()
+                        .failed(caller, id, LoginWay::Password, failure);
+                }
+            })?;
             self.login_noted(line, fits);
+            if !fits {
+                self.logins().password_refused(caller, account);
+            }
             Ok(fits)
         })
     }

@@ -63,12 +63,21 @@ impl DirectoryService {
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
         self.wait_until_fresh(caller, consistency).await?;
         let (principal, remembered) = self.recognize(caller, login).await?;
+        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         if remembered {
             // If a login is found in the cache of verified logins, no audit line is written. But
             // here the client logs in explicitly, so the audit line is written now.
             self.login_noted(self.known_login_line(caller, &principal)?, true);
+            match login {
+                LoginCredentials::Password { .. } => {
+                    self.logins().password_accepted(caller, account)
+                }
+                LoginCredentials::Token { purpose, .. } => {
+                    self.logins().token_accepted(caller, account, *purpose)
+                }
+                LoginCredentials::Verified { .. } => {}
+            }
         }
-        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         Ok((account, principal))
     }
 
@@ -149,6 +158,9 @@ impl DirectoryService {
                 && !caller.checks_second_factor
             {
                 self.record_login(caller, id).await?;
+                if !remembered {
+                    self.logins().password_accepted(caller, id);
+                }
             }
             Ok((principal, remembered))
         })

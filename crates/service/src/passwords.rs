@@ -9,8 +9,8 @@ use quorid_passwords::PasswordHashPriority;
 use quorid_runtime::access::AccessDenied;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, FailedLoginCounts, ReadConsistency, ServiceError,
-    VisibleObject, guard::LoginAttempt, visibility::Visibility,
+    AtRevision, Caller, DirectoryService, FailedLoginCounts, Interface, ReadConsistency,
+    ServiceError, VisibleObject, guard::LoginAttempt, visibility::Visibility,
 };
 
 impl DirectoryService {
@@ -62,6 +62,7 @@ impl DirectoryService {
                     },
                 )?;
                 self.record_login(caller, id).await?;
+                self.logins().password_accepted(caller, id);
                 match self.hash_anew(caller, &account, password, verifier).await {
                     Some(anew) => Ok(anew),
                     None => Ok(AtRevision {
@@ -116,9 +117,12 @@ impl DirectoryService {
                 .collect()
         };
         let (logins, reals) = (names(LOGIN_NAME), names(REAL_NAME));
-        let weakness =
-            self.passwords
-                .check_strength(&password, &logins, &reals, caller.in_browser)?;
+        let weakness = self.passwords.check_strength(
+            &password,
+            &logins,
+            &reals,
+            caller.interface == Interface::Web,
+        )?;
         if caller.dry_run {
             return Ok((self.passwords.placeholder(), weakness));
         }

@@ -12,7 +12,7 @@ use quorid_runtime::{revoked::Issuance, source::SourceAddress};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::ServiceError;
+use super::{Interface, ServiceError};
 
 /// Client that sends a request, as identified by the front end.
 #[derive(Debug, Clone)]
@@ -39,8 +39,8 @@ pub struct Caller {
     /// Whether the interface asks for a second factor where one is needed, as pages in a browser do. Other interfaces
     /// refuse the password of a person who needs one.
     pub checks_second_factor: bool,
-    /// Whether the request is for a web page. Stricter rules for new passwords apply there.
-    pub in_browser: bool,
+    /// Interface of the request. On the web, stricter rules for new passwords apply.
+    pub interface: Interface,
 }
 
 impl Caller {
@@ -57,7 +57,7 @@ impl Caller {
             state_is_current: false,
             dry_run: false,
             checks_second_factor: false,
-            in_browser: false,
+            interface: Interface::Api,
         }
     }
 

@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AccountToken, Action, AttributeEdit, AttributeNumber, DirectoryObject, DirectorySetting,
-    EditAction, FeatureLevel, LOGIN_NAME, LoginMethod, LoginRequirement, ObjectId, ObjectView as _,
-    PasswordAction, PresentedToken, Principal, Rejection, Role, StateView as _, Time, TokenId,
-    TokenPurpose, TokenSelector, WriteAccess, authorize, roles_of,
+    AccountToken, Action, AttributeEdit, AttributeNumber, ClientAddress, DirectoryObject,
+    DirectorySetting, EditAction, FeatureLevel, LOGIN_NAME, LoginMethod, LoginRequirement,
+    ObjectId, ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal,
+    Rejection, Role, StateView as _, Time, TokenId, TokenPurpose, TokenSelector, WriteAccess,
+    authorize, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 
@@ -47,6 +48,10 @@ pub struct AllowedObjectActions {
     pub delete: bool,
     /// Whether the user may read the change history of the object.
     pub history: bool,
+    /// Whether the user may read the logins, sessions and connected apps of the account.
+    pub logins: bool,
+    /// Whether the user may end the sessions of the account.
+    pub sessions: bool,
     /// Whether the user may create access tokens for the account after entering their password
     /// again. A web console session alone is not enough for that.
     pub tokens: bool,
@@ -180,11 +185,25 @@ impl DirectoryService {
     pub async fn sessions(&self, caller: &Caller) -> Result<Vec<AccountToken>, ServiceError> {
         let principal = self.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        self.sessions_of(caller, &account).await
+    }
+
+    /// Returns the sessions of an account whose logins the client may read, the latest first.
+    pub async fn sessions_of(
+        &self,
+        caller: &Caller,
+        account: &ObjectId,
+    ) -> Result<Vec<AccountToken>, ServiceError> {
+        let named = ObjectSelector::AccountId(*account);
+        let reader = self.logins().authorize(caller, &named).await?;
         let now = self.clock.now();
         let view = self.node.read()?;
         let mut sessions = Vec::new();
-        for token in view.tokens_of(&account)? {
+        for mut token in view.tokens_of(account)? {
             if token.purpose == TokenPurpose::Session && !token.has_ended(&view, now)? {
+                if !reader.sees_addresses {
+                    token.created.client = ClientAddress::unknown();
+                }
                 sessions.push(token);
             }
         }
@@ -194,20 +213,54 @@ impl DirectoryService {
 
     /// Ends all web console sessions of the user, the current one last.
     pub async fn end_sessions(&self, caller: &Caller) -> Result<(), ServiceError> {
+        let principal = self.authenticate(caller).await?;
+        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        self.end_each(caller, &account, |it| it.purpose == TokenPurpose::Session)
+            .await
+    }
+
+    /// Ends all sessions of an account and the access of all its apps, which get logout notices. Tokens of programs stay.
+    /// For the account itself, and for those who may set its password.
+    pub async fn end_sessions_of(
+        &self,
+        caller: &Caller,
+        account: &ObjectId,
+    ) -> Result<(), ServiceError> {
+        self.update_rights(caller).await?;
+        let named = ObjectSelector::AccountId(*account);
+        let principal = self
+            .who_revokes(caller, &TokenSelector::AllOfAccount(named))
+            .await?;
+        // The grants come last, because a session can create new ones until it has ended.
+        if principal.account() != Some(*account) {
+            self.end_each(caller, account, |it| it.purpose == TokenPurpose::Session)
+                .await?;
+        }
+        self.end_each(caller, account, |it| {
+            it.purpose == TokenPurpose::Session || it.grant.is_some() && !it.is_ended_grant()
+        })
+        .await
+    }
+
+    /// Revokes the selected tokens of an account, the client's own one last. Sessions that have timed out are ended too,
+    /// because their apps may still be open.
+    async fn end_each(
+        &self,
+        caller: &Caller,
+        account: &ObjectId,
+        is_selected: fn(&AccountToken) -> bool,
+    ) -> Result<(), ServiceError> {
         let own = match &caller.login {
             Some(LoginCredentials::Token { token, .. }) => Some(token.id),
             Some(LoginCredentials::Password { .. } | LoginCredentials::Verified { .. }) | None => {
                 None
             }
         };
-        let principal = self.authenticate(caller).await?;
-        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        // Sessions that have timed out are ended too, because their apps may still be open.
-        let mut sessions = self.node.read()?.tokens_of(&account)?;
-        sessions.retain(|it| it.purpose == TokenPurpose::Session);
-        sessions.sort_by_key(|it| Some(it.id) == own);
-        for session in sessions {
-            self.end_session(caller, session.id).await?;
+        let mut tokens = self.node.read()?.tokens_of(account)?;
+        tokens.retain(is_selected);
+        tokens.sort_by_key(|it| Some(it.id) == own);
+        for token in tokens {
+            self.end_session(caller, token.id).await?;
         }
         Ok(())
     }
@@ -253,6 +306,8 @@ impl DirectoryService {
             Some(Principal::Account { id, password })
         });
         let create = Action::CreateToken(object, TokenPurpose::Program);
+        let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
+        let sessions = object.kind.is_account() && may(Action::RevokeTokens(object))?.is_ok();
         let mut allowed = AllowedObjectActions {
             tokens: match by_password {
                 Some(principal) => authorize(&view, now, &principal, create)?.is_ok(),
@@ -263,7 +318,9 @@ impl DirectoryService {
             factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
             members: may(Action::ChangeMembers(object))?.is_ok(),
             delete: may(Action::Delete(object))?.is_ok(),
-            history: may(Action::ReadHistory(Some(object.id)))?.is_ok(),
+            history,
+            logins: sessions || history && object.kind.is_account(),
+            sessions,
         };
         // Whether a user may change an attribute depends only on the roles that may change it, and
         // on whether it is the login name. So one check for each combination is enough.

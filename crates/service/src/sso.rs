@@ -27,6 +27,7 @@ use std::sync::Arc;
 
 use quorid_directory::TokenId;
 
+pub(crate) use self::apps::to_sso_app;
 pub use self::{
     apis::LoginApi,
     appearance::{AppIconChange, InvalidLoginPageAppearance, LoginPageAppearanceChange},

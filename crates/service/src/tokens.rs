@@ -236,7 +236,7 @@ impl DirectoryService {
         })
     }
 
-    async fn who_revokes(
+    pub(super) async fn who_revokes(
         &self,
         caller: &Caller,
         tokens: &TokenSelector,

@@ -148,3 +148,24 @@ async fn a_failed_mail_is_logged_with_account_and_reason() {
         "{message}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logins_are_listed_and_counted() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    directory.add_person_with_totp("ana").await;
+    let listed = json_of(&directory, &["logins", "ana"]);
+    let login = &listed["logins"][0];
+    let shown = [&login["interface"], &login["way"], &login["failure"]];
+    assert_eq!(shown, ["web", "password", ""]);
+    let text = directory.succeed(&["logins", "ana"]);
+    assert!(
+        text.contains(" ok ") && text.contains("127.0.0.1"),
+        "{text}"
+    );
+    let counted = json_of(&directory, &["logins"]);
+    let hours = counted["hours"].as_array().expect("a list").iter();
+    assert_eq!(hours.filter(|it| it["succeeded"] == 1).count(), 1);
+    let missing = directory.refuse(&["logins", "nobody"]);
+    assert_eq!(missing, (Some(3), "ACCOUNT_NOT_FOUND".to_owned()));
+}

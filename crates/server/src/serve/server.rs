@@ -200,6 +200,7 @@ impl RunningServer {
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
         service.count_guesses();
+        service.logins().answer_peers();
         service.start_housekeeping();
         drop(
             threads

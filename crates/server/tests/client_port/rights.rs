@@ -66,6 +66,10 @@ const TABLE: &[(&str, &str)] = &[
     ("ListFactors of oneself", READERS),
     ("ResetFactors", "oOmh"),
     ("ResetFactors of somebody with a role", "oO"),
+    ("ListLogins", "oOmh"),
+    ("ListLogins of oneself", READERS),
+    ("ListLogins of somebody with a role", "oOmr"),
+    ("CountLogins", "oOm"),
     ("ListChanges", "oOm"),
     ("GetChange", "oOm"),
     ("ListHistory", "oOm"),
@@ -266,7 +270,15 @@ async fn every_call_is_allowed_as_in_the_table() {
                 refused || code.is_none() || missing,
                 "{what} by {column}: {result:?}"
             );
-            let reads = ["Get", "List", "Take", "Watch", "CheckPassword", "Preview"];
+            let reads = [
+                "Count",
+                "Get",
+                "List",
+                "Take",
+                "Watch",
+                "CheckPassword",
+                "Preview",
+            ];
             if !refused && !reads.iter().any(|call| what.starts_with(call)) {
                 let change = noted.iter().filter(|line| line["action"] != "login");
                 let outcomes: Vec<_> = change.map(|line| &line["outcome"]).collect();
@@ -353,6 +365,7 @@ fn the_table_has_every_call_of_the_api() {
         include_str!("../../../api/proto/quorid/v1/factors.proto"),
         include_str!("../../../api/proto/quorid/v1/mail.proto"),
         include_str!("../../../api/proto/quorid/v1/invitations.proto"),
+        include_str!("../../../api/proto/quorid/v1/logins.proto"),
         include_str!("../../../api/proto/quorid/v1/requests.proto"),
         include_str!("../../../api/proto/quorid/v1/sso.proto"),
         include_str!("../../../api/proto/quorid/v1/tokens.proto"),

@@ -15,7 +15,7 @@ use super::{
     enrolment::TOTP_SEED,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{Caller, ReadConsistency, ServiceError};
+use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 
 /// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -120,7 +120,8 @@ impl Factors<'_> {
                 let sealed = self.seal_step(SecondFactorStep::PasswordVerified, &verified)?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
-            let session = self.log_in_with(caller, principal, account, proof, browser);
+            let way = LoginWay::RememberedDevice;
+            let session = self.conclude(caller, principal, account, (way, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
@@ -131,6 +132,9 @@ impl Factors<'_> {
         self.service
             .propose_any(caller, principal, None, operation)
             .await?;
+        self.service
+            .logins()
+            .succeeded(caller, account, LoginWay::Password);
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
@@ -255,17 +259,24 @@ impl Factors<'_> {
         self.service.read_barrier(caller).await?;
         let (account, principal) = self.verified_account(verified)?;
         let tokens = self.service.node.read()?.tokens_of(&account.id)?;
-        let proof = match answer {
-            SecondFactorAnswer::Code(code) if is_totp_code(code) => {
-                self.verify_totp(caller, &principal, &tokens, code).await
-            }
-            SecondFactorAnswer::Code(code) => verify_recovery_code(&account.id, &tokens, code),
+        let (way, proof) = match answer {
+            SecondFactorAnswer::Code(code) if is_totp_code(code) => (
+                LoginWay::PasswordAndCode,
+                self.verify_totp(caller, &principal, &tokens, code).await,
+            ),
+            SecondFactorAnswer::Code(code) => (
+                LoginWay::PasswordAndRecoveryCode,
+                verify_recovery_code(&account.id, &tokens, code),
+            ),
             SecondFactorAnswer::Passkey {
                 challenge,
                 response,
-            } => PasskeyAssertion::parse(response)
-                .map_err(SecondFactorError::from)
-                .and_then(|it| self.verify_passkey(Some(account.id), &tokens, challenge, &it)),
+            } => (
+                LoginWay::PasswordAndPasskey,
+                PasskeyAssertion::parse(response)
+                    .map_err(SecondFactorError::from)
+                    .and_then(|it| self.verify_passkey(Some(account.id), &tokens, challenge, &it)),
+            ),
         };
         if let Err(
             error @ (SecondFactorError::WrongCode
@@ -279,8 +290,8 @@ impl Factors<'_> {
             self.service
                 .login_refused(caller, &account, &error.to_string());
         }
-        let session = self.log_in_with(caller, principal, account.id, proof?, browser);
-        Ok(session.await?)
+        self.conclude(caller, principal, account.id, (way, proof), browser)
+            .await
     }
 
     /// Logs a person in by a passkey alone, which must have verified the person.
@@ -295,13 +306,15 @@ impl Factors<'_> {
         let account = assertion.user().map(ObjectId::from_bytes);
         let account = account.ok_or(SecondFactorError::UnknownPasskey)?;
         self.service.read_barrier(caller).await?;
-        let found = self
-            .service
-            .node
-            .read()?
-            .object(&account)?
-            .filter(|it| self.service.may_log_in(it));
+        let found = self.service.node.read()?.object(&account)?;
+        let found = found.filter(|it| it.kind.is_account());
         let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
+        let (logins, way) = (self.service.logins(), LoginWay::Passkey);
+        let bar = person.bar(self.service.clock.now());
+        if let Some(bar) = bar.filter(|_| !self.service.may_log_in(&person)) {
+            logins.failed(caller, Some(account), way, bar.into());
+            return Err(SecondFactorError::UnknownPasskey);
+        }
         let tokens = self.service.node.read()?.tokens_of(&account)?;
         let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
         // Anybody can name an account, so only failures of passkeys that the account has are logged.
@@ -310,11 +323,35 @@ impl Factors<'_> {
             self.service
                 .login_refused(caller, &person, &error.to_string());
         }
-        let proof = proof?;
+        let proof =
+            proof.inspect_err(|it| logins.factor_checked(caller, account, way, Some(it)))?;
         let id = proof.token;
         let principal = Principal::Token { id, account };
-        let session = self.log_in_with(caller, principal, account, proof, browser);
-        Ok(session.await?)
+        self.conclude(caller, principal, account, (way, Ok(proof)), browser)
+            .await
+    }
+
+    /// Begins the session if the factor was right, and records the outcome of the login.
+    async fn conclude(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        account: ObjectId,
+        (way, proof): (LoginWay, Result<SecondFactorProof, SecondFactorError>),
+        browser: &BrowserStateAtLogin,
+    ) -> Result<NewBrowserSession, SecondFactorError> {
+        let session = match proof {
+            Ok(proof) => {
+                let session = self.log_in_with(caller, principal, account, proof, browser);
+                session.await.map_err(SecondFactorError::from)
+            }
+            Err(error) => Err(error),
+        };
+        let error = session.as_ref().err();
+        self.service
+            .logins()
+            .factor_checked(caller, account, way, error);
+        session
     }
 
     /// Verifies the signature of a passkey. `after_password_of` is the account whose password was right, if there is

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::HashMap, time::Duration};
 
 use futures_util::future::join_all;
-use quorid_directory::LoginName;
+use quorid_directory::{ClientAddress, LoginName};
 use quorid_node::IfNotLeader;
 use quorid_passwords::{PasswordHashingError, PasswordSettings, Scope};
 use quorid_runtime::seams::{Executor, ThreadRandom};
@@ -99,7 +99,7 @@ impl<'a> SimulatedLoginClient<'a> {
                 state_is_current: false,
                 dry_run: false,
                 checks_second_factor: false,
-                in_browser: false,
+                interface: crate::Interface::Api,
             },
         }
     }
@@ -223,7 +223,7 @@ fn the_log_has_addresses_without_ports() {
         ("[2001:db8::1]:50000", "2001:db8::1"),
     ] {
         let address = ClientAddress::parse(address).expect("valid");
-        assert_eq!(without_port(&address), expected);
+        assert_eq!(address.without_port(), expected);
     }
 }
 

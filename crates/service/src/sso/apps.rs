@@ -35,7 +35,7 @@ pub struct SsoApp {
     pub login_name: String,
     /// Whether any program can use the app's client id, as those of agents can. People are then asked at each login.
     pub is_agent: bool,
-    pub(super) account: Arc<DirectoryObject>,
+    pub(crate) account: Arc<DirectoryObject>,
 }
 
 impl SsoApp {
@@ -199,7 +199,7 @@ pub(super) fn usual_client_id(app: &DirectoryObject) -> &str {
     app.texts(CLIENT_ALIAS).next().unwrap_or(app.login_name())
 }
 
-pub(super) fn to_sso_app(app: DirectoryObject) -> SsoApp {
+pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
     let app = Arc::new(app);
     let all = |attribute| app.texts(attribute).map(str::to_owned).collect();
     let is_set = |attribute| app.text(attribute) == "true";

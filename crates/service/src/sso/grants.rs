@@ -45,6 +45,9 @@ pub struct ActiveGrant {
     pub user: OidcUserClaims,
 }
 
+/// An app with its valid grants of one person.
+type ConnectedApp = (SsoApp, Vec<Arc<ActiveGrant>>);
+
 impl Sso<'_> {
     /// Answers a request for tokens. The client must have been authenticated behind a read barrier.
     pub async fn issue_tokens(
@@ -199,15 +202,27 @@ impl Sso<'_> {
     }
 
     /// Returns the apps that have access to the data of the requesting person, each with its grants.
-    pub async fn connected_apps(
-        self,
-        caller: &Caller,
-    ) -> Result<Vec<(SsoApp, Vec<Arc<ActiveGrant>>)>, ServiceError> {
+    pub async fn connected_apps(self, caller: &Caller) -> Result<Vec<ConnectedApp>, ServiceError> {
         let principal = self.service.authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        self.apps_with_grants(&account)
+    }
+
+    /// Like [`connected_apps`](Self::connected_apps), for any account whose logins the client may read.
+    pub async fn connected_apps_of(
+        self,
+        caller: &Caller,
+        account: &ObjectId,
+    ) -> Result<Vec<ConnectedApp>, ServiceError> {
+        let named = ObjectSelector::AccountId(*account);
+        self.service.logins().authorize(caller, &named).await?;
+        self.apps_with_grants(account)
+    }
+
+    fn apps_with_grants(self, account: &ObjectId) -> Result<Vec<ConnectedApp>, ServiceError> {
         let view = self.service.node.read()?;
-        let mut apps: Vec<(SsoApp, Vec<Arc<ActiveGrant>>)> = Vec::new();
-        for token in view.tokens_of(&account)? {
+        let mut apps: Vec<ConnectedApp> = Vec::new();
+        for token in view.tokens_of(account)? {
             let Some(active) = self.active_grant(&view, &token.id)? else {
                 continue;
             };

@@ -123,7 +123,7 @@ pub(super) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
         };
         vec![
             HtmlTableCell::lines(lines),
-            HtmlTableCell::text(session.created.client.to_string()),
+            HtmlTableCell::text(session.created.client.without_port()),
             HtmlTableCell::text(visit.translated_time(began)),
             HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
             HtmlTableCell::button(Some(end)),

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::ApiRefusal;
 use quorid_oidc::{ChosenApi, OauthError, OauthErrorCode};
-use quorid_service::{LoginApi, ServiceError, SessionUser, SsoApp};
+use quorid_service::{LoginApi, LoginFailure, ServiceError, SessionUser, SsoApp};
 
 use super::SsoHttpRequest;
 use crate::html::page::Page;
@@ -66,6 +66,12 @@ impl Refusal {
             &app.registration.client_id,
             &reason,
         );
+        let logins = request.service().logins();
+        let failure = match self {
+            Self::App => logins.app_failure(app, account),
+            Self::Api(_) => LoginFailure::NoApiAccess,
+        };
+        logins.app_visited(&request.caller, account.id, app, Some(failure));
         let why = match self {
             Self::Api(why) => why.to_string(),
             Self::App => String::new(),

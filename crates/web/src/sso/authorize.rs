@@ -8,7 +8,7 @@ use quorid_oidc::{
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
     PendingAuthorization,
 };
-use quorid_service::{GrantError, LoginApi, ServiceError, SsoApp};
+use quorid_service::{GrantError, LoginApi, LoginFailure, ServiceError, SsoApp};
 
 use super::{
     SsoHttpRequest,
@@ -104,7 +104,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
     };
     let response = match request.parameter("answer").as_str() {
         "allow" => match admit(request, &app, pending.request.api.as_ref(), &visitor.user)? {
-            Ok(api) => grant(request, &pending, &visitor, api),
+            Ok(api) => grant(request, &pending, &app, &visitor, api),
             Err(refusal) => pending
                 .request
                 .target
@@ -244,6 +244,10 @@ fn second_factor_needed(
     let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
     let language = visitor.language(request);
+    let failure = Some(LoginFailure::SecondFactorNeeded);
+    service
+        .logins()
+        .app_visited(&request.caller, account.id, app, failure);
     let may_enrol = visitor.user.must_add_factor
         || service.factors().count_as_mfa(demanding, &account.id)?
         || !has_second_factor(account)
@@ -334,7 +338,7 @@ async fn proceed(
         });
     }
     Ok(BrowserReply::response(grant(
-        request, pending, &visitor, api,
+        request, pending, app, &visitor, api,
     )))
 }
 
@@ -342,9 +346,15 @@ async fn proceed(
 fn grant(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
+    app: &SsoApp,
     visitor: &LoggedInBrowserUser,
     api: Option<LoginApi>,
 ) -> AuthorizationResponse {
+    let person = visitor.user.account.id;
+    request
+        .service()
+        .logins()
+        .app_visited(&request.caller, person, app, None);
     let (sso, asked) = (request.service().sso(), &pending.request);
     let code = sso.issue_code(&request.sso, asked, &visitor.user, api);
     asked.target.success(&request.sso.issuer, &code)

@@ -2,20 +2,21 @@
 
 use quorid_api::proto::{
     Account, AddAttributeRequest, AddServerRequest, AttributeDefinition, BackupRequest,
-    ChangeSettingsRequest, ChangeSsoRequest, CheckPasswordRequest, CreatePasswordLinkRequest,
-    CreateTokenRequest, DeleteAccountRequest, DeleteGroupRequest, FreeNameRequest,
-    GetAccountRequest, GetChangeRequest, GetClusterRequest, GetGroupRequest, GetServerRequest,
-    GetSettingsRequest, GetSsoRequest, HoldRequest, ListAccountsRequest, ListAttributesRequest,
-    ListChangesRequest, ListDeletedRequest, ListFactorsRequest, ListGroupsRequest,
-    ListHistoryRequest, ListMembersRequest, ListReservedNamesRequest, ListRevocationsRequest,
-    ListTokensRequest, MoveServerRequest, PreviewClaimsRequest, PurgeRequest, RaiseLevelRequest,
-    RemoveServerRequest, ReplaceServerRequest, ResetFactorsRequest, RestoreRequest,
-    RevertChangeRequest, Revocation, RevokeCertificatesRequest, RevokeTokensRequest,
-    SendTestMailRequest, SettingChange, TakeRequest, TransferLeadershipRequest,
-    UpdateAccountRequest, UpdateGroupRequest, ValidateRequest, WatchChangesRequest,
-    WatchClusterRequest, changes_client::ChangesClient, deleted_client::DeletedClient,
-    exchange_request::Request as Asked, factors_client::FactorsClient, groups_client::GroupsClient,
-    invitations_client::InvitationsClient, mail_client::MailClient,
+    ChangeSettingsRequest, ChangeSsoRequest, CheckPasswordRequest, CountLoginsRequest,
+    CreatePasswordLinkRequest, CreateTokenRequest, DeleteAccountRequest, DeleteGroupRequest,
+    FreeNameRequest, GetAccountRequest, GetChangeRequest, GetClusterRequest, GetGroupRequest,
+    GetServerRequest, GetSettingsRequest, GetSsoRequest, HoldRequest, ListAccountsRequest,
+    ListAttributesRequest, ListChangesRequest, ListDeletedRequest, ListFactorsRequest,
+    ListGroupsRequest, ListHistoryRequest, ListLoginsRequest, ListMembersRequest,
+    ListReservedNamesRequest, ListRevocationsRequest, ListTokensRequest, MoveServerRequest,
+    PreviewClaimsRequest, PurgeRequest, RaiseLevelRequest, RemoveServerRequest,
+    ReplaceServerRequest, ResetFactorsRequest, RestoreRequest, RevertChangeRequest, Revocation,
+    RevokeCertificatesRequest, RevokeTokensRequest, SendTestMailRequest, SettingChange,
+    TakeRequest, TransferLeadershipRequest, UpdateAccountRequest, UpdateGroupRequest,
+    ValidateRequest, WatchChangesRequest, WatchClusterRequest, changes_client::ChangesClient,
+    deleted_client::DeletedClient, exchange_request::Request as Asked,
+    factors_client::FactorsClient, groups_client::GroupsClient,
+    invitations_client::InvitationsClient, logins_client::LoginsClient, mail_client::MailClient,
     requests_client::RequestsClient, revocation, revoke_tokens_request,
     schema_client::SchemaClient, sso_client::SsoClient, tokens_client::TokensClient,
     validate_request::Request as Change,
@@ -135,6 +136,7 @@ impl AuthorizationTestGrpcClient {
             }
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.contains("Factors") => self.factors(what).await,
+            _ if what.contains("Logins") => self.logins(what).await,
             _ if what.contains("Token") || what.contains("PasswordLink") => self.tokens(what).await,
             _ if what.contains("Account") => self.change_accounts(what).await,
             _ if what.contains("Server")
@@ -168,6 +170,25 @@ impl AuthorizationTestGrpcClient {
             ..ResetFactorsRequest::default()
         };
         client.reset_factors(self.by(request)).await.map(drop)
+    }
+
+    async fn logins(&self, what: &str) -> Result<(), Status> {
+        let mut client = LoginsClient::new(self.channel.clone());
+        let own = self.login.and_then(|login| login.split(':').next());
+        let name = match (what, own) {
+            ("CountLogins", _) => {
+                let request = self.by(CountLoginsRequest {});
+                return client.count_logins(request).await.map(drop);
+            }
+            ("ListLogins of oneself", Some(own)) => own,
+            ("ListLogins of somebody with a role", _) => "rita",
+            _ => "otto",
+        };
+        let request = ListLoginsRequest {
+            account: format!("accounts/login:{name}"),
+            read: None,
+        };
+        client.list_logins(self.by(request)).await.map(drop)
     }
 
     async fn tokens(&self, what: &str) -> Result<(), Status> {

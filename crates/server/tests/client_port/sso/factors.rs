@@ -7,6 +7,7 @@ mod notices;
 mod once;
 mod open_access;
 mod read_only_attribute;
+mod recent_logins;
 mod requirements;
 mod restore;
 mod step_up;

@@ -219,6 +219,9 @@ impl Sso<'_> {
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;
+            self.service
+                .logins()
+                .app_visited(caller, user.account.id, &device.app, None);
         }
         // Below feature level 13, an approval does not use up the pending login by itself.
         if !allow || !has_states {

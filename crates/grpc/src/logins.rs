@@ -1,0 +1,61 @@
+//! gRPC service `quorid.v1.Logins`: lists and counts recent logins.
+
+use quorid_api::proto::{
+    self, CountLoginsRequest, CountLoginsResponse, ListLoginsRequest, ListLoginsResponse,
+    LoginHour, logins_server::Logins,
+};
+use quorid_service::{LoginCounts, LoginEntry, LoginFailure};
+
+use super::{
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, timestamp},
+};
+
+grpc_service!(Logins {
+    list_logins(ListLoginsRequest) -> ListLoginsResponse;
+    count_logins(CountLoginsRequest) -> CountLoginsResponse;
+});
+
+impl GrpcCall<'_> {
+    async fn list_logins(self, request: ListLoginsRequest) -> GrpcResult<ListLoginsResponse> {
+        let account = convert::account_name(&request.account)?;
+        let consistency = convert::consistency(request.read)?;
+        let logins = self.service.logins();
+        let recent = logins.recent(self.caller, &account, consistency).await?;
+        Ok(recent.map(|it| ListLoginsResponse {
+            login_name: it.login_name,
+            logins: it.entries.into_iter().map(entry).collect(),
+            missing_servers: it.missing_servers,
+        }))
+    }
+
+    async fn count_logins(self, _: CountLoginsRequest) -> GrpcResult<CountLoginsResponse> {
+        let hourly = self.service.logins().hourly(self.caller).await?;
+        Ok(hourly.map(|it| CountLoginsResponse {
+            hours: it.hours.into_iter().map(hour).collect(),
+            missing_servers: it.missing_servers,
+        }))
+    }
+}
+
+fn entry(entry: LoginEntry) -> proto::LoginEntry {
+    proto::LoginEntry {
+        first_time: Some(timestamp(entry.first_time)),
+        last_time: Some(timestamp(entry.time)),
+        count: entry.count,
+        address: entry.address.map_or_else(String::new, |it| it.to_string()),
+        way: entry.way.as_str().to_owned(),
+        interface: entry.interface.as_str().to_owned(),
+        app: entry.app.unwrap_or_default(),
+        failure: entry.failure.map_or("", LoginFailure::as_str).to_owned(),
+        failure_text: entry.failure.map_or("", LoginFailure::label).to_owned(),
+    }
+}
+
+fn hour(counts: LoginCounts) -> LoginHour {
+    LoginHour {
+        start_time: Some(timestamp(counts.start)),
+        succeeded: counts.succeeded,
+        failed: counts.failed,
+    }
+}

@@ -1,0 +1,109 @@
+//! The interfaces and ways of logins, and the reasons for their failure.
+
+use quorid_directory::{AccountBar, AppRefusal};
+
+/// Defines an enum whose variants each have a name for programs and a label for people.
+macro_rules! labelled {
+    ($(#[$doc:meta])* $Name:ident { $($Variant:ident: $name:literal, $label:literal;)* }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum $Name {
+            $(#[doc = $label] $Variant,)*
+        }
+
+        impl $Name {
+            /// Name in the API, and between servers.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$Variant => $name,)*
+                }
+            }
+
+            /// English text for people.
+            #[must_use]
+            pub const fn label(self) -> &'static str {
+                match self {
+                    $(Self::$Variant => $label,)*
+                }
+            }
+
+            pub(super) fn parse(name: &str) -> Option<Self> {
+                match name {
+                    $($name => Some(Self::$Variant),)*
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+
+labelled! {
+    /// Interface by which a request arrives. `Web` is the console and single sign-on.
+    Interface {
+        Api: "api", "API";
+        Ldap: "ldap", "LDAP";
+        Scim: "scim", "SCIM";
+        Web: "web", "web";
+    }
+}
+
+labelled! {
+    /// Proof that a client gives at a login. An app is opened by the `Session` of an earlier login.
+    LoginWay {
+        Password: "password", "password";
+        Passkey: "passkey", "passkey";
+        PasswordAndPasskey: "password_and_passkey", "password and passkey";
+        PasswordAndCode: "password_and_code", "password and code";
+        PasswordAndRecoveryCode: "password_and_recovery_code", "password and recovery code";
+        RememberedDevice: "remembered_device", "password on a remembered device";
+        Token: "token", "token";
+        ClientSecret: "client_secret", "client secret";
+        Session: "session", "session";
+    }
+}
+
+labelled! {
+    /// Reason why a login failed. The client itself is told less.
+    LoginFailure {
+        WrongPassword: "wrong_password", "wrong password";
+        NoPassword: "no_password", "account has no password";
+        Disabled: "disabled", "account disabled";
+        Expired: "expired", "account expired";
+        NotYetValid: "not_yet_valid", "account not valid yet";
+        Locked: "locked", "account locked after wrong passwords";
+        Throttled: "throttled", "not checked, after too many failures";
+        SecondFactorNeeded: "second_factor_needed", "second factor needed";
+        WrongCode: "wrong_code", "wrong code";
+        CodesLocked: "codes_locked", "codes locked after wrong ones";
+        FactorReused: "factor_reused", "code or signature used before";
+        UnknownPasskey: "unknown_passkey", "unknown or removed passkey";
+        PasskeyRefused: "passkey_refused", "invalid response of the passkey";
+        WrongToken: "wrong_token", "wrong token";
+        TokenExpired: "token_expired", "token expired";
+        NotInGroup: "not_in_group", "in no group that opens the app";
+        NoMailAddress: "no_mail_address", "app needs a mail address";
+        NotVouched: "not_vouched", "account created or taken without a login";
+        NoApiAccess: "no_api_access", "no access to the app's API";
+    }
+}
+
+impl From<AccountBar> for LoginFailure {
+    fn from(bar: AccountBar) -> Self {
+        match bar {
+            AccountBar::Disabled => Self::Disabled,
+            AccountBar::Expired => Self::Expired,
+            AccountBar::NotYetValid => Self::NotYetValid,
+        }
+    }
+}
+
+impl From<AppRefusal> for LoginFailure {
+    fn from(refusal: AppRefusal) -> Self {
+        match refusal {
+            AppRefusal::Stranger => Self::NotVouched,
+            AppRefusal::NotInGroup => Self::NotInGroup,
+            AppRefusal::NoSubject => Self::NoMailAddress,
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Records logins, and finds the reason for a failure.
+
+use quorid_directory::{
+    DirectoryObject, ObjectId, ObjectView as _, PresentedToken, Rejection, TokenPurpose,
+    app_refusal,
+};
+
+use super::{Interface, LoginFailure, LoginWay, Logins, table::Attempt};
+use crate::{Caller, SecondFactorError, ServiceError, SsoApp};
+
+impl Logins<'_> {
+    pub(crate) fn succeeded(self, caller: &Caller, account: ObjectId, way: LoginWay) {
+        self.record(Some(account), attempt(caller, way, None));
+    }
+
+    /// Records a failure. `account` is `None` for an unknown name or token.
+    pub(crate) fn failed(
+        self,
+        caller: &Caller,
+        account: Option<ObjectId>,
+        way: LoginWay,
+        failure: LoginFailure,
+    ) {
+        self.record(account, attempt(caller, way, Some(failure)));
+    }
+
+    /// Records a right password. In a browser, that is no login yet: a second factor may fail, or the password only
+    /// confirms a form.
+    pub(crate) fn password_accepted(self, caller: &Caller, account: ObjectId) {
+        if caller.interface != Interface::Web {
+            self.succeeded(caller, account, LoginWay::Password);
+        }
+    }
+
+    /// Records a password that was checked and refused.
+    pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
+        let now = self.service.clock.now();
+        let reason = account.and_then(|it| {
+            let bar = it.bar(now).map(LoginFailure::from);
+            bar.or(it
+                .password_version
+                .is_none()
+                .then_some(LoginFailure::NoPassword))
+                .or(it.is_locked(now).then_some(LoginFailure::Locked))
+        });
+        let reason = reason.unwrap_or(LoginFailure::WrongPassword);
+        self.failed(caller, account.map(|it| it.id), LoginWay::Password, reason);
+    }
+
+    pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
+        if let Some(way) = way_of(purpose) {
+            self.succeeded(caller, account, way);
+        }
+    }
+
+    /// Records a refused token for the account that has one with its id.
+    pub(crate) fn token_refused(
+        self,
+        caller: &Caller,
+        given: &PresentedToken,
+    ) -> Result<(), ServiceError> {
+        let (view, now) = (self.service.node.read()?, self.service.clock.now());
+        let stored = view.token(&given.id)?;
+        let Some((way, token)) = stored.and_then(|it| Some((way_of(it.purpose)?, it))) else {
+            self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
+            return Ok(());
+        };
+        let bar = view.object(&token.account)?.and_then(|it| it.bar(now));
+        let reason = bar.map(LoginFailure::from);
+        let reason = reason.or(token.is_expired(now).then_some(LoginFailure::TokenExpired));
+        let reason = reason.unwrap_or(LoginFailure::WrongToken);
+        self.failed(caller, Some(token.account), way, reason);
+        Ok(())
+    }
+
+    /// Records the outcome of a login with a second factor or a passkey, unless the server or the page is at fault.
+    pub(crate) fn factor_checked(
+        self,
+        caller: &Caller,
+        account: ObjectId,
+        way: LoginWay,
+        error: Option<&SecondFactorError>,
+    ) {
+        let failure = match error {
+            None => return self.succeeded(caller, account, way),
+            Some(SecondFactorError::WrongCode) => LoginFailure::WrongCode,
+            Some(SecondFactorError::UnknownPasskey) => LoginFailure::UnknownPasskey,
+            Some(SecondFactorError::Passkey(_)) => LoginFailure::PasskeyRefused,
+            Some(SecondFactorError::Failed(ServiceError::Rejected {
+                rejection: Rejection::CodesLocked { .. },
+                ..
+            })) => LoginFailure::CodesLocked,
+            Some(SecondFactorError::Failed(ServiceError::Rejected {
+                rejection: Rejection::FactorRefused { .. },
+                ..
+            })) => LoginFailure::FactorReused,
+            Some(_) => return,
+        };
+        self.failed(caller, Some(account), way, failure);
+    }
+
+    /// Records that a person has opened an app in a session, or why not.
+    pub fn app_visited(
+        self,
+        caller: &Caller,
+        person: ObjectId,
+        app: &SsoApp,
+        failure: Option<LoginFailure>,
+    ) {
+        let visit = Attempt {
+            app: Some(app.id),
+            ..attempt(caller, LoginWay::Session, failure)
+        };
+        self.record(Some(person), visit);
+    }
+
+    /// Returns the reason for a person whom [`Sso::may_open`](crate::Sso::may_open) has refused.
+    #[must_use]
+    pub fn app_failure(self, app: &SsoApp, person: &DirectoryObject) -> LoginFailure {
+        let view = self.service.node.read();
+        let refusal = view.and_then(|view| app_refusal(&view, &app.account, person));
+        // The rules do not know the strangers of an open directory from before feature level 13.
+        refusal
+            .ok()
+            .flatten()
+            .map_or(LoginFailure::NotVouched, LoginFailure::from)
+    }
+
+    fn record(self, account: Option<ObjectId>, attempt: Attempt) {
+        let now = self.service.clock.now();
+        self.service
+            .login_table
+            .lock()
+            .record(account, attempt, now);
+    }
+}
+
+fn attempt(caller: &Caller, way: LoginWay, failure: Option<LoginFailure>) -> Attempt {
+    Attempt {
+        address: caller.address.ip(),
+        way,
+        interface: caller.interface,
+        app: None,
+        failure,
+    }
+}
+
+/// The way of a login with this kind of token; `None` if its use is no login.
+fn way_of(purpose: TokenPurpose) -> Option<LoginWay> {
+    match purpose {
+        TokenPurpose::Program => Some(LoginWay::Token),
+        TokenPurpose::ClientSecret => Some(LoginWay::ClientSecret),
+        TokenPurpose::Session
+        | TokenPurpose::PasswordLink
+        | TokenPurpose::Grant
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::RememberedDevice => None,
+    }
+}

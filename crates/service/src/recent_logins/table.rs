@@ -1,0 +1,247 @@
+//! The logins that one server has answered, in bounded memory.
+
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, VecDeque},
+    net::IpAddr,
+};
+
+use quorid_directory::{ObjectId, Time};
+
+use super::{Interface, LoginCounts, LoginFailure, LoginWay, RecentLogins};
+
+pub(super) const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Number of hours whose logins are counted.
+pub(super) const HOURS: u64 = 24;
+/// Number of entries that a full table keeps. The room up to the maximum makes evictions rare.
+const AFTER_EVICTION: usize = RecentLogins::OF_SERVER_MAX / 10 * 9;
+
+/// A login without its account and time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Attempt {
+    pub(super) address: Option<IpAddr>,
+    pub(super) way: LoginWay,
+    pub(super) interface: Interface,
+    pub(super) app: Option<ObjectId>,
+    pub(super) failure: Option<LoginFailure>,
+}
+
+/// Equal attempts on one day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Repeats {
+    pub(super) attempt: Attempt,
+    pub(super) first: Time,
+    pub(super) last: Time,
+    pub(super) count: u64,
+}
+
+impl Repeats {
+    /// Adds these attempts to the entry for equal ones. Returns false if there is none.
+    pub(super) fn merge_into(&self, entries: &mut [Self]) -> bool {
+        let is_equal =
+            |it: &&mut Self| it.attempt == self.attempt && it.last.day() == self.last.day();
+        let Some(entry) = entries.iter_mut().find(is_equal) else {
+            return false;
+        };
+        entry.first = entry.first.min(self.first);
+        entry.last = entry.last.max(self.last);
+        entry.count = entry.count.saturating_add(self.count);
+        true
+    }
+
+    fn is_kept(&self, now: Time) -> bool {
+        now < self.last.after(RecentLogins::KEPT_MS)
+    }
+}
+
+/// Successes and failures are kept apart, so that a guesser cannot push a successful login out of sight.
+#[derive(Debug, Default)]
+pub(crate) struct LoginTable {
+    successes: Entries,
+    failures: Entries,
+    /// The last hours in which the server ran, the oldest first.
+    hours: VecDeque<LoginCounts>,
+}
+
+impl LoginTable {
+    /// Records an attempt. One without an account is only counted.
+    pub(super) fn record(&mut self, account: Option<ObjectId>, attempt: Attempt, now: Time) {
+        let hour = self.advance(now);
+        let entries = if attempt.failure.is_some() {
+            hour.failed += 1;
+            &mut self.failures
+        } else {
+            hour.succeeded += u64::from(attempt.app.is_none());
+            &mut self.successes
+        };
+        if let Some(account) = account {
+            entries.add(account, attempt, now);
+        }
+    }
+
+    /// Returns the counts of the running hour. At its beginning, frees the expired entries.
+    pub(crate) fn advance(&mut self, now: Time) -> &mut LoginCounts {
+        let start = Time(now.0 - now.0 % HOUR_MS);
+        if self.hours.back().is_none_or(|it| it.start != start) {
+            if self.hours.len() as u64 == HOURS {
+                self.hours.pop_front();
+            }
+            self.hours.push_back(LoginCounts {
+                start,
+                succeeded: 0,
+                failed: 0,
+            });
+            for entries in [&mut self.successes, &mut self.failures] {
+                entries.retain(|_, _, it| it.is_kept(now));
+            }
+        }
+        self.hours.back_mut().expect("the running hour was added")
+    }
+
+    pub(super) fn of_account(&self, account: &ObjectId, now: Time) -> Vec<Repeats> {
+        let lists = [&self.successes, &self.failures].map(|it| it.by_account.get(account));
+        let all = lists.into_iter().flatten().flatten();
+        all.filter(|it| it.is_kept(now)).copied().collect()
+    }
+
+    pub(super) fn hours(&self) -> Vec<LoginCounts> {
+        self.hours.iter().copied().collect()
+    }
+}
+
+#[derive(Debug, Default)]
+struct Entries {
+    /// Entries of each account, the newest first.
+    by_account: HashMap<ObjectId, Vec<Repeats>>,
+    len: usize,
+}
+
+impl Entries {
+    fn add(&mut self, account: ObjectId, attempt: Attempt, now: Time) {
+        let new = Repeats {
+            attempt,
+            first: now,
+            last: now,
+            count: 1,
+        };
+        let entries = self.by_account.entry(account).or_default();
+        if new.merge_into(entries) {
+            entries.sort_by_key(|it| Reverse(it.last));
+            return;
+        }
+        if entries.len() == RecentLogins::OF_ACCOUNT_MAX {
+            entries.pop();
+        } else {
+            entries.reserve_exact(1);
+            self.len += 1;
+        }
+        entries.insert(0, new);
+        if self.len > RecentLogins::OF_SERVER_MAX {
+            self.evict();
+        }
+    }
+
+    /// Shortens the longest lists. An account loses its newest entry only when no account has a second one.
+    fn evict(&mut self) {
+        let key =
+            |account: &ObjectId, rank: usize, it: &Repeats| (rank, Reverse(it.last), *account);
+        let mut keys = Vec::with_capacity(self.len);
+        for (account, entries) in &self.by_account {
+            let ranked = entries.iter().enumerate();
+            keys.extend(ranked.map(|(rank, it)| key(account, rank, it)));
+        }
+        let (_, &mut first_evicted, _) = keys.select_nth_unstable(AFTER_EVICTION);
+        self.retain(|account, rank, it| key(account, rank, it) < first_evicted);
+    }
+
+    /// Cuts each list at its first entry that is not kept. `is_kept` also gets the position in the list.
+    fn retain(&mut self, is_kept: impl Fn(&ObjectId, usize, &Repeats) -> bool) {
+        self.len = 0;
+        self.by_account.retain(|account, entries| {
+            let ranked = entries.iter().enumerate();
+            let kept = ranked.take_while(|(rank, it)| is_kept(account, *rank, it));
+            entries.truncate(kept.count());
+            entries.shrink_to_fit();
+            self.len += entries.len();
+            !entries.is_empty()
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    const WRONG: Option<LoginFailure> = Some(LoginFailure::WrongPassword);
+
+    fn account(number: u32) -> ObjectId {
+        ObjectId::from_bytes(u128::from(number).to_be_bytes())
+    }
+
+    fn attempt(address: u32, failure: Option<LoginFailure>) -> Attempt {
+        Attempt {
+            address: Some(Ipv4Addr::from_bits(address).into()),
+            way: LoginWay::Password,
+            interface: Interface::Ldap,
+            app: None,
+            failure,
+        }
+    }
+
+    #[test]
+    fn equal_logins_of_one_day_are_one_entry() {
+        let mut table = LoginTable::default();
+        for (address, ms) in [(1, 1), (2, 2), (1, 3), (1, 24 * HOUR_MS)] {
+            table.record(Some(account(1)), attempt(address, None), Time(ms));
+        }
+        let entries = table.of_account(&account(1), Time(24 * HOUR_MS));
+        let entries: Vec<_> = entries.iter().map(|it| (it.first.0, it.count)).collect();
+        assert_eq!(entries, [(24 * HOUR_MS, 1), (1, 2), (2, 1)]);
+    }
+
+    #[test]
+    fn a_guesser_pushes_out_no_success_and_no_failure_of_another_account() {
+        let mut table = LoginTable::default();
+        table.record(Some(account(0)), attempt(0, WRONG), Time(0));
+        table.record(Some(account(1)), attempt(0, None), Time(0));
+        for victim in 1..3_000 {
+            for address in 0..25 {
+                table.record(Some(account(victim)), attempt(address, WRONG), Time(1));
+                assert!(table.failures.len <= RecentLogins::OF_SERVER_MAX);
+            }
+        }
+        let kept = |number| table.of_account(&account(number), Time(1));
+        assert_eq!(kept(0).len(), 1);
+        assert_eq!(kept(1)[0].attempt, attempt(0, None));
+        assert!(kept(1).len() < RecentLogins::OF_ACCOUNT_MAX, "evicted");
+        assert_eq!(kept(2_999).len(), RecentLogins::OF_ACCOUNT_MAX);
+    }
+
+    #[test]
+    fn with_more_accounts_than_entries_the_newest_logins_stay() {
+        let mut table = LoginTable::default();
+        for number in 0..60_000 {
+            table.record(Some(account(number)), attempt(0, None), Time(number.into()));
+        }
+        assert!(table.successes.by_account.len() <= RecentLogins::OF_SERVER_MAX);
+        let kept = |number| table.of_account(&account(number), Time(60_000)).len();
+        assert_eq!([kept(0), kept(20_000), kept(59_999)], [0, 1, 1]);
+    }
+
+    #[test]
+    fn entries_and_hours_expire() {
+        let mut table = LoginTable::default();
+        table.record(Some(account(1)), attempt(0, None), Time(0));
+        let kept = |ms| table.of_account(&account(1), Time(ms)).len();
+        let end = RecentLogins::KEPT_MS;
+        assert_eq!([kept(end - 1), kept(end)], [1, 0]);
+        for hour in 1..=end / HOUR_MS {
+            table.record(None, attempt(0, WRONG), Time(hour * HOUR_MS));
+        }
+        assert!(table.successes.by_account.is_empty() && table.failures.by_account.is_empty());
+        let failed: Vec<_> = table.hours().iter().map(|it| it.failed).collect();
+        assert_eq!(failed, [1; 24]);
+    }
+}
