@@ -35,7 +35,7 @@ Examples:
 
 First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
 The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
-reset all accounts.";
+reset all accounts. A person without a password then needs a link: quorid password-link ana";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:

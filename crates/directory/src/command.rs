@@ -8,7 +8,7 @@ use crate::assertion::Assertion;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
 use crate::edit::AttributeEdit;
-use crate::factor::{NewSecondFactor, SecondFactorLogin};
+use crate::factor::{FirstPasskey, NewSecondFactor, SecondFactorLogin};
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::model::{ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time};
@@ -207,6 +207,8 @@ pub enum Operation {
     },
     /// Adds second factors to the account of the client's session.
     AddFactors(Vec<NewSecondFactor>),
+    /// Uses up the client's password link: gives its account a passkey instead of a first password, and begins a session.
+    AddFirstPasskey(Box<FirstPasskey>),
     /// Removes one second factor of an account, or all of them.
     RemoveFactors {
         /// The account that loses second factors.

@@ -248,6 +248,9 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
             Ok(is_taken(&login.session)? || has_any_token(view, device)?)
         }
         Operation::AddFactors(factors) => has_any_token(view, factors.iter().map(|it| it.id)),
+        Operation::AddFirstPasskey(first) => {
+            has_any_token(view, [first.passkey.id, first.session.id])
+        }
         Operation::Change { .. }
         | Operation::StageMembers { .. }
         | Operation::FinishStaged { .. }

@@ -11,6 +11,7 @@ use crate::deleted::{
 };
 use crate::edit::AttributeEdit;
 use crate::event::{ObjectChangeKind, StateChangeEvent};
+use crate::factor::has_second_factor;
 use crate::grant::check_new_grant;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
@@ -256,6 +257,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::LogIn(login) => self.log_in(login),
             Operation::CountWrongCode { factor } => self.count_wrong_code(factor),
             Operation::AddFactors(factors) => self.add_factors(factors),
+            Operation::AddFirstPasskey(first) => self.add_first_passkey(first),
             Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
             Operation::RaiseLevel { to } => {
                 may(Action::Operate)?;
@@ -438,7 +440,7 @@ pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
-    /// The client that sets a new password, if one is set.
+    /// The client that sets a new password, or a first passkey in its place.
     pub(crate) password_by: Option<&'a Principal>,
 }
 
@@ -509,9 +511,12 @@ pub(crate) fn change<V: StateView>(
     after.changed = stamp;
     if verifier_changed && !keeps_password {
         after.password_version = verifier.as_ref().map(|_| revision);
-        if let Some(principal) = password_by {
-            after.is_vouched = vouched_after(view, principal, &before)?;
-        }
+    }
+    // A first passkey from a link has the effects of a new password.
+    let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_))
+        || has_second_factor(&after) && !has_second_factor(&before);
+    if let Some(principal) = password_by.filter(|_| is_another) {
+        after.is_vouched = vouched_after(view, principal, &before)?;
     }
     if is_planted(PlantedBug::UuidChanges) {
         let stamped = after.id.uuid().as_u128() ^ u128::from(revision.0);
@@ -531,11 +536,12 @@ pub(crate) fn change<V: StateView>(
     }
     // End all sessions of the account if its password changed, or if it is disabled, expired or not
     // valid yet. Otherwise the sessions would work again once the account may log in.
-    let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_));
-    if is_another || !after.may_log_in(after.changed.time) {
+    let keeps_sessions = is_another && is_own_session(view, *password_by, &id)?;
+    if is_another && !keeps_sessions || !after.may_log_in(after.changed.time) {
         events.extend(end_sessions(view, after.changed.time, &id)?);
-    } else if before.values(MAIL).iter().any(|it| !after.has_address(it))
-        && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS
+    } else if keeps_sessions
+        || before.values(MAIL).iter().any(|it| !after.has_address(it))
+            && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS
     {
         // A link does not record where it was sent, so all of them end.
         events.extend(end_tokens(view, after.changed.time, &id, |token| {
@@ -553,6 +559,19 @@ pub(crate) fn change<V: StateView>(
         ..ChangeRecord::between(Some(&before), &after)
     };
     Ok(Execution::object(after, record, events))
+}
+
+/// Whether a password is set in a session of its account. Only a first one can be, so no session began with an older one.
+fn is_own_session<V: StateView>(
+    view: &V,
+    principal: Option<&Principal>,
+    account: &ObjectId,
+) -> Result<bool, V::Error> {
+    let Some(Principal::Token { id, .. }) = principal else {
+        return Ok(false);
+    };
+    let token = view.token(id)?;
+    Ok(token.is_some_and(|it| it.purpose == TokenPurpose::Session && it.account == *account))
 }
 
 fn edit<V: StateView>(

@@ -5,14 +5,18 @@
 //! many wrong codes an account gets, and who adds and removes factors.
 
 mod enrolment;
+mod first_passkey;
 mod login;
 mod requirements;
 
+use crate::edit::AttributeEdit;
 use crate::id::ObjectId;
 use crate::model::Time;
 use crate::token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest};
 
 pub use enrolment::{check_factor_change, has_confirmed_factor};
+pub(crate) use first_passkey::replaces_password;
+pub use first_passkey::{has_credential, is_newcomer};
 pub use requirements::{LoginRequirement, has_second_factor};
 
 /// Kind of a second factor.
@@ -80,6 +84,17 @@ pub struct NewSecondFactor {
     pub digest: TokenSecretDigest,
     /// Data with which servers verify the factor at a login.
     pub credential: FactorCredential,
+}
+
+/// Passkey that a person chooses at a password link, instead of a first password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FirstPasskey {
+    /// Changes of attributes that the person makes with it, such as the names of a new operator.
+    pub edits: Vec<AttributeEdit>,
+    /// The passkey, which a server has verified.
+    pub passkey: NewSecondFactor,
+    /// The session that begins with it.
+    pub session: NewTokenSpec,
 }
 
 /// Second factor or remembered device that a server has verified at a login.

@@ -25,11 +25,10 @@ pub fn is_unused_invitation<V: StateView>(
     account: &DirectoryObject,
     now: Time,
 ) -> Result<bool, V::Error> {
-    let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
-    let has_first_names = account.text(REAL_NAME) == INVITED_REAL_NAME
-        && digits
-            .is_some_and(|it| it.len() == 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit()));
-    let Some(password_version) = account.password_version.filter(|_| has_first_names) else {
+    let Some(password_version) = account
+        .password_version
+        .filter(|_| has_invited_names(account))
+    else {
         return Ok(false);
     };
     let tokens = view.tokens_of(&account.id)?;
@@ -48,6 +47,13 @@ pub fn is_unused_invitation<V: StateView>(
         && view
             .change(password_version)?
             .is_some_and(|it| it.done == ObjectChangeKind::Created))
+}
+
+/// Whether an account still has the names with which it was created for a new operator.
+pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
+    let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
+    account.text(REAL_NAME) == INVITED_REAL_NAME
+        && digits.is_some_and(|it| it.len() == 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -122,6 +122,9 @@ impl FeatureLevel {
     pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
     /// Apps have icons.
     pub(crate) const APP_ICONS: Self = Self(13);
+    /// Feature level from which a link can give a person a passkey instead of a password, and a recent login with it
+    /// does what others confirm with their password.
+    pub const PASSKEY_ACCOUNTS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -236,6 +239,9 @@ impl Operation {
                     FeatureLevel::SECOND_FACTORS
                 }
             },
+            Operation::AddFirstPasskey(first) => {
+                FeatureLevel::PASSKEY_ACCOUNTS.max(of_edits(&first.edits))
+            }
             Operation::LogIn(login) if login.confirms => FeatureLevel::CONFIRMED_FACTORS,
             Operation::AddFactors(factors)
                 if factors.iter().any(|it| it.credential.is_unconfirmed) =>

@@ -79,9 +79,9 @@ pub use event::{
     CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,
 };
 pub use factor::{
-    FactorCredential, LoginMethod, LoginRequirement, NewSecondFactor, SecondFactorKind,
-    SecondFactorLogin, SecondFactorProof, check_factor_change, has_confirmed_factor,
-    has_second_factor,
+    FactorCredential, FirstPasskey, LoginMethod, LoginRequirement, NewSecondFactor,
+    SecondFactorKind, SecondFactorLogin, SecondFactorProof, check_factor_change,
+    has_confirmed_factor, has_credential, has_second_factor, is_newcomer,
 };
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,

@@ -462,6 +462,10 @@ impl ObjectView for MemoryState {
         Ok(self.settings.get(&setting).copied())
     }
 
+    fn level(&self) -> Result<FeatureLevel, Infallible> {
+        Ok(self.level)
+    }
+
     fn login_epoch(&self) -> Result<Revision, Infallible> {
         Ok(self.login_epoch)
     }
@@ -612,10 +616,6 @@ impl StateView for MemoryState {
         Ok(next.is_some_and(|(it, _)| {
             it.attribute == prefix.attribute && it.key.starts_with(&prefix.key)
         }))
-    }
-
-    fn level(&self) -> Result<FeatureLevel, Infallible> {
-        Ok(self.level)
     }
 
     fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Infallible> {

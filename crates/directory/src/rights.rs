@@ -36,7 +36,7 @@
 //!
 //! A client with a token has the rights of the token's account, as far as the token's scope allows. No token can change
 //! the password of its own account, create other tokens or delete its own account, because the effect would outlive the
-//! token.
+//! token. But a person without a password sets one, and creates tokens, in a session that has just begun with a passkey.
 
 mod by_token;
 mod vouching;
@@ -49,7 +49,7 @@ use crate::api::is_api;
 use crate::command::{HashChange, Principal};
 use crate::edit::AttributeEdit;
 use crate::execute::{ExecutionError, reject};
-use crate::factor::has_second_factor;
+use crate::factor::{has_credential, has_second_factor};
 use crate::id::ObjectId;
 use crate::members::{DirectoryLimit, all_groups_of};
 use crate::model::Time;
@@ -515,11 +515,7 @@ impl ClientWithRoles {
         let by_role = match self {
             Self::Operator => return Ok(ObjectAccessLevel::Operator),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
-            Self::Anyone
-                if person && target.password_version.is_none() && !has_second_factor(target) =>
-            {
-                ObjectAccessLevel::Owner
-            }
+            Self::Anyone if person && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
             Self::Account(..) if account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,

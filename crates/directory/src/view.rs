@@ -59,6 +59,9 @@ pub trait ObjectView {
     /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
 
+    /// Feature level of the directory.
+    fn level(&self) -> Result<FeatureLevel, Self::Error>;
+
     /// Value of a directory setting, or its default if the setting was never changed.
     fn setting(&self, setting: DirectorySetting) -> Result<u64, Self::Error> {
         Ok(self
@@ -149,9 +152,6 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// The used client assertions with the next higher ids, in ascending order, at most `limit`.
     fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Self::Error>;
-
-    /// Feature level of the directory.
-    fn level(&self) -> Result<FeatureLevel, Self::Error>;
 
     /// The stored outcome of a request; `None` if it has none.
     fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Self::Error>;

@@ -96,7 +96,34 @@ impl RelyingParty {
         existing: &[&[u8]],
         challenge: [u8; 32],
     ) -> Result<PasskeyChallenge, PasskeyError> {
+        self.registration(user, existing, challenge, false)
+    }
+
+    /// Like [`begin_registration`](Self::begin_registration), for an account without a password. The passkey must work
+    /// alone, so the authenticator must store it and verify its user.
+    pub fn begin_passwordless_registration(
+        &self,
+        user: &PasskeyOwner<'_>,
+        existing: &[&[u8]],
+        challenge: [u8; 32],
+    ) -> Result<PasskeyChallenge, PasskeyError> {
+        self.registration(user, existing, challenge, true)
+    }
+
+    fn registration(
+        &self,
+        user: &PasskeyOwner<'_>,
+        existing: &[&[u8]],
+        challenge: [u8; 32],
+        is_passwordless: bool,
+    ) -> Result<PasskeyChallenge, PasskeyError> {
         let (descriptors, id_digests) = describe(existing)?;
+        // "preferred" also admits security keys that have no PIN and no storage for credentials.
+        let wanted = if is_passwordless {
+            "required"
+        } else {
+            "preferred"
+        };
         let display_name = match user.display_name {
             "" => user.login_name,
             name => name,
@@ -113,16 +140,18 @@ impl RelyingParty {
             "pubKeyCredParams": algorithms,
             "timeout": TIMEOUT_MS,
             "excludeCredentials": descriptors,
-            // "preferred" also admits security keys that have no PIN and no storage for credentials.
             "authenticatorSelection": {
-                "residentKey": "preferred",
-                "requireResidentKey": false,
-                "userVerification": "preferred",
+                "residentKey": wanted,
+                "requireResidentKey": is_passwordless,
+                "userVerification": wanted,
             },
             "attestation": "none",
         });
         let state = PasskeyCeremonyState {
-            ceremony: PasskeyCeremonyKind::Registration { owner: user.id },
+            ceremony: PasskeyCeremonyKind::Registration {
+                owner: user.id,
+                is_passwordless,
+            },
             challenge,
             id_digests,
         };
@@ -141,13 +170,20 @@ impl RelyingParty {
         response: &str,
     ) -> Result<RegisteredPasskey, PasskeyError> {
         let state = PasskeyCeremonyState::decode(state).ok_or(PasskeyError::InvalidState)?;
-        let PasskeyCeremonyKind::Registration { owner } = state.ceremony else {
+        let PasskeyCeremonyKind::Registration {
+            owner,
+            is_passwordless,
+        } = state.ceremony
+        else {
             return Err(PasskeyError::InvalidState);
         };
         let response = RegistrationResponse::parse(response)?;
         self.check_client_data(&response.client_data, "webauthn.create", &state)?;
         let data = PasskeyAuthenticatorData::parse(&response.authenticator_data)?;
         self.check_authenticator_data(&data)?;
+        if is_passwordless && !data.is_user_verified() {
+            return Err(PasskeyError::UserNotVerified);
+        }
         let (id, public_key) = data.new_credential()?;
         if id != response.id {
             return Err(PasskeyError::MalformedResponse("credential id"));

@@ -10,9 +10,7 @@ use openraft::{
     EntryPayload, OptionalSend, RaftSnapshotBuilder,
     storage::{EntryResponder, RaftStateMachine},
 };
-use quorid_directory::{
-    FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId, StateView as _, is_planted,
-};
+use quorid_directory::{FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted};
 use quorid_runtime::seams::Executor;
 use quorid_state::{
     DirectoryStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,

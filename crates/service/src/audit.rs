@@ -415,6 +415,17 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let line = adding(named_first(added), AuditLine::default());
             ("add_factors", line)
         }
+        Operation::AddFirstPasskey(first) => {
+            let line = AuditLine {
+                attributes: attributes(&first.edits),
+                added: vec![
+                    format!("passkey {}", first.passkey.id),
+                    format!("token {}", first.session.id),
+                ],
+                ..AuditLine::default()
+            };
+            ("add_factors", line)
+        }
         Operation::RemoveFactors { account, factor } => {
             let line = selector_line(account);
             match factor {

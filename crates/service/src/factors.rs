@@ -5,6 +5,7 @@
 
 mod confirmation;
 mod enrolment;
+mod first_passkey;
 mod login;
 mod sealed;
 

@@ -115,12 +115,15 @@ fn notices_of(
     Ok(notices.collect())
 }
 
-/// The change of the password or of second factors in a record. No command changes both.
+/// The change of the password or of second factors in a record. A first passkey that replaces the random password of a new
+/// operator is a new factor.
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
         PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),
-        PasswordEffect::Removed { .. } => return Some(CredentialChange::PasswordRemoved),
-        PasswordEffect::Kept => {}
+        PasswordEffect::Removed { .. } if record.tokens.is_empty() => {
+            return Some(CredentialChange::PasswordRemoved);
+        }
+        PasswordEffect::Removed { .. } | PasswordEffect::Kept => {}
     }
     // A reset by somebody else has its own mail, whose outcome is a part of the response.
     if record.stamp.actor != ChangeAuthor::Account(record.id) {

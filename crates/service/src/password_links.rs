@@ -7,7 +7,8 @@
 
 use quorid_directory::{
     Action, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordAction, PresentedToken,
-    Principal, RequestId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, authorize,
+    Principal, RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, authorize,
+    is_newcomer,
 };
 
 use super::{Caller, DirectoryService, ServiceError, TokenCreationRequest};
@@ -18,12 +19,16 @@ const LIFETIME_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Account to which a password link belongs.
 #[derive(Debug)]
 pub struct PasswordResetLinkAccount {
+    /// Id of the link's token.
+    pub(crate) id: TokenId,
     /// Account whose password the link can set.
     pub account: DirectoryObject,
     /// Whether the account may change its own login name.
     pub renames_itself: bool,
     /// Whether the account has made the link itself, for which its password is enough.
     pub is_self_made: bool,
+    /// Whether the account has no way to log in yet.
+    pub is_newcomer: bool,
 }
 
 impl TokenCreationRequest {
@@ -76,6 +81,8 @@ impl DirectoryService {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkAccount {
+            id: token.id,
+            is_newcomer: is_newcomer(&view, &account)?,
             renames_itself: self.renames_itself(&view, &account.id)?,
             is_self_made: token.created.actor == ChangeAuthor::Account(account.id),
             account,

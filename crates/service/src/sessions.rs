@@ -53,7 +53,7 @@ pub struct AllowedObjectActions {
     /// Whether the user may end the sessions of the account.
     pub sessions: bool,
     /// Whether the user may create access tokens for the account after entering their password
-    /// again. A web console session alone is not enough for that.
+    /// again, or after a new login if they have none.
     pub tokens: bool,
 }
 
@@ -300,21 +300,31 @@ impl DirectoryService {
             Some(id) => view.object(&id)?,
             None => None,
         };
-        let by_password = itself.and_then(|itself| {
-            let password = itself.password_version?;
-            let id = itself.id;
-            Some(Principal::Account { id, password })
+        // A person without a password confirms by a new login instead, so the session is judged as if it had just begun.
+        let began = match &principal {
+            Principal::Token { id, .. } => view.token(id)?.map(|it| it.created.time),
+            Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+        };
+        let confirmed = itself.map(|itself| match itself.password_version {
+            Some(password) => (
+                Principal::Account {
+                    id: itself.id,
+                    password,
+                },
+                now,
+            ),
+            None => (principal.clone(), began.unwrap_or(now)),
         });
         let create = Action::CreateToken(object, TokenPurpose::Program);
         let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
         let sessions = object.kind.is_account() && may(Action::RevokeTokens(object))?.is_ok();
         let mut allowed = AllowedObjectActions {
-            tokens: match by_password {
-                Some(principal) => authorize(&view, now, &principal, create)?.is_ok(),
+            tokens: match confirmed {
+                Some((principal, time)) => authorize(&view, time, &principal, create)?.is_ok(),
                 None => false,
             },
             attributes: BTreeSet::new(),
-            password: may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
+            password: !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
             factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
             members: may(Action::ChangeMembers(object))?.is_ok(),
             delete: may(Action::Delete(object))?.is_ok(),

@@ -115,6 +115,7 @@ stored_oneof! {
         LogIn(login) => LogIn(login),
         CountWrongCode { factor } => CountWrongCode(factor),
         AddFactors(factors) => AddFactors(proto::AddFactors { factors }),
+        AddFirstPasskey(first) => AddFirstPasskey(first),
         RemoveFactors { account, factor } => RemoveFactors(proto::RemoveFactors { account, factor }),
         RaiseLevel { to } => RaiseLevel(proto::RaiseLevel { to }),
     }

@@ -1,10 +1,10 @@
 //! Dry run of commands: computes the result of a command on a read transaction, and stores nothing.
 
 use quorid_directory::{
-    AccountToken, Command, CommandOutcome, Decision, Expiry, FeatureLevel, GroupMemberChange,
-    GroupMembership, HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind,
-    RequestId, Revision, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash,
-    Time, TokenId, UniqueValueKey, decide,
+    AccountToken, Command, CommandOutcome, Decision, Expiry, GroupMemberChange, GroupMembership,
+    HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind, RequestId,
+    Revision, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time, TokenId,
+    UniqueValueKey, decide,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
@@ -14,7 +14,7 @@ use super::{
     member, outcome,
     read_view::ReadView,
     revocation,
-    single_values::{self, CHANGES_BYTES, CLOCK, NEXT_NUMBER, TIMED_REQUESTS_FLOOR},
+    single_values::{CHANGES_BYTES, CLOCK, NEXT_NUMBER, TIMED_REQUESTS_FLOOR},
     sso, staged, token, verifier,
 };
 
@@ -35,10 +35,6 @@ impl StateView for ReadView {
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
         expirations::first(self.rows(), limit)
-    }
-
-    fn level(&self) -> Result<FeatureLevel, Fault> {
-        single_values::level(self.rows())
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {

@@ -1,8 +1,8 @@
 //! Encodes and decodes second factors, for the table of tokens and for commands.
 
 use quorid_directory::{
-    FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, SecondFactorLogin,
-    SecondFactorProof, TokenPurpose,
+    FactorCredential, FirstPasskey, LoginMethod, NewSecondFactor, SecondFactorKind,
+    SecondFactorLogin, SecondFactorProof, TokenPurpose,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -110,6 +110,32 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
             session: load(message.session.ok_or_else(|| missing("log_in.session"))?)?,
             device: load(message.device)?,
             confirms: message.confirms,
+        }))
+    }
+}
+
+impl ProtobufFieldCodec<proto::FirstPasskey> for Box<FirstPasskey> {
+    fn store(&self) -> proto::FirstPasskey {
+        proto::FirstPasskey {
+            edits: self.edits.store(),
+            passkey: Some(self.passkey.store()),
+            session: Some(self.session.store()),
+        }
+    }
+
+    fn load(message: proto::FirstPasskey) -> Result<Self, Fault> {
+        Ok(Box::new(FirstPasskey {
+            edits: load(message.edits)?,
+            passkey: load(
+                message
+                    .passkey
+                    .ok_or_else(|| missing("first_passkey.passkey"))?,
+            )?,
+            session: load(
+                message
+                    .session
+                    .ok_or_else(|| missing("first_passkey.session"))?,
+            )?,
         }))
     }
 }

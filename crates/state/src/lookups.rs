@@ -1,9 +1,9 @@
 //! Lookups of objects and of their history, which are the same in a read view and in a write batch.
 
 use quorid_directory::{
-    AccountToken, DirectoryHistoryReader, DirectoryObject, DirectorySetting, GroupMembership,
-    HistoryRecord, ObjectId, ObjectKind, ObjectView, Revision, Schema, SearchKey, Time, TokenId,
-    Tombstone, UniqueValueKey,
+    AccountToken, DirectoryHistoryReader, DirectoryObject, DirectorySetting, FeatureLevel,
+    GroupMembership, HistoryRecord, ObjectId, ObjectKind, ObjectView, Revision, Schema, SearchKey,
+    Time, TokenId, Tombstone, UniqueValueKey,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
@@ -12,7 +12,7 @@ use super::{
     tombstone, unique,
 };
 
-/// Implements the readers for a type that has a field `schema` and a method `rows`.
+/// Implements the readers for a type that has a field `schema` and the methods `rows` and `level`.
 macro_rules! implement_readers {
     ($Type:ty) => {
         impl ObjectView for $Type {
@@ -52,6 +52,10 @@ macro_rules! implement_readers {
 
             fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Fault> {
                 single_values::setting(self.rows(), setting)
+            }
+
+            fn level(&self) -> Result<FeatureLevel, Fault> {
+                Self::level(self)
             }
 
             fn login_epoch(&self) -> Result<Revision, Fault> {

@@ -110,6 +110,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         })
     }
 
+    /// The feature level of the directory, after the commands of this batch.
+    pub fn level(&self) -> Result<FeatureLevel, Fault> {
+        Ok(self.level)
+    }
+
     pub(super) fn rows(&self) -> &TableWriteBatch<'t> {
         self.batch
     }
@@ -424,10 +429,6 @@ impl StateView for StateWriteBatch<'_, '_> {
             Some(Some(first)) if limit == 1 => Ok(vec![first.clone()]),
             Some(Some(_)) | None => expirations::first(self.batch, limit),
         }
-    }
-
-    fn level(&self) -> Result<FeatureLevel, Fault> {
-        Ok(self.level)
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {

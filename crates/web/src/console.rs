@@ -7,6 +7,7 @@ mod appearance;
 mod apps;
 mod changes;
 mod cluster;
+mod confirmation;
 mod deleted;
 mod factor_reset;
 mod factors;
@@ -425,6 +426,9 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
     };
     if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
         return Ok(Reply::To(enrolment::path(CONSOLE)));
+    }
+    if let Some(login) = confirmation::login_first(visit, *route) {
+        return Ok(Reply::To(login));
     }
     if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
         return Ok(Reply::Page(for_operators_only(Page::new("Apps"))));

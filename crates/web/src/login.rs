@@ -5,13 +5,13 @@ pub(crate) mod enrolment;
 pub(crate) mod session;
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{ClearTextPassword, Rejection};
+use quorid_directory::{AttributeEdit, ClearTextPassword, Rejection};
 use quorid_factors::{PasskeyError, is_totp_code};
 use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     BrowserStateAtLogin, Caller, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
-    SecondFactorAnswer, SecondFactorError, ServiceError,
+    PasswordResetLinkAccount, SecondFactorAnswer, SecondFactorError, ServiceError,
 };
 
 use crate::{
@@ -244,6 +244,23 @@ impl<'a> LoginForms<'a> {
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         self.check_password(caller, &self.browser(headers), name, password)
             .await
+    }
+
+    /// Logs a newcomer in with the passkey that they have just made at a password link.
+    pub(crate) async fn with_first_passkey(
+        &self,
+        caller: &Caller,
+        headers: &HeaderMap,
+        link: &PasswordResetLinkAccount,
+        form: &FormValues,
+        edits: Vec<AttributeEdit>,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        let (factors, browser) = (self.web.service.factors(), self.browser(headers));
+        let response = (form.get("challenge"), form.get("passkey"));
+        let session = factors
+            .add_first_passkey(caller, link, response, edits, &browser)
+            .await?;
+        Ok(self.logged_in(caller, &browser, session).await)
     }
 
     /// Checks a login name or mail address and a password. Begins a session, or returns the page for the second factor.

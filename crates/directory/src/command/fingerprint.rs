@@ -161,6 +161,11 @@ impl Command {
             Operation::AddFactors(factors) => hash
                 .tag(23)
                 .each(factors, |hash, it| hash.bytes(it.digest.as_bytes())),
+            Operation::AddFirstPasskey(first) => {
+                hash.tag(34).bytes(first.passkey.digest.as_bytes());
+                hash.bytes(first.session.digest.as_bytes())
+                    .edits(&first.edits)
+            }
             Operation::RemoveFactors { account, factor } => {
                 hash.tag(24).selector(account);
                 hash.each(factor, |hash, id| hash.bytes(id.as_bytes()))

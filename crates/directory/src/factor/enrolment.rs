@@ -8,6 +8,7 @@ use crate::command::{ObjectSelector, Principal};
 use crate::event::StateChangeEvent;
 use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::members::{DirectoryLimit, check_limit, set_version};
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
@@ -91,24 +92,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Further factors need a login with an earlier one, so they inherit its confirmation.
         let is_confirmed = has_confirmed_factor(&tokens);
         let added = factors.iter().map(|new| AccountToken {
-            id: new.id,
-            account: account.id,
-            purpose: TokenPurpose::SecondFactor(new.kind),
-            scope: TokenScope::Read,
-            label: new.label.clone(),
-            digest: new.digest,
-            created: self.stamp.clone(),
-            expires: None,
-            used: None,
-            idle_max_ms: None,
-            grant: None,
-            api: None,
-            login: LoginMethod::Password,
             credential: Some(FactorCredential {
                 is_unconfirmed: new.credential.is_unconfirmed && !is_confirmed,
                 ..new.credential.clone()
             }),
-            epoch: Revision(0),
+            ..factor_token(new, account.id, &self.stamp)
         });
         let added: Vec<_> = added.collect();
         let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
@@ -149,6 +137,16 @@ impl<V: StateView> OperationExecution<'_, V> {
                 None => Ok(Execution::unchanged(account)),
             };
         }
+        // Without a password, a passkey is the only way in.
+        if self.principal.account() == Some(account.id)
+            && account.password_version.is_none()
+            && !lasting_kinds(&kept).contains(&SecondFactorKind::Passkey)
+            && view.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
+        {
+            return reject(Rejection::PasswordNeeded {
+                account: account.id,
+            });
+        }
         if lasting_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }
@@ -163,6 +161,31 @@ impl<V: StateView> OperationExecution<'_, V> {
             kept,
         };
         Ok(change.result(self.revision, self.stamp, account, events))
+    }
+}
+
+/// The token that stores a new factor.
+pub(super) fn factor_token(
+    new: &NewSecondFactor,
+    account: ObjectId,
+    stamp: &ChangeMetadata,
+) -> AccountToken {
+    AccountToken {
+        id: new.id,
+        account,
+        purpose: TokenPurpose::SecondFactor(new.kind),
+        scope: TokenScope::Read,
+        label: new.label.clone(),
+        digest: new.digest,
+        created: stamp.clone(),
+        expires: None,
+        used: None,
+        idle_max_ms: None,
+        grant: None,
+        api: None,
+        login: LoginMethod::Password,
+        credential: Some(new.credential.clone()),
+        epoch: Revision(0),
     }
 }
 

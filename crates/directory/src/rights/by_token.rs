@@ -2,7 +2,7 @@
 
 use super::{Action, PasswordAction, Role, roles_of};
 use crate::execute::{ExecutionError, reject};
-use crate::factor::LoginRequirement;
+use crate::factor::{LoginRequirement, replaces_password};
 use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, Time};
 use crate::rejection::Rejection;
@@ -24,6 +24,13 @@ pub(super) fn check_token<O: ObjectView>(
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {
             check_session(objects, &token, action)?;
+            let needs_password = matches!(
+                action,
+                Action::CreateToken(_, TokenPurpose::Program | TokenPurpose::ClientSecret)
+            ) || matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == *account);
+            if needs_password && replaces_password(objects, &token, now)? {
+                return Ok(());
+            }
             check_scope(&token, action)
         }
         TokenPurpose::PasswordLink => check_link(objects, &token, action),

@@ -145,14 +145,14 @@ fn by_password() -> Principal {
     logged_in(ANA, 1)
 }
 
-fn token(number: u8, purpose: TokenPurpose) -> NewTokenSpec {
+pub(crate) fn token(number: u8, purpose: TokenPurpose) -> NewTokenSpec {
     NewTokenSpec {
         purpose,
         ..new_token(number, TokenScope::Write)
     }
 }
 
-fn factor(number: u8, kind: SecondFactorKind) -> NewSecondFactor {
+pub(crate) fn factor(number: u8, kind: SecondFactorKind) -> NewSecondFactor {
     NewSecondFactor {
         id: token_id(number),
         kind,

@@ -5,8 +5,7 @@ use quorid_directory::{
     Definition, DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,
     HolderRevocation, LoginPageAppearance, MemoryState, NewTokenSpec, ObjectKind, ObjectView as _,
     Operation, Principal, Rejection, Revision, SettingChange, SsoConfiguration, SsoSigningKey,
-    StateChangeEvent, StateView as _, Time, TokenPurpose, TokenScope, TokenSecretDigest,
-    reject_above_level,
+    StateChangeEvent, Time, TokenPurpose, TokenScope, TokenSecretDigest, reject_above_level,
 };
 
 use crate::{

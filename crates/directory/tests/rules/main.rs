@@ -6,6 +6,7 @@ mod attributes;
 mod deleted;
 mod factors;
 mod filters;
+mod first_passkeys;
 mod grants;
 mod groups;
 mod history;

@@ -457,6 +457,10 @@ impl ObjectView for ReadCountingTestDirectory<'_> {
         self.directory.stored_setting(setting)
     }
 
+    fn level(&self) -> Result<quorid_directory::FeatureLevel, Infallible> {
+        Ok(quorid_directory::FeatureLevel::SUPPORTED)
+    }
+
     fn login_epoch(&self) -> Result<Revision, Infallible> {
         self.directory.login_epoch()
     }

@@ -4,7 +4,10 @@ use super::read_array;
 
 /// Operation for which a challenge was issued.
 pub(super) enum PasskeyCeremonyKind {
-    Registration { owner: [u8; 16] },
+    Registration {
+        owner: [u8; 16],
+        is_passwordless: bool,
+    },
     PasswordlessLogin,
     SecondFactorLogin,
 }
@@ -21,7 +24,10 @@ pub(super) struct PasskeyCeremonyState {
 impl PasskeyCeremonyState {
     pub(super) fn encode(&self) -> Vec<u8> {
         let (tag, owner): (u8, &[u8]) = match &self.ceremony {
-            PasskeyCeremonyKind::Registration { owner } => (1, owner),
+            PasskeyCeremonyKind::Registration {
+                owner,
+                is_passwordless,
+            } => (if *is_passwordless { 4 } else { 1 }, owner),
             PasskeyCeremonyKind::PasswordlessLogin => (2, &[]),
             PasskeyCeremonyKind::SecondFactorLogin => (3, &[]),
         };
@@ -36,8 +42,9 @@ impl PasskeyCeremonyState {
 
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let ceremony = match read_array(&mut bytes)? {
-            [1] => PasskeyCeremonyKind::Registration {
+            [tag @ (1 | 4)] => PasskeyCeremonyKind::Registration {
                 owner: read_array(&mut bytes)?,
+                is_passwordless: tag == 4,
             },
             [2] => PasskeyCeremonyKind::PasswordlessLogin,
             [3] => PasskeyCeremonyKind::SecondFactorLogin,

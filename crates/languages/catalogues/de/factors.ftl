@@ -60,3 +60,4 @@ factors-confirm-open = Öffnen Sie den Link in diesem Browser und legen Sie ein 
 factors-confirm-log-in = Melden Sie sich mit Ihrem zweiten Faktor an.
 factors-confirm-add = Fügen Sie innerhalb einer Stunde einen Passkey oder eine Authenticator-App hinzu.
 factors-confirm-get-link = Link per E-Mail anfordern
+factors-last-passkey = Nur mit diesem Passkey können Sie sich anmelden. Fügen Sie einen weiteren hinzu oder legen Sie ein Passwort fest, bevor Sie ihn entfernen.

@@ -21,5 +21,6 @@ notice-factors-reset-mail =
     die Administration hat die Passkeys, die Authenticator-App und die Wiederherstellungscodes
     Ihres Kontos bei { $site } entfernt und seine Sitzungen beendet.
     Melden Sie sich mit Ihrem Passwort an und fügen Sie wieder einen zweiten Faktor hinzu.
+    Wenn Sie kein Passwort haben, bitten Sie Ihre Administration um einen neuen Link.
 
     Wenn Sie nicht darum gebeten haben, wenden Sie sich sofort an Ihre Administration.

@@ -13,3 +13,5 @@ password-real-name = Das neue Passwort ist Ihr Name und wird schnell erraten. W�
 password-predictable = Das neue Passwort ist eine Wiederholung, eine Zeichenfolge oder ein gängiges Wort mit Ziffern und wird schnell erraten. Wählen Sie ein anderes, etwa vier eigene Wörter.
 password-malformed = Das Passwort ist leer, zu lang oder enthält ein unzulässiges Zeichen. Verwenden Sie sichtbare Zeichen und Leerzeichen.
 password-of-operator = { $reason } Für Operatoren gelten strengere Regeln.
+password-first = Passwort festlegen
+password-first-lead = Sie melden sich mit einem Passkey an und brauchen kein Passwort. Legen Sie eines für Programme fest, die keine Passkeys unterstützen.

@@ -18,3 +18,5 @@ script-passkey-unused = Es wurde kein Passkey verwendet: Sie haben abgebrochen, 
 script-passkey-failed = Der Browser konnte keinen Passkey verwenden: { $value }
 script-passkey-unsupported = Dieser Browser unterstützt keine Passkeys.
 script-passkey-host = Passkeys funktionieren nur unter { $value }.
+script-passkey-create = Passkey erstellen und anmelden
+script-passkey-advice = Mit einem Passkey melden Sie sich per Fingerabdruck, Gesicht oder Geräte-PIN an und brauchen kein Passwort.

@@ -59,3 +59,4 @@ factors-confirm-open = Open the link in this browser, and set a password.
 factors-confirm-log-in = Log in with your second factor.
 factors-confirm-add = Add a passkey or an authenticator app within an hour.
 factors-confirm-get-link = Get a link by mail
+factors-last-passkey = This passkey is your only way to log in. Add another one or set a password before you remove it.

@@ -20,5 +20,6 @@ notice-factors-reset-mail =
     an administrator has removed the passkeys, the authenticator app and the recovery codes of
     your account at { $site }, and ended its sessions.
     Log in with your password, and add a second factor again.
+    If you have no password, ask your administrator for a new link.
 
     If you have not asked for this, tell your administrator at once.

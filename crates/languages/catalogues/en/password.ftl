@@ -11,3 +11,5 @@ password-real-name = The new password is the person's name, which is guessed fir
 password-predictable = The new password is a repetition, a sequence, or a common word with digits, which are guessed early; choose another, such as four words of your own.
 password-malformed = The password is empty, too long, or has a character that is not allowed. Use visible characters and spaces.
 password-of-operator = { $reason } Stricter rules apply to operators.
+password-first = Set a password
+password-first-lead = You log in with a passkey, and need no password. Set one for programs that cannot use a passkey.

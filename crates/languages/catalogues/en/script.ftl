@@ -16,3 +16,5 @@ script-passkey-unused = No passkey was used: you cancelled, it took too long, or
 script-passkey-failed = The browser could not use a passkey: { $value }
 script-passkey-unsupported = This browser does not support passkeys.
 script-passkey-host = Passkeys work only at { $value }.
+script-passkey-create = Create a passkey and log in
+script-passkey-advice = With a passkey, you log in by fingerprint, face or device PIN, and need no password.

@@ -60,3 +60,4 @@ factors-confirm-open = Abre el enlace en este navegador y establece una contrase
 factors-confirm-log-in = Inicia sesión con tu segundo factor.
 factors-confirm-add = Añade una llave de acceso o una aplicación de autenticación en el plazo de una hora.
 factors-confirm-get-link = Recibir un enlace por correo
+factors-last-passkey = Esta llave de acceso es tu única forma de iniciar sesión. Añade otra o establece una contraseña antes de eliminarla.

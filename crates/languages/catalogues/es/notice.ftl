@@ -21,5 +21,6 @@ notice-factors-reset-mail =
     Un administrador ha eliminado las llaves de acceso, la aplicación de autenticación y los
     códigos de recuperación de tu cuenta de { $site }, y ha cerrado sus sesiones.
     Inicia sesión con tu contraseña y vuelve a añadir un segundo factor.
+    Si no tienes contraseña, pide un enlace nuevo a tu administrador.
 
     Si no lo has solicitado, avisa de inmediato a tu administrador.

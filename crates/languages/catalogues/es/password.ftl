@@ -13,3 +13,5 @@ password-real-name = La contraseña nueva es tu nombre y se adivina enseguida. E
 password-predictable = La contraseña nueva es una repetición, una secuencia o una palabra común con cifras, y se adivina enseguida. Elige otra, por ejemplo cuatro palabras de tu elección.
 password-malformed = La contraseña está vacía, es demasiado larga o contiene un carácter no permitido. Usa caracteres visibles y espacios.
 password-of-operator = { $reason } A los operadores se les aplican reglas más estrictas.
+password-first = Establecer una contraseña
+password-first-lead = Inicias sesión con una llave de acceso y no necesitas contraseña. Establece una para los programas que no admiten llaves de acceso.

@@ -18,3 +18,5 @@ script-passkey-unused = No se ha usado ninguna llave de acceso: has cancelado, s
 script-passkey-failed = El navegador no ha podido usar una llave de acceso: { $value }
 script-passkey-unsupported = Este navegador no admite llaves de acceso.
 script-passkey-host = Las llaves de acceso solo funcionan en { $value }.
+script-passkey-create = Crear una llave de acceso e iniciar sesión
+script-passkey-advice = Con una llave de acceso inicias sesión con tu huella, tu rostro o el PIN del dispositivo, sin contraseña.

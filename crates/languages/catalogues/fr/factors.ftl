@@ -60,3 +60,4 @@ factors-confirm-open = Ouvrez le lien dans ce navigateur et définissez un mot d
 factors-confirm-log-in = Connectez-vous avec votre second facteur.
 factors-confirm-add = Ajoutez une clé d’accès ou une application d’authentification dans l’heure.
 factors-confirm-get-link = Recevoir un lien par e-mail
+factors-last-passkey = Cette clé d’accès est votre seul moyen de connexion. Ajoutez-en une autre ou définissez un mot de passe avant de la supprimer.

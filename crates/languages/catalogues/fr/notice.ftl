@@ -21,5 +21,6 @@ notice-factors-reset-mail =
     Un administrateur a supprimé les clés d’accès, l’application d’authentification et les codes
     de récupération de votre compte { $site }, et a fermé ses sessions.
     Connectez-vous avec votre mot de passe, puis ajoutez de nouveau un second facteur.
+    Si vous n’avez pas de mot de passe, demandez un nouveau lien à votre administrateur.
 
     Si vous ne l’avez pas demandé, prévenez immédiatement votre administrateur.

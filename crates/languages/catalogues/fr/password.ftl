@@ -13,3 +13,5 @@ password-real-name = Le nouveau mot de passe est votre nom et se devine vite. Ch
 password-predictable = Le nouveau mot de passe est une répétition, une suite ou un mot courant avec des chiffres, et se devine vite. Choisissez-en un autre, par exemple quatre mots à vous.
 password-malformed = Le mot de passe est vide, trop long ou contient un caractère non autorisé. Utilisez des caractères visibles et des espaces.
 password-of-operator = { $reason } Des règles plus strictes s’appliquent aux opérateurs.
+password-first = Définir un mot de passe
+password-first-lead = Vous vous connectez avec une clé d’accès et n’avez pas besoin de mot de passe. Définissez-en un pour les programmes qui n’acceptent pas les clés d’accès.

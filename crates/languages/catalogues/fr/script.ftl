@@ -18,3 +18,5 @@ script-passkey-unused = Aucune clé d’accès n’a été utilisée : vous ave
 script-passkey-failed = Le navigateur n’a pas pu utiliser de clé d’accès : { $value }
 script-passkey-unsupported = Ce navigateur ne prend pas en charge les clés d’accès.
 script-passkey-host = Les clés d’accès ne fonctionnent qu’à l’adresse { $value }.
+script-passkey-create = Créer une clé d’accès et se connecter
+script-passkey-advice = Avec une clé d’accès, vous vous connectez par empreinte, visage ou code PIN de l’appareil, sans mot de passe.

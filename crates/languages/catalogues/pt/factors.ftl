@@ -60,3 +60,4 @@ factors-confirm-open = Abra o link neste navegador e defina uma senha.
 factors-confirm-log-in = Entre com seu segundo fator.
 factors-confirm-add = Adicione uma chave de acesso ou um aplicativo autenticador em até uma hora.
 factors-confirm-get-link = Receber um link por e-mail
+factors-last-passkey = Esta chave de acesso é sua única forma de entrar. Adicione outra ou defina uma senha antes de removê-la.

@@ -21,5 +21,6 @@ notice-factors-reset-mail =
     Um administrador removeu as chaves de acesso, o aplicativo autenticador e os códigos de
     recuperação da sua conta em { $site } e encerrou as sessões dela.
     Entre com sua senha e adicione um segundo fator novamente.
+    Se você não tem senha, peça um novo link ao seu administrador.
 
     Se você não solicitou isso, avise seu administrador imediatamente.

@@ -13,3 +13,5 @@ password-real-name = A nova senha é o seu nome e é fácil de adivinhar. Escolh
 password-predictable = A nova senha é uma repetição, uma sequência ou uma palavra comum com números e é fácil de adivinhar. Escolha outra, como quatro palavras à sua escolha.
 password-malformed = A senha está vazia, é longa demais ou contém um caractere não permitido. Use caracteres visíveis e espaços.
 password-of-operator = { $reason } Regras mais rígidas se aplicam aos operadores.
+password-first = Definir uma senha
+password-first-lead = Você entra com uma chave de acesso e não precisa de senha. Defina uma para os programas que não aceitam chaves de acesso.

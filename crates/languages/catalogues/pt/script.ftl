@@ -18,3 +18,5 @@ script-passkey-unused = Nenhuma chave de acesso foi usada: você cancelou, o tem
 script-passkey-failed = O navegador não conseguiu usar uma chave de acesso: { $value }
 script-passkey-unsupported = Este navegador não aceita chaves de acesso.
 script-passkey-host = As chaves de acesso só funcionam em { $value }.
+script-passkey-create = Criar uma chave de acesso e entrar
+script-passkey-advice = Com uma chave de acesso, você entra com a digital, o rosto ou o PIN do dispositivo, sem senha.

@@ -1,11 +1,11 @@
 //! Adding second factors to the account of the person who is logged in.
 
 use quorid_directory::{
-    Effect, FactorCredential, FeatureLevel, NewSecondFactor, Operation, REAL_NAME,
+    DirectoryObject, Effect, FactorCredential, FeatureLevel, NewSecondFactor, Operation, REAL_NAME,
     SecondFactorKind, StateView as _, TokenId, TokenLabel, TokenSecretDigest, check_factor_change,
     has_second_factor,
 };
-use quorid_factors::{PasskeyOwner, RecoveryCode, TotpSeed};
+use quorid_factors::{PasskeyChallenge, PasskeyOwner, RecoveryCode, TotpSeed};
 use zeroize::Zeroizing;
 
 use super::{
@@ -117,22 +117,31 @@ impl Factors<'_> {
         user: &SessionUser,
     ) -> Result<(PasskeyPrompt, String), SecondFactorError> {
         let account = &user.account;
+        let challenge = self.begin_registration(account, account.password_version.is_none())?;
+        let step = SecondFactorStep::PasskeyEnrolment;
+        let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
+        Ok((prompt, self.issuer()?.issuer.to_string()))
+    }
+
+    pub(super) fn begin_registration(
+        self,
+        account: &DirectoryObject,
+        is_passwordless: bool,
+    ) -> Result<PasskeyChallenge, SecondFactorError> {
         let owner = PasskeyOwner {
             id: *account.id.as_bytes(),
             login_name: account.login_name(),
             display_name: account.text(REAL_NAME),
         };
         let tokens = self.service.node.read()?.tokens_of(&account.id)?;
+        let (existing, random) = (passkey_verifiers(&tokens), self.service.random_bytes());
         let sso = self.issuer()?;
-        let existing = passkey_verifiers(&tokens);
-        let challenge = sso.relying_party()?.begin_registration(
-            &owner,
-            &existing,
-            self.service.random_bytes(),
-        )?;
-        let step = SecondFactorStep::PasskeyEnrolment;
-        let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
-        Ok((prompt, sso.issuer.to_string()))
+        let party = sso.relying_party()?;
+        Ok(if is_passwordless {
+            party.begin_passwordless_registration(&owner, &existing, random)?
+        } else {
+            party.begin_registration(&owner, &existing, random)?
+        })
     }
 
     /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second factor.
@@ -145,9 +154,21 @@ impl Factors<'_> {
         receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let state = self.open_enrolment(SecondFactorStep::PasskeyEnrolment, user, challenge)?;
+        let is_unconfirmed = self.lacks_receipt(user, receipt)?;
+        let factor = self.finish_registration(&state, response, label, is_unconfirmed)?;
+        self.add_factor(caller, user, Some(factor)).await
+    }
+
+    pub(super) fn finish_registration(
+        self,
+        state: &[u8],
+        response: &str,
+        label: TokenLabel,
+        is_unconfirmed: bool,
+    ) -> Result<NewSecondFactor, SecondFactorError> {
         let sso = self.issuer()?;
-        let passkey = sso.relying_party()?.finish_registration(&state, response)?;
-        let factor = NewSecondFactor {
+        let passkey = sso.relying_party()?.finish_registration(state, response)?;
+        Ok(NewSecondFactor {
             id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::Passkey,
             label,
@@ -156,11 +177,10 @@ impl Factors<'_> {
                 verifier: passkey.stored,
                 sign_count: passkey.sign_count,
                 is_synced: passkey.is_synced,
-                is_unconfirmed: self.lacks_receipt(user, receipt)?,
+                is_unconfirmed,
                 ..FactorCredential::default()
             },
-        };
-        self.add_factor(caller, user, Some(factor)).await
+        })
     }
 
     /// Whether a new factor must be marked as added without a password link.

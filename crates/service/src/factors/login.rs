@@ -464,7 +464,7 @@ impl Factors<'_> {
 
     /// Creates a token for a cookie, with a random id unless one is given. Returns its description for the command, and
     /// its text for the browser.
-    fn new_browser_token(
+    pub(super) fn new_browser_token(
         self,
         id: Option<TokenId>,
         purpose: TokenPurpose,

@@ -15,6 +15,8 @@ pub(super) enum SecondFactorStep {
     PasswordVerified,
     PasskeyLogin,
     PasskeyEnrolment,
+    /// A newcomer makes a passkey at a password link. The data begins with the id of the link.
+    FirstPasskey,
     TotpEnrolment,
     /// The password was set by a link.
     LinkUsed,
@@ -26,6 +28,7 @@ impl SecondFactorStep {
             Self::PasswordVerified => "verified password",
             Self::PasskeyLogin => "passkey login",
             Self::PasskeyEnrolment => "passkey enrolment",
+            Self::FirstPasskey => "first passkey",
             Self::TotpEnrolment => "totp enrolment",
             Self::LinkUsed => "used password link",
         }
@@ -34,9 +37,11 @@ impl SecondFactorStep {
     fn lifetime_ms(self) -> u64 {
         match self {
             Self::PasswordVerified => 10 * 60 * 1_000,
-            Self::PasskeyLogin | Self::PasskeyEnrolment | Self::TotpEnrolment | Self::LinkUsed => {
-                60 * 60 * 1_000
-            }
+            Self::PasskeyLogin
+            | Self::PasskeyEnrolment
+            | Self::FirstPasskey
+            | Self::TotpEnrolment
+            | Self::LinkUsed => 60 * 60 * 1_000,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorid_directory::{
     AppRefusal, DirectoryObject, LoginRequirement, ObjectKind, ObjectSelector, Revision,
-    StateView as _, app_refusal, has_second_factor, is_app,
+    StateView as _, app_refusal, has_credential, is_app,
 };
 use quorid_oidc::{ApiRequest, OauthScope, OidcIssuerUrl, TokenOrigin};
 use quorid_state::ReadView;
@@ -195,10 +195,7 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
             sentences.push(sentence.to_owned());
         }
     }
-    if account.kind == ObjectKind::Person
-        && account.password_version.is_none()
-        && !has_second_factor(account)
-    {
+    if account.kind == ObjectKind::Person && !has_credential(account) {
         sentences.push("The account needs a password or a passkey first.".to_owned());
     }
     Ok(sentences)

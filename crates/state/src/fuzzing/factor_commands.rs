@@ -2,10 +2,10 @@
 //! alone, because each needs ids from an earlier one.
 
 use quorid_directory::{
-    AttributeEdit, Command, FactorCredential, LoginName, NewSecondFactor, NewTokenSpec, ObjectId,
-    ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision, SecondFactorKind,
-    SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecretDigest,
+    AttributeEdit, Command, FactorCredential, FirstPasskey, LoginName, NewSecondFactor,
+    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision,
+    SecondFactorKind, SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecretDigest,
 };
 
 use super::log_entries::command;
@@ -70,6 +70,14 @@ pub(super) fn commands() -> Vec<Command> {
         by_password(7, log_in(RECOVERY_CODE)),
         in_session(8, remove(Some(id(PASSKEY)))),
         command(9, remove(None)),
+        in_session(
+            10,
+            Operation::AddFirstPasskey(Box::new(FirstPasskey {
+                edits: Vec::new(),
+                passkey: factor(PASSKEY, SecondFactorKind::Passkey),
+                session: token(40, TokenPurpose::Session),
+            })),
+        ),
     ]
 }
 

@@ -23,7 +23,7 @@ use quorid_oidc::{
 use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAvailability};
 
 use super::{
-    Reply,
+    Reply, confirmation,
     fields::{self, WebFormWithErrors},
     memberships::find_group,
     objects,
@@ -342,7 +342,7 @@ async fn secrets(
     }
     let form = PageForm {
         to,
-        fields: vec![tokens::own_password()],
+        fields: confirmation::field(visit).into_iter().collect(),
         submit: "Create client secret",
         ..PageForm::default()
     };

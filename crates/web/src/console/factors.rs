@@ -6,6 +6,7 @@ use quorid_directory::{
     has_second_factor,
 };
 use quorid_factors::QrCodeImage;
+use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
 };
@@ -81,8 +82,18 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
             })
         }
         (SecondFactorRoute::Remove, Ok(factor)) => {
-            service.factors().remove_own(caller, factor).await?;
-            Ok(Reply::To(Url::Factors.done("removed")))
+            match service.factors().remove_own(caller, factor).await {
+                Ok(()) => Ok(Reply::To(Url::Factors.done("removed"))),
+                Err(ServiceError::Denied(AccessDenied::PasswordNeeded)) => {
+                    let text = visit.language.text("factors-last-passkey");
+                    let page = overview(visit).await?.error(StatusCode::CONFLICT, text);
+                    Ok(Reply::Page(page.link(
+                        visit.language.text("password-first"),
+                        Url::OwnPassword,
+                    )))
+                }
+                Err(error) => return Err(error),
+            }
         }
         (SecondFactorRoute::ForgetDevice, Ok(device)) => {
             service.end_session(caller, device).await?;

@@ -1,23 +1,25 @@
-//! Password links: one-time links with which the owner of an account sets a new password without a login.
+//! Password links: one-time links with which the owner of an account sets a new password without a login. A person
+//! who has no way to log in yet may choose a passkey instead.
 //!
 //! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
 //! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
 //! one.
 
-use std::sync::Arc;
+use std::{fmt::Display, sync::Arc};
 
 use http::{HeaderMap, StatusCode};
 use quorid_directory::{
-    AttributeEdit, ClearTextPassword, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector,
-    PresentedToken, REAL_NAME, RealName, TokenPurpose,
+    AttributeEdit, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector, PresentedToken,
+    REAL_NAME, RealName, TokenPurpose, has_credential,
 };
+use quorid_factors::PasskeyError;
 use quorid_frontend::links::WELCOME;
 use quorid_languages::Language;
 use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
-    Caller, ChangeRequest, DirectoryService, LoginCredentials, NewTokenWithSecret, PasswordChange,
+    Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
     PasswordResetLinkAccount, PasswordResetLinkMail, SecondFactorError, ServiceError,
-    TokenCreationRequest,
+    SsoAvailability, TokenCreationRequest,
 };
 
 use super::{Reply, new_password, objects::path, own, password_reset, visit::Visit};
@@ -25,20 +27,28 @@ use crate::{
     Web,
     html::{
         forms::FormValues,
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
         problem,
     },
-    login::{LoginForms, session},
+    login::{self, LoginFormOutcome, LoginForms, session},
     url::Url,
 };
 
 /// Value of the form field `way` that selects delivery of a password link by mail.
 const BY_MAIL: &str = "mail";
+/// Hidden field of the form for a first password. A form that is sent again comes without a valid link to tell that.
+const FIRST: &str = "first";
 
 /// Creates the section on an account's page in which a visitor can create a password link.
 pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
-    let lead = "With this link, the owner can set a new password. It works once, within a day. Older links of the \
-                account become invalid.";
+    let choice = if has_credential(account) {
+        "set a new password"
+    } else {
+        "choose a passkey or a password"
+    };
+    let lead = format!(
+        "With this link, the owner can {choice}. It works once, within a day. Older links of the account become invalid."
+    );
     let address = account.text(MAIL);
     let may_mail = visit.web.mail.is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
@@ -127,8 +137,7 @@ async fn send(
     }))
 }
 
-/// Responds to a request with a password link. The response is the form for a new password, or the result of sending
-/// that form.
+/// Responds to a request with a password link. The response is the link's form, or the result of sending that form.
 pub(super) async fn follow(
     web: &Arc<Web>,
     caller: Caller,
@@ -137,7 +146,6 @@ pub(super) async fn follow(
     form: Option<FormValues>,
 ) -> Result<Reply, ServiceError> {
     let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
-    let with_names = kind == WELCOME;
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
         Some(given) => {
@@ -146,184 +154,273 @@ pub(super) async fn follow(
         }
         None => None,
     };
-    let Some(form) = &form else {
-        return Ok(Reply::Page(match holder {
-            Some((_, holder)) => form_page(
-                &web.service,
-                &holder,
-                code,
-                with_names,
-                &FormValues::default(),
-            )?,
-            None => invalid_link_page(),
-        }));
-    };
     let Some((given, holder)) = holder else {
-        return log_in_after_link(web, caller, headers, form, false).await;
+        let language = web.language(headers);
+        return match form.as_ref().filter(|it| !has_passkey(it)) {
+            Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
+            None => Ok(Reply::Page(invalid_link_page(language))),
+        };
     };
-    let again = |status, text: String| {
-        let page = form_page(&web.service, &holder, code, with_names, form)?;
-        Ok(Reply::Page(page.error(status, text)))
+    let link = OpenLink {
+        web,
+        language: web.language_of(&holder.account, headers),
+        holder,
+        code,
+        with_names: kind == WELCOME,
     };
-    let password =
-        new_password::parse(&web.service, Language::ENGLISH, Some(&holder.account), form)?;
-    let (password, edits) = match filled_in(&holder, with_names, form, password) {
-        Ok(filled_in) => filled_in,
-        Err(why) => return again(StatusCode::UNPROCESSABLE_ENTITY, why),
-    };
-    let change = ChangeRequest {
-        password: PasswordChange::Set(password),
-        ..ChangeRequest::new(ObjectSelector::AccountId(holder.account.id), edits)
-    };
-    let by_link = caller.clone().with_login(Some(LoginCredentials::Token {
-        login_name: None,
-        token: given,
-        purpose: TokenPurpose::PasswordLink,
-    }));
-    match web.service.modify(&by_link, change).await {
-        Ok(changed) => {
-            let receipt = web
-                .service
-                .factors()
-                .link_receipt(&holder, changed.revision);
-            let response = log_in_after_link(web, caller, headers, form, true).await?;
-            Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
-        }
-        // The password link is no longer valid, because an earlier form has already used it.
-        Err(error) if problem::is_session_ended(&error) => {
-            log_in_after_link(web, caller, headers, form, false).await
-        }
-        Err(ServiceError::Unavailable(why)) => again(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("The request timed out: {why}. You can safely send the form again."),
-        ),
-        Err(error) => again(problem::status(&error), problem::text(&error)),
+    match &form {
+        None => link.page(&FormValues::default()).map(Reply::Page),
+        Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
+        Some(form) => link.set_password(caller, given, headers, form).await,
     }
 }
 
-/// Returns the new password and the names that were entered in the form of a password link, or an error message.
-fn filled_in(
-    holder: &PasswordResetLinkAccount,
+fn has_passkey(form: &FormValues) -> bool {
+    !form.get("passkey").is_empty()
+}
+
+/// A valid password link in a browser.
+struct OpenLink<'a> {
+    web: &'a Web,
+    language: Language,
+    holder: PasswordResetLinkAccount,
+    code: &'a str,
+    /// Whether the form also asks for the owner's names.
     with_names: bool,
-    form: &FormValues,
-    password: Result<ClearTextPassword, String>,
-) -> Result<(ClearTextPassword, Vec<AttributeEdit>), String> {
-    if form.get("new-password") != form.get("again") {
-        return Err("Nothing was changed: the two passwords are not the same.".to_owned());
+}
+
+impl OpenLink<'_> {
+    async fn set_password(
+        &self,
+        caller: Caller,
+        given: PresentedToken,
+        headers: &HeaderMap,
+        form: &FormValues,
+    ) -> Result<Reply, ServiceError> {
+        let (web, language, account) = (self.web, self.language, &self.holder.account);
+        let password = if form.get("new-password") == form.get("again") {
+            new_password::parse(&web.service, language, Some(account), form)?
+        } else {
+            Err(language.text("link-passwords-differ").to_owned())
+        };
+        let (password, edits) = match password.and_then(|it| Ok((it, self.names(form)?))) {
+            Ok(filled_in) => filled_in,
+            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+        };
+        let change = ChangeRequest {
+            password: PasswordChange::Set(password),
+            ..ChangeRequest::new(ObjectSelector::AccountId(account.id), edits)
+        };
+        let by_link = caller.clone().with_login(Some(LoginCredentials::Token {
+            login_name: None,
+            token: given,
+            purpose: TokenPurpose::PasswordLink,
+        }));
+        match web.service.modify(&by_link, change).await {
+            Ok(changed) => {
+                let receipt = web
+                    .service
+                    .factors()
+                    .link_receipt(&self.holder, changed.revision);
+                let response =
+                    log_in_after_link(web, language, caller, headers, form, true).await?;
+                Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
+            }
+            // The password link is no longer valid, because an earlier form has already used it.
+            Err(error) if problem::is_session_ended(&error) => {
+                log_in_after_link(web, language, caller, headers, form, false).await
+            }
+            Err(ServiceError::Unavailable(_)) => {
+                let text = language.text("link-timed-out").to_owned();
+                self.again(form, StatusCode::SERVICE_UNAVAILABLE, text)
+            }
+            Err(error) => self.again(
+                form,
+                problem::status(&error),
+                problem::text_in(language, &error),
+            ),
+        }
     }
-    let password = password?;
-    let mut edits = Vec::new();
-    if with_names && holder.renames_itself {
-        let name = LoginName::parse(form.get("login_name"));
-        let name = name.map_err(|why| format!("This is not a valid login name: {why}."))?;
-        edits.push(AttributeEdit::login_name(&name));
+
+    async fn add_passkey(
+        &self,
+        caller: &Caller,
+        headers: &HeaderMap,
+        form: &FormValues,
+    ) -> Result<Reply, ServiceError> {
+        let edits = match self.names(form) {
+            Ok(edits) => edits,
+            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+        };
+        let forms = login_forms(self.web, self.language, headers, true);
+        let begun = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
+        match begun.await {
+            Ok(outcome) => Ok(logged_in(outcome, &forms, headers)),
+            Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => {
+                Ok(Reply::Page(invalid_link_page(self.language)))
+            }
+            Err(SecondFactorError::Passkey(PasskeyError::UserNotVerified)) => {
+                let text = self.language.text("link-unverified-passkey").to_owned();
+                self.again(form, StatusCode::FORBIDDEN, text)
+            }
+            Err(error) => Ok(Reply::Page(login::with_error(self.page(form)?, &error))),
+        }
     }
-    if with_names {
-        let name = RealName::parse(form.get("real_name"));
-        let name = name.map_err(|why| format!("This is not a valid real name: {why}."))?;
-        edits.push(AttributeEdit::real_name(&name));
+
+    /// Returns the edits for the names in the form, or an error message.
+    fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, String> {
+        let invalid =
+            |id, why: &dyn Display| self.language.format(id, &[("reason", &why.to_string())]);
+        let mut edits = Vec::new();
+        if self.with_names && self.holder.renames_itself {
+            let name = LoginName::parse(form.get("login_name"));
+            let name = name.map_err(|why| invalid("link-invalid-login-name", &why))?;
+            edits.push(AttributeEdit::login_name(&name));
+        }
+        if self.with_names {
+            let name = RealName::parse(form.get("real_name"));
+            let name = name.map_err(|why| invalid("link-invalid-real-name", &why))?;
+            edits.push(AttributeEdit::real_name(&name));
+        }
+        Ok(edits)
     }
-    Ok((password, edits))
+
+    fn again(
+        &self,
+        form: &FormValues,
+        status: StatusCode,
+        text: String,
+    ) -> Result<Reply, ServiceError> {
+        Ok(Reply::Page(self.page(form)?.error(status, text)))
+    }
+
+    /// Creates the link's page. Its one form is that for a password; the script adds the button for a passkey.
+    fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
+        let (service, language, account) = (&self.web.service, self.language, &self.holder.account);
+        let (login_name, real_name) = (
+            language.text("link-login-name"),
+            language.text("link-real-name"),
+        );
+        let named = |name: &str, label: &str, autocomplete| HtmlFormField {
+            autocomplete: Some(autocomplete),
+            is_required: true,
+            ..HtmlFormField::new(name, label, form.get(name))
+        };
+        let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
+        if self.with_names && self.holder.renames_itself {
+            fields.push(HtmlFormField {
+                help: Some(language.text("link-login-name-help").to_owned()),
+                ..named("login_name", login_name, "username")
+            });
+        } else {
+            username = Some(account.login_name().to_owned());
+            section = section.fact(login_name, account.login_name());
+        }
+        if self.with_names {
+            fields.push(named("real_name", real_name, "name"));
+        } else {
+            section = section.fact(real_name, account.text(REAL_NAME));
+        }
+        fields.push(new_password::field(service, language, Some(&account.id))?);
+        fields.push(HtmlFormField {
+            input: FormInputType::Password,
+            autocomplete: Some("new-password"),
+            password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
+            is_required: true,
+            ..HtmlFormField::new("again", language.text("link-password-again"), "")
+        });
+        let mut hidden = vec![
+            ("code", self.code.to_owned()),
+            ("name", account.login_name().to_owned()),
+        ];
+        if self.holder.is_newcomer || account.password_version.is_none() {
+            hidden.push((FIRST, "yes".to_owned()));
+        }
+        let passkey = service.factors().first_passkey_prompt(&self.holder);
+        let url = if self.with_names {
+            Url::Welcome
+        } else {
+            Url::NewPassword
+        };
+        Ok(self.heading().section(section.form(PageForm {
+            to: url.into(),
+            hidden,
+            username,
+            fields,
+            submit: language.text("link-set-password"),
+            passkey: passkey.map(|prompt| (PasskeyFormAction::Welcome, prompt)),
+            ..PageForm::default()
+        })))
+    }
+
+    fn heading(&self) -> Page {
+        let language = self.language;
+        if !self.holder.is_newcomer && !self.with_names {
+            return Page::translated(language, "link-new-password");
+        }
+        let title = match self.web.service.sso().availability() {
+            Ok(SsoAvailability::Ready(sso)) => {
+                language.format("link-welcome-to", &[("site", sso.organisation())])
+            }
+            Ok(_) | Err(_) => language.text("link-welcome").to_owned(),
+        };
+        Page::new(title)
+            .language(language)
+            .lead(language.text("link-welcome-lead"))
+    }
 }
 
 /// Starts a web console session with the new password after a password link was used. `is_set` tells whether this
 /// request has set the password. If not, an earlier request may have set it, and a wrong password means that the link
 /// was already used or has expired.
 async fn log_in_after_link(
-    web: &Arc<Web>,
+    web: &Web,
+    language: Language,
     caller: Caller,
     headers: &HeaderMap,
     form: &FormValues,
     is_set: bool,
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
-    let back = session::return_path(headers);
-    let forms = LoginForms::of_console(
-        web,
-        Language::ENGLISH,
-        back.unwrap_or(&own::password_changed()),
-    );
+    let forms = login_forms(web, language, headers, form.find(FIRST).is_some());
     let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match begun.await {
-        Ok(outcome) => outcome
-            .console_response(forms.language, &forms.next)
-            .with_cookies(back.map(|_| session::return_cookie(None))),
+        Ok(outcome) => logged_in(outcome, &forms, headers),
         Err(_) if is_set => {
             let page = forms.first_page(name);
-            Reply::Page(page.with_success("The password is set. Log in with it."))
+            Reply::Page(page.with_success(language.text("link-password-set")))
         }
         Err(SecondFactorError::Failed(error)) if !matches!(error, ServiceError::Denied(_)) => {
             return Err(error);
         }
-        Err(_) => Reply::Page(invalid_link_page()),
+        Err(_) => Reply::Page(invalid_link_page(language)),
     })
 }
 
-fn form_page(
-    service: &DirectoryService,
-    holder: &PasswordResetLinkAccount,
-    code: &str,
-    with_names: bool,
-    form: &FormValues,
-) -> Result<Page, ServiceError> {
-    let account = &holder.account;
-    let named = |name: &str, label: &str, now: &str, autocomplete| HtmlFormField {
-        autocomplete: Some(autocomplete),
-        is_required: true,
-        ..HtmlFormField::new(name, label, form.find(name).unwrap_or(now))
-    };
-    let mut fields = Vec::new();
-    let mut username = Some(account.login_name().to_owned());
-    if with_names && holder.renames_itself {
-        username = None;
-        let help =
-            "The name with which you log in. It can have letters, digits, and signs such as . - _";
-        fields.push(HtmlFormField {
-            help: Some(help.to_owned()),
-            ..named("login_name", "Login name", "", "username")
-        });
-    }
-    if with_names {
-        fields.push(named("real_name", "Real name", "", "name"));
-    }
-    fields.push(new_password::field(
-        service,
-        Language::ENGLISH,
-        Some(&account.id),
-    )?);
-    fields.push(HtmlFormField {
-        input: FormInputType::Password,
-        autocomplete: Some("new-password"),
-        password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
-        is_required: true,
-        ..HtmlFormField::new("again", "The same password again", "")
-    });
-    let (title, url) = match with_names {
-        true => ("Welcome", Url::Welcome),
-        false => ("Set a new password", Url::NewPassword),
-    };
-    let mut section = PageSection::default();
-    if !with_names {
-        section = section.fact("Login name", account.login_name());
-        section = section.fact("Real name", account.text(REAL_NAME));
-    }
-    Ok(Page::new(title).section(section.form(PageForm {
-        to: url.into(),
-        hidden: vec![
-            ("code", code.to_owned()),
-            ("name", account.login_name().to_owned()),
-        ],
-        username,
-        fields,
-        submit: "Set password and log in",
-        ..PageForm::default()
-    })))
+/// Creates the login after a link. It leads to the app from which the person came, or else to the console.
+fn login_forms<'a>(
+    web: &'a Web,
+    language: Language,
+    headers: &HeaderMap,
+    is_first: bool,
+) -> LoginForms<'a> {
+    let console = own::password_set(is_first);
+    LoginForms::of_console(
+        web,
+        language,
+        session::return_path(headers).unwrap_or(&console),
+    )
 }
 
-fn invalid_link_page() -> Page {
-    let text = "This link is no longer valid: it was used, it has expired, or there is a newer one. If you have used \
-                it, log in with the password that you set. Otherwise ask for another link.";
-    Page::new("Invalid link")
-        .error(StatusCode::GONE, text)
-        .link("Log in", Url::ConsoleLogin)
+fn logged_in(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {
+    let used = session::return_path(headers).map(|_| session::return_cookie(None));
+    outcome
+        .console_response(forms.language, &forms.next)
+        .with_cookies(used)
+}
+
+fn invalid_link_page(language: Language) -> Page {
+    Page::translated(language, "link-invalid")
+        .error(StatusCode::GONE, language.text("link-invalid-text"))
+        .link(language.text("link-log-in"), Url::ConsoleLogin)
 }

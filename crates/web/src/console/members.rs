@@ -10,7 +10,7 @@ use quorid_net::named_server::check_name;
 use quorid_runtime::seams::BoxFuture;
 use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
 
-use super::{Reply, cluster, for_operators_only, not_found_page, visit::Visit};
+use super::{Reply, cluster, confirmation, for_operators_only, not_found_page, visit::Visit};
 use crate::{
     html::{
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
@@ -87,7 +87,7 @@ async fn change(
     if !visit.is_form() {
         return Ok(Reply::Page(page));
     }
-    let done = match visit.by_password() {
+    let done = match confirmation::caller(visit) {
         Ok(caller) => change.make(visit.service(), &caller, name).await,
         Err(error) => Err(error),
     };
@@ -172,12 +172,7 @@ fn question(
     }
     let form = PageForm {
         to: url.into(),
-        fields: vec![HtmlFormField {
-            input: FormInputType::Password,
-            autocomplete: Some("current-password"),
-            is_required: true,
-            ..HtmlFormField::new("password", "Your password", "")
-        }],
+        fields: confirmation::field(visit).into_iter().collect(),
         submit,
         is_danger: change == WebConsoleClusterAction::Remove,
         ..PageForm::default()

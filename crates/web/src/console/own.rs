@@ -18,9 +18,9 @@ use crate::{
     url::Url,
 };
 
-/// URL path at which the browser continues after its visitor has set a new password.
-pub(super) fn password_changed() -> String {
-    Url::Console.done("password")
+/// URL path at which the browser continues after its visitor has set a password, or a first passkey.
+pub(super) fn password_set(is_first: bool) -> String {
+    Url::Console.done(if is_first { "welcome" } else { "password" })
 }
 
 pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -32,28 +32,31 @@ pub(super) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
 
 pub(super) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
+    let current = visit.has_password().then(|| HtmlFormField {
+        input: FormInputType::Password,
+        autocomplete: Some("current-password"),
+        is_required: true,
+        ..HtmlFormField::new("password", language.text("password-current"), "")
+    });
+    let (title, lead) = if visit.has_password() {
+        ("password-change", "password-lead")
+    } else {
+        ("password-first", "password-first-lead")
+    };
+    let new = new_password::field(visit.service(), language, Some(&visit.visitor.account.id))?;
     let form = PageForm {
         to: Url::OwnPassword.into(),
         username: Some(visit.visitor.account.login_name().to_owned()),
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::Password,
-                autocomplete: Some("current-password"),
-                is_required: true,
-                ..HtmlFormField::new("password", language.text("password-current"), "")
-            },
-            new_password::field(visit.service(), language, Some(&visit.visitor.account.id))?,
-        ],
-        submit: language.text("password-change"),
+        fields: current.into_iter().chain([new]).collect(),
+        submit: language.text(title),
         ..PageForm::default()
     };
-    let lead = language.text("password-lead");
-    Ok(Page::translated(language, "password-change")
-        .section(PageSection::default().lead(lead).form(form)))
+    let section = PageSection::default().lead(language.text(lead)).form(form);
+    Ok(Page::translated(language, title).section(section))
 }
 
 /// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
-/// the account at an unattended browser.
+/// the account at an unattended browser. For a first password, the rules ask for a recent login instead.
 pub(super) async fn change_password(
     visit: &Visit,
     headers: &HeaderMap,
@@ -74,16 +77,19 @@ pub(super) async fn change_password(
         }
     };
     let account = &visit.visitor.account;
-    let changed = match ClearTextPassword::parse(form.get("password")) {
-        Ok(current) => {
-            let change = ChangeRequest {
-                password: PasswordChange::Set(new.clone()),
-                current_password: Some(current),
-                ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
-            };
-            visit.service().modify(&visit.with(None), change).await
-        }
-        Err(_) => Err(AccessDenied::WrongPassword.into()),
+    let change = ChangeRequest {
+        password: PasswordChange::Set(new.clone()),
+        current_password: ClearTextPassword::parse(form.get("password"))
+            .ok()
+            .filter(|_| visit.has_password()),
+        ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
+    };
+    let changed = if !visit.has_password() {
+        visit.service().modify(&visit.caller, change).await
+    } else if change.current_password.is_some() {
+        visit.service().modify(&visit.with(None), change).await
+    } else {
+        Err(AccessDenied::WrongPassword.into())
     };
     if let Err(error) = changed {
         let page = password_page(visit)?;
@@ -92,10 +98,14 @@ pub(super) async fn change_password(
             problem::text_in(language, &error),
         )));
     }
-    let forms = LoginForms::of_console(&visit.web, language, &password_changed());
+    let next = password_set(!visit.has_password());
+    if !visit.has_password() {
+        return Ok(Reply::To(next));
+    }
+    let forms = LoginForms::of_console(&visit.web, language, &next);
     let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
     Ok(match begun.await {
-        Ok(outcome) => outcome.console_response(language, &password_changed()),
+        Ok(outcome) => outcome.console_response(language, &next),
         // The password was changed, but no new session could be started, so the visitor has to log in.
         Err(_) => Reply::LoggedOut,
     })

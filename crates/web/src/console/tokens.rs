@@ -6,7 +6,7 @@ use quorid_directory::{
 };
 use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
 
-use super::{Reply, visit::Visit};
+use super::{Reply, confirmation, visit::Visit};
 use crate::{
     html::{
         page::{
@@ -129,7 +129,7 @@ fn form(visit: &Visit, to: &str) -> PageForm {
     let given = |name| visit.form.get(name).to_owned();
     PageForm {
         to: to.to_owned(),
-        fields: vec![
+        fields: [
             HtmlFormField {
                 help: Some("For example the machine that uses the token. Optional.".to_owned()),
                 ..HtmlFormField::new("label", "Purpose", given("label"))
@@ -142,21 +142,12 @@ fn form(visit: &Visit, to: &str) -> PageForm {
                 input: FormInputType::choice(lifetimes),
                 ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
             },
-            own_password(),
-        ],
+        ]
+        .into_iter()
+        .chain(confirmation::field(visit))
+        .collect(),
         submit: "Create token",
         ..PageForm::default()
-    }
-}
-
-/// Creates the form field in which the visitor enters their own password again.
-pub(super) fn own_password() -> HtmlFormField {
-    HtmlFormField {
-        help: Some("Protects your account if somebody else uses your browser.".to_owned()),
-        input: FormInputType::Password,
-        autocomplete: Some("current-password"),
-        is_required: true,
-        ..HtmlFormField::new("password", "Your own password", "")
     }
 }
 
@@ -231,8 +222,7 @@ impl<E: Into<ServiceError>> From<E> for CreateError {
     }
 }
 
-/// Creates an access token or a client secret. The form must contain the visitor's password, so
-/// that nobody at an unattended browser can create a token that outlives the session.
+/// Creates an access token or a client secret. It outlives the session, so the form needs a [`confirmation`].
 ///
 /// Client secrets do not expire, because an expired one would break all logins to the app.
 pub(super) async fn create(
@@ -245,7 +235,7 @@ pub(super) async fn create(
     let mut lifetimes = LIFETIMES.iter();
     let lifetime = lifetimes.find(|(value, ..)| *value == form.get("lifetime"));
     let (.., lifetime_ms) = lifetime.unwrap_or(&LIFETIMES[0]);
-    let caller = visit.by_password()?;
+    let caller = confirmation::caller(visit)?;
     let new = TokenCreationRequest {
         account: named.clone(),
         purpose,

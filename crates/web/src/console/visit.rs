@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use quorid_directory::{ClearTextPassword, LoginName, Role, Time, ZONE};
+use quorid_directory::{Role, Time, ZONE};
 use quorid_languages::Language;
-use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     Caller, DirectoryService, LoginCredentials, ReadConsistency, Reader, ServiceError, SessionUser,
     SsoAvailability,
@@ -126,14 +125,8 @@ impl Visit {
         self.caller.clone().with_login(login)
     }
 
-    /// Returns the client of the request, authenticated by the visitor's password in the form instead of the session, so
-    /// that nobody else can make the change at an unattended browser.
-    pub(super) fn by_password(&self) -> Result<Caller, ServiceError> {
-        let login_name = LoginName::parse(self.visitor.account.login_name()).ok();
-        let password = ClearTextPassword::parse(self.form.get("password")).ok();
-        let login = login_name.zip(password);
-        let (login_name, password) = login.ok_or(AccessDenied::WrongPassword)?;
-        Ok(self.with(Some(LoginCredentials::new(login_name, password))))
+    pub(super) fn has_password(&self) -> bool {
+        self.visitor.account.password_version.is_some()
     }
 
     /// Whether the web console shows its pages for apps: single sign-on is set up, or the visitor

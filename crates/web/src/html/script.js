@@ -274,6 +274,26 @@ function showPasskeyError(form, error) {
   form.closest("section").before(notice);
 }
 
+// A newcomer's form asks for a password. The passkey is offered before it, after the fields for names.
+function offerFirstPasskey(form, publicKey) {
+  const { login_name: loginName, real_name: realName } = form.elements;
+  const button = Object.assign(document.createElement("button"), { type: "button", className: "passkey" });
+  button.textContent = say("script-passkey-create");
+  button.addEventListener("click", () => {
+    if (![loginName, realName].every((field) => field?.reportValidity() ?? true)) return;
+    publicKey.user.name = loginName?.value ?? publicKey.user.name;
+    publicKey.user.displayName = realName?.value ?? publicKey.user.displayName;
+    navigator.credentials.create({ publicKey }).then(
+      (credential) => sendPasskey(form, credential),
+      (error) => showPasskeyError(form, error),
+    );
+  });
+  const advice = Object.assign(document.createElement("p"), { textContent: say("script-passkey-advice") });
+  const separator = Object.assign(document.createElement("p"), { className: "separator", textContent: say("script-or") });
+  form.querySelector(":scope > button").classList.add("quiet");
+  form.elements["new-password"].closest(".field").before(advice, button, separator);
+}
+
 for (const form of document.querySelectorAll("form[data-passkey]")) {
   const publicKey = passkeyRequest(form);
   // Passkeys work only at the host name of single sign-on, not at the names of single servers.
@@ -283,6 +303,10 @@ for (const form of document.querySelectorAll("form[data-passkey]")) {
     note.textContent =
       host === location.hostname ? say("script-passkey-unsupported") : say("script-passkey-host", host);
     form.after(note);
+    continue;
+  }
+  if (form.dataset.passkey === "welcome") {
+    offerFirstPasskey(form, publicKey);
     continue;
   }
   if (form.dataset.passkey === "register") {

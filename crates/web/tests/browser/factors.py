@@ -227,6 +227,34 @@ def check_passkey(site):
     report("a passkey is added, logs in by the name field and by the button, and is removed")
 
 
+def check_first_passkey(site):
+    def open_link(browser, *arguments):
+        link = site.cluster.run("password-link", *arguments)
+        browser.open(link[link.index("/console/") + len("/console") :].strip())
+        browser.has_title("Welcome to Lumen Health")
+
+    site.cluster.run("create", "nia", console.HOSTILE)
+    plain = site.browser(scripts=False)
+    open_link(plain, "nia")
+    expect(plain.page.get_by_role("button").count() == 1, "a page without scripts offers more than a password")
+    for name, arguments in [("nia", ["nia"]), ("opal", ["--new-operator"])]:
+        browser = site.browser()
+        laptop = VirtualAuthenticator(browser.page, LAPTOP)
+        open_link(browser, *arguments)
+        site.check_page(browser, f"welcome-{name}")
+        if name == "opal":
+            browser.page.get_by_label("Login name").fill(name)
+            browser.page.get_by_label("Real name").fill("Opal")
+        browser.press("Create a passkey and log in")
+        browser.is_logged_in(name)
+        (credential,) = laptop.send("getCredentials")["credentials"]
+        expect(credential.get("userName", name) == name, f"the passkey of {name} has another name")
+        browser.context.clear_cookies()
+        browser.open("")
+        browser.is_logged_in(name)
+    report("newcomers and new operators choose a passkey instead of a password")
+
+
 def check_security_key(site):
     ben = site.new_person("ben")
     without_suggestions(ben.page)
@@ -465,6 +493,7 @@ def try_passkey_in_demo(chromium, link, app):
 
 CHECKS = [
     check_passkey,
+    check_first_passkey,
     check_security_key,
     lambda site: check_authenticator_app(site, scripts=False),
     lambda site: check_authenticator_app(site, scripts=True),

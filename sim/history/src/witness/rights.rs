@@ -108,6 +108,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::ConfigureSso(_)
             | Asks::ForgetLogoutNotices(_)
             | Asks::AddFactors(_)
+            | Asks::AddFirstPasskey(_)
             | Asks::RemoveFactors { .. }
             | Asks::Lock { .. }
             | Asks::DefineAttribute { .. }

@@ -3,6 +3,7 @@
 mod api;
 mod bare_password;
 mod enrolment;
+mod first_passkey;
 mod notices;
 mod once;
 mod open_access;

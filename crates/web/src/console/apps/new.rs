@@ -15,9 +15,9 @@ use super::{
 };
 use crate::{
     console::{
-        Reply,
+        Reply, confirmation,
         fields::{self, FormFieldErrors},
-        memberships, tokens,
+        memberships,
         visit::Visit,
     },
     html::{
@@ -174,7 +174,7 @@ async fn form_page(
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
         ..HtmlFormField::new(name, label, visit.form.get(name))
     });
-    all.push(tokens::own_password());
+    all.extend(confirmation::field(visit));
     let inputs = PageForm {
         to: form.url.into(),
         hidden: Vec::from_iter(preset.map(|it| ("preset", it.name.to_owned()))),
@@ -230,7 +230,10 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
         .into_iter()
         .partition(|edit| edit.attribute == REDIRECT_URI);
     let new = CreateRequest::new(ObjectKind::Service, edits);
-    let created = visit.service().create(&visit.by_password()?, new).await?;
+    let created = visit
+        .service()
+        .create(&confirmation::caller(visit)?, new)
+        .await?;
     let app = created.value.object;
     let named = ObjectSelector::AccountId(app.id);
     let needs_secret = app.text(PUBLIC_CLIENT) != "true" && app.values(CLIENT_KEY).is_empty();

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
-    ObjectKind, REAL_NAME, ROLE, Role,
+    ObjectKind, REAL_NAME, ROLE, Role, has_credential,
 };
 use quorid_service::{Reader, ServiceError};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
@@ -173,12 +173,12 @@ impl AccountState {
     /// The state of an account. `None` for a group, and if the visitor may not see it.
     pub(in crate::console) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
         let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
-        is_visible.then(|| match object.password_version {
+        is_visible.then(|| match has_credential(object) {
             _ if object.text(DISABLED) == "true" => Self::Disabled,
             _ if !reading.lets_in(object) => Self::OutsideValidity,
             _ if object.is_locked(reading.now()) => Self::Locked,
-            None => Self::WithoutPassword,
-            Some(_) => Self::Active,
+            false => Self::WithoutPassword,
+            true => Self::Active,
         })
     }
 

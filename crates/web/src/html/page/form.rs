@@ -41,6 +41,8 @@ pub(crate) struct PageForm {
 pub(crate) enum PasskeyFormAction {
     /// The browser creates a passkey.
     Register,
+    /// The browser creates a passkey instead of the password that the form asks for.
+    Welcome,
     /// A passkey replaces login name and password.
     LogIn,
     /// A passkey is the second factor after a password.
@@ -52,6 +54,7 @@ impl PasskeyFormAction {
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Register => "register",
+            Self::Welcome => "welcome",
             Self::LogIn => "log-in",
             Self::Confirm => "confirm",
         }

@@ -1,0 +1,70 @@
+//! A passkey instead of a first password, by a password link.
+
+use quorid_directory::{
+    AttributeEdit, FeatureLevel, FirstPasskey, LOGIN_NAME, Operation, Principal, TokenPurpose,
+};
+use quorid_runtime::access::AccessDenied;
+
+use super::{
+    BrowserStateAtLogin, Factors, NewBrowserSession, PasskeyPrompt, SecondFactorError,
+    sealed::SecondFactorStep,
+};
+use crate::{Caller, LoginWay, PasswordResetLinkAccount, ServiceError};
+
+impl Factors<'_> {
+    /// Creates the request for a newcomer's passkey. Returns none for other accounts, and if this cluster cannot use
+    /// passkeys.
+    #[must_use]
+    pub fn first_passkey_prompt(self, link: &PasswordResetLinkAccount) -> Option<PasskeyPrompt> {
+        let level = self.service.node.read().and_then(|it| it.level()).ok()?;
+        if !link.is_newcomer || level < FeatureLevel::PASSKEY_ACCOUNTS {
+            return None;
+        }
+        let mut challenge = self.begin_registration(&link.account, true).ok()?;
+        challenge.state.splice(..0, *link.id.as_bytes());
+        let step = SecondFactorStep::FirstPasskey;
+        self.sealed_prompt(step, Some(link.account.id), challenge)
+            .ok()
+    }
+
+    /// Uses up a newcomer's link: stores the passkey that the browser has made, applies `edits`, and begins a session.
+    pub async fn add_first_passkey(
+        self,
+        caller: &Caller,
+        link: &PasswordResetLinkAccount,
+        (challenge, response): (&str, &str),
+        edits: Vec<AttributeEdit>,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<NewBrowserSession, SecondFactorError> {
+        if !link.renames_itself && edits.iter().any(|it| it.attribute == LOGIN_NAME) {
+            let what = "changing one's own login name";
+            return Err(ServiceError::from(AccessDenied::OperatorNeeded { what }).into());
+        }
+        let state = self.open_step(SecondFactorStep::FirstPasskey, challenge)?;
+        let state = state.data.strip_prefix(link.id.as_bytes());
+        let state = state.ok_or(SecondFactorError::Expired)?;
+        let label = browser.label.clone();
+        let passkey = self.finish_registration(state, response, label, link.is_self_made)?;
+        let lifetime_ms = self.service.session_time_limits()?.lifetime_ms;
+        let (session, token) =
+            self.new_browser_token(None, TokenPurpose::Session, browser, lifetime_ms);
+        let (id, account) = (link.id, link.account.id);
+        let operation = Operation::AddFirstPasskey(Box::new(FirstPasskey {
+            edits,
+            passkey,
+            session,
+        }));
+        self.service
+            .propose_any(caller, Principal::Token { id, account }, None, operation)
+            .await?;
+        self.service
+            .logins()
+            .succeeded(caller, account, LoginWay::Passkey);
+        Ok(NewBrowserSession {
+            account,
+            token,
+            stay_ms: None,
+            device: None,
+        })
+    }
+}
